@@ -38,3 +38,12 @@ export function upload(content: Blob, { onProgress, signal }: Options = {}): Pro
     request.send(content);
   });
 }
+
+/** The bytes of a blob of the open account. */
+export async function download(blobId: string): Promise<Uint8Array<ArrayBuffer>> {
+  const response = await fetch(downloadUrl(blobId, "file", "application/octet-stream")).catch(() => {
+    throw new HttpError(0, "");
+  });
+  if (!response.ok) throw refusal(response.status, await response.text());
+  return new Uint8Array(await response.arrayBuffer());
+}

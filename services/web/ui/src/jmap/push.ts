@@ -3,7 +3,7 @@ import { sharedAccounts } from "./accounts";
 import { accountOf, refreshAccounts, session } from "./client";
 
 /** Gets the new state, or undefined after a connection has opened: changes may have been missed. */
-type Listener = (state: string | undefined) => void;
+type Listener = (state: string | undefined, changedAccounts?: string[]) => void;
 
 interface Entry {
   type: string;
@@ -22,7 +22,7 @@ function listen(entry: Entry): () => void {
 export const onChange = (type: string, listener: Listener): (() => void) => listen({ type, listener });
 
 /** As `onChange`, for the user's own account and all shared ones. */
-export const onChangeAnywhere = (type: string, listener: () => void): (() => void) =>
+export const onChangeAnywhere = (type: string, listener: Listener): (() => void) =>
   listen({ type, listener, isForAllAccounts: true });
 
 const PING_SECONDS = 30;
@@ -55,7 +55,7 @@ export function startPush(): void {
     for (const { type, listener, isForAllAccounts } of listeners) {
       const states = isForAllAccounts ? Object.values(changed).find((own) => type in own) : changed[accountOf(type)];
       const state = states?.[type];
-      if (state !== undefined) listener(state);
+      if (state !== undefined) listener(state, Object.keys(changed));
     }
   });
   opened.addEventListener("error", () => {

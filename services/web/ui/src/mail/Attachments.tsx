@@ -3,7 +3,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { downloadUrl } from "../jmap/blobs";
 import type { BodyPart } from "../jmap/types";
+import { Button } from "../shared/Button";
 import { size } from "../shared/format";
+import { useAction } from "../shared/hooks";
+import { toastError } from "../shared/overlays";
 import { Viewer } from "../viewer/Viewer";
 import { type MailFile, mailFile } from "./files";
 import { t } from "./messages";
@@ -15,8 +18,11 @@ const opensInPlace = ({ kind }: MailFile): boolean => (kind === "pdf" ? navigato
 
 export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | null {
   const [open, setOpen] = useState<MailFile>();
+  const saving = useAction();
   if (parts.length === 0) return null;
   const all = parts.map((part) => mailFile(part, t.unnamed));
+
+  const saveAll = () => import("./downloadAll").then(({ downloadAll }) => downloadAll(all)).catch(toastError);
 
   function onOpen(event: MouseEvent, first: MailFile): void {
     if (!opensInPlace(first) || event.ctrlKey || event.metaKey || event.shiftKey) return;
@@ -61,6 +67,17 @@ export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | nul
           );
         })}
       </ul>
+      {all.length > 1 && (
+        <Button
+          class="download-all"
+          variant="quiet"
+          icon={Download}
+          aria-busy={saving.isBusy}
+          onClick={() => saving.run(saveAll)}
+        >
+          {saving.isBusy ? t.working : t.downloadAll}
+        </Button>
+      )}
       {open && <Viewer files={all.filter(opensInPlace)} first={open} onClose={() => setOpen(undefined)} />}
     </>
   );

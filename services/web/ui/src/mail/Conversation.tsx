@@ -33,13 +33,14 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
   const [showsAll, setShowsAll] = useState(false);
   const [listed, setListed] = useState<string[]>([]);
   const scroller = useRef<HTMLDivElement>(null);
-  const [emails, expanded, latest] = [thread.emails.value, thread.expanded.value, thread.latest.value];
+  const [emails, expanded, latest] = [thread.messages.value, thread.expanded.value, thread.latest.value];
   const target = openTarget();
 
   useLayoutEffect(() => {
     // A tab in the background has not shown the message to the user.
     const unread = isVisible.value ? thread.admit().filter((email) => mayChange(email, "maySetSeen")) : [];
     change(unread, () => ({ keywords: { $seen: true } })).catch(toastError);
+    void thread.confirmCopies();
   }, [emails, isVisible.value]);
   useLayoutEffect(() => {
     // Beside the list, a click or the cursor keeps the focus there.

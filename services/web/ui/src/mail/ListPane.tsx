@@ -5,6 +5,7 @@ import { Button } from "../shared/Button";
 import { common } from "../shared/messages";
 import { Empty, Spinner } from "../shared/Status";
 import { Woken } from "../snooze/Woken";
+import { densityChoice } from "./density";
 import { ListToolbar } from "./ListToolbar";
 import { listing, listingKey } from "./listing";
 import { t } from "./messages";
@@ -34,7 +35,8 @@ function content(): JSX.Element {
     );
   }
   if (!slice) return <Spinner />;
-  if (slice.total > 0) return <Rows key={listingKey.value} list={list} slice={slice} />;
+  if (slice.total > 0) return <Rows key={listingKey.value + densityChoice.value} list={list} slice={slice} />;
+  if (list.isUnreadOnly) return <Empty icon={Inbox}>{t.noUnread}</Empty>;
   if (text === undefined) return <Empty icon={Inbox}>{t.noMessages}</Empty>;
   return (
     <Empty icon={SearchX}>

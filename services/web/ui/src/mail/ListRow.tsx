@@ -1,11 +1,14 @@
 import { Paperclip, Star } from "lucide-preact";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { compose } from "../compose";
 import { sharedId } from "../jmap/accounts";
 import { IconButton } from "../shared/Button";
-import { dateTime, shortTime } from "../shared/format";
+import { dateTime, shortTime, size as sizeText } from "../shared/format";
 import { SnoozeMark } from "../snooze/SnoozeMark";
 import { rowsTarget, selectionTarget, toggleStar } from "./actions";
+import { likelyCopies } from "./copies";
+import { densityChoice } from "./density";
 import { endDrag, startDrag } from "./drag";
 import { ExternalMark } from "./External";
 import { isDraft, isStarred, isUnread, mailboxesOf, shortName, withPending } from "./emails";
@@ -13,9 +16,12 @@ import type { Listing, Row } from "./listing";
 import { Marked } from "./Marked";
 import { nameOf } from "./mailboxes";
 import { t } from "./messages";
+import { HoverActions, openRowMenu } from "./RowActions";
 import { scheduled } from "./scheduled";
+import { useSwipe } from "./swipe";
 import { fromFirstMatch } from "./text";
-import { currentMailbox, listHref, openThreadId } from "./view";
+import { triage } from "./triage";
+import { currentMailbox, isOutgoing, listHref, openThreadId } from "./view";
 
 interface Props {
   list: Listing;
@@ -29,12 +35,17 @@ interface Props {
 
 /** The senders, or in Sent and Drafts the recipients. */
 function people({ email, emails }: Row): string {
-  const role = currentMailbox.value?.role;
-  const isOwn = role === "sent" || role === "drafts";
-  const addresses = isOwn ? (email.to ?? []) : emails.flatMap(({ from }) => from ?? []);
+  const isOwn = isOutgoing.value;
+  const fields = [
+    [t.to, email.to],
+    [t.cc, email.cc],
+    [t.bcc, email.bcc],
+  ] as const;
+  const [field, recipients] = fields.find(([, addresses]) => addresses?.length) ?? [];
+  const addresses = isOwn ? (recipients ?? []) : emails.flatMap(({ from }) => from ?? []);
   // Each name keeps its own direction.
   const names = [...new Set(addresses.map(shortName))].map((name) => `\u2068${name}\u2069`).join(", ");
-  if (isOwn) return names ? `${t.to}: ${names}` : t.noRecipients;
+  if (isOwn) return names ? `${field}: ${names}` : t.noRecipients;
   return names || t.noSender;
 }
 
@@ -45,7 +56,17 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
   const subject = email.subject?.trim() || t.noSubject;
   const [folder] = list.mailboxId ? [] : mailboxesOf(withPending(email));
   const tabIndex = isTabStop ? 0 : -1;
-  const states = { "is-unread": hasUnread, "is-selected": isSelected, "is-open": isOpen, "is-cursor": isCursor };
+  const [isHovered, setHovered] = useState(false);
+  const [swipe, swiping] = useSwipe((side) => triage(rowsTarget([row]))[side === "right" ? "archive" : "remove"]);
+  const messages = emails.length - likelyCopies(emails).size;
+  const isCompact = densityChoice.value === "compact";
+  const states = {
+    "is-swiped": swipe,
+    "is-unread": hasUnread,
+    "is-selected": isSelected,
+    "is-open": isOpen,
+    "is-cursor": isCursor,
+  };
   const classes = Object.entries(states).flatMap(([name, is]) => (is ? name : []));
 
   function onSelect(event: MouseEvent): void {
@@ -66,8 +87,30 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
     compose({ kind: "draft", emailId: email.id });
   }
 
+  function onContextMenu(event: MouseEvent): void {
+    // Shift and a right click give the browser's menu.
+    if (event.shiftKey && event.button === 2) return;
+    event.preventDefault();
+    list.moveCursor(index);
+    openRowMenu(threadId, event.currentTarget as Element, { x: event.clientX, y: event.clientY });
+  }
+
+  const preview = (
+    <span class="row-preview truncate" dir="auto">
+      {snippet?.preview ? <Marked html={fromFirstMatch(snippet.preview)} /> : email.preview}
+    </span>
+  );
   return (
-    <li class={["list-row", ...classes].join(" ")} aria-posinset={index + 1} aria-setsize={size}>
+    <li
+      class={["list-row", ...classes].join(" ")}
+      style={swipe && { "--swipe": `${swipe.by}px` }}
+      aria-posinset={index + 1}
+      aria-setsize={size}
+      onContextMenu={onContextMenu}
+      onPointerEnter={({ pointerType }) => setHovered(pointerType !== "touch")}
+      onPointerLeave={() => setHovered(false)}
+      {...swiping}
+    >
       <label class="check">
         <input
           type="checkbox"
@@ -89,15 +132,16 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
         <span class="row">
           <span class="row-people truncate">{people(row)}</span>
           <ExternalMark emails={emails} />
-          {emails.length > 1 && (
-            <span class="row-count" role="img" aria-label={t.messages(emails.length)}>
-              {emails.length}
+          {messages > 1 && (
+            <span class="row-count" role="img" aria-label={t.messages(messages)}>
+              {messages}
             </span>
           )}
           {emails.some(isDraft) && <span class="draft-mark">{t.draft}</span>}
           {emails.some(({ id }) => scheduled.value.has(id)) && <span class="scheduled-mark">{t.scheduled}</span>}
           <SnoozeMark emails={emails} />
           <time class="row-time" dateTime={email.receivedAt} title={dateTime(email.receivedAt)}>
+            {email.size !== undefined && `${sizeText(email.size)} · `}
             {shortTime(email.receivedAt)}
           </time>
         </span>
@@ -105,15 +149,15 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
           <span class="row-subject truncate" dir="auto">
             {snippet?.subject ? <Marked html={snippet.subject} /> : subject}
           </span>
+          {isCompact && preview}
           {folder && <span class="folder-tag truncate">{nameOf(folder)}</span>}
           {emails.some(({ hasAttachment }) => hasAttachment) && (
             <Paperclip size={14} role="img" aria-label={t.hasAttachment} />
           )}
         </span>
-        <span class="row-preview truncate" dir="auto">
-          {snippet?.preview ? <Marked html={fromFirstMatch(snippet.preview)} /> : email.preview}
-        </span>
+        {!isCompact && preview}
       </a>
+      {isHovered && <HoverActions row={row} subject={subject} />}
       <IconButton
         icon={Star}
         class="star"
@@ -122,6 +166,16 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
         tabIndex={tabIndex}
         onClick={() => toggleStar(rowsTarget([row]))}
       />
+      {swipe && (
+        <div
+          class={`swipe-action ${swipe.by < 0 ? "left" : ""} ${swipe.isArmed ? "is-armed" : ""}`}
+          style={{ width: `${Math.abs(swipe.by)}px` }}
+          aria-hidden
+        >
+          <swipe.action.icon size={18} />
+          {swipe.action.label}
+        </div>
+      )}
     </li>
   );
 }

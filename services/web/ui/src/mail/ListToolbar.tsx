@@ -4,6 +4,7 @@ import { count } from "../shared/format";
 import { ActionButtons } from "./ActionButtons";
 import { selectionTarget } from "./actions";
 import { emptyFolder } from "./folderDialogs";
+import { ListOptions } from "./ListOptions";
 import { listing } from "./listing";
 import { nameOf } from "./mailboxes";
 import { t } from "./messages";
@@ -40,11 +41,12 @@ export function ListToolbar(): JSX.Element {
               : t.selected(selected)
             : total > 0 && `${count(total)}${slice?.hasMore ? "+" : ""}`}
         </span>
-        {!target && mailbox && isDiscarded(mailbox) && total > 0 && (
+        {!target && mailbox && isDiscarded(mailbox) && !list?.isUnreadOnly && total > 0 && (
           <Button variant="quiet" onClick={() => emptyFolder(mailbox)}>
             {t.emptyFolder(nameOf(mailbox))}
           </Button>
         )}
+        {list && !target && <ListOptions />}
       </div>
       {list && hasLoaded && (!isWhole || selection === "all") && (
         <div class="select-whole row">

@@ -1,13 +1,16 @@
 import { signal } from "@preact/signals";
+import { FolderPlus } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Mailbox } from "../jmap/types";
 import { Dialog } from "../shared/Dialog";
+import { toastError } from "../shared/overlays";
 import { mayAddTo } from "../sharing/rights";
-import { move, type Target } from "./actions";
+import { allows, move, type Target } from "./actions";
 import { folderIcon } from "./folderIcon";
 import { labelOf, mailboxes } from "./mailboxes";
 import { t } from "./messages";
+import { createPlanned, planFolder } from "./newFolder";
 
 /** Setting it asks where to move these conversations. */
 export const moveTarget = signal<Target | undefined>(undefined);
@@ -21,10 +24,18 @@ export function MoveDialog(): JSX.Element | null {
     .filter(({ id, role }) => id !== target.source?.id && role !== "drafts")
     .filter((mailbox) => labelOf(mailbox).toLowerCase().includes(text.trim().toLowerCase()));
 
+  const planned = allows(target, "mayRemoveItems") ? planFolder(text) : undefined;
+
   function close(choice?: Mailbox): void {
     moveTarget.value = undefined;
     setText("");
     if (target && choice) move(target, choice);
+  }
+
+  function create(): void {
+    if (!target || !planned) return;
+    close();
+    createPlanned(planned).then((folder) => move(target, folder), toastError);
   }
 
   function onKeyDown(event: KeyboardEvent): void {
@@ -43,6 +54,7 @@ export function MoveDialog(): JSX.Element | null {
         onSubmit={(event) => {
           event.preventDefault();
           if (text.trim() && choices[0]) close(choices[0]);
+          else create();
         }}
       >
         <input
@@ -62,7 +74,13 @@ export function MoveDialog(): JSX.Element | null {
               </button>
             );
           })}
-          {choices.length === 0 && <p class="muted">{t.noFolderFound}</p>}
+          {planned && (
+            <button type="button" class="menu-item" onClick={create}>
+              <FolderPlus size={16} aria-hidden />
+              <span class="truncate">{t.createNamed(text.trim())}</span>
+            </button>
+          )}
+          {choices.length === 0 && !planned && <p class="muted">{t.noFolderFound}</p>}
         </div>
       </form>
     </Dialog>

@@ -1,20 +1,26 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { densityChoice } from "./density";
 import { ListRow } from "./ListRow";
 import type { Listing, Slice } from "./listing";
 import { isPainted } from "./paint";
+import { closeRowMenu, RowMenu } from "./RowActions";
 import { cursorRequests, moveCursor } from "./shortcuts";
 import { isSplit, openThreadId } from "./view";
+import "./triage.css";
 
-/** In rem. The same as in list.css. */
-const ROW_HEIGHT = 4.75;
+/** In rem. */
+const ROW_HEIGHTS = { comfortable: 4.75, compact: 3 };
 /** Rows that are rendered on each side of the visible ones. */
 const OVERSCAN = 6;
 
 /** Renders only the visible part of a list of any length. */
 export function Rows({ list, slice }: { list: Listing; slice: Slice }): JSX.Element {
   const scroller = useRef<HTMLDivElement>(null);
-  const [height] = useState(() => ROW_HEIGHT * Number.parseFloat(getComputedStyle(document.documentElement).fontSize));
+  const density = densityChoice.value;
+  const [height] = useState(
+    () => ROW_HEIGHTS[density] * Number.parseFloat(getComputedStyle(document.documentElement).fontSize),
+  );
   const [first, setFirst] = useState(0);
   const [visible, setVisible] = useState(() => Math.ceil(innerHeight / height));
   // The first paint has only the visible rows.
@@ -79,7 +85,13 @@ export function Rows({ list, slice }: { list: Listing; slice: Slice }): JSX.Elem
   const indexes = Array.from({ length: Math.min(length - start, visible + 2 * overscan) }, (_, at) => start + at);
   const tabStop = indexes.includes(cursor) ? cursor : first;
   return (
-    <div ref={scroller} class="rows" onScroll={(event) => setFirst(Math.floor(event.currentTarget.scrollTop / height))}>
+    <div
+      ref={scroller}
+      class={`rows ${density}`}
+      style={{ "--row-height": `${ROW_HEIGHTS[density]}rem` }}
+      onWheel={closeRowMenu}
+      onScroll={(event) => setFirst(Math.floor(event.currentTarget.scrollTop / height))}
+    >
       <ul
         style={{ height: `${length * height}px`, paddingTop: `${start * height}px` }}
         aria-labelledby="list-title"
@@ -102,6 +114,7 @@ export function Rows({ list, slice }: { list: Listing; slice: Slice }): JSX.Elem
           );
         })}
       </ul>
+      <RowMenu list={list} />
     </div>
   );
 }

@@ -121,6 +121,11 @@ export function remove(target: Target): void {
     move(target, "trash");
     return;
   }
+  // The question must count, and the answer delete, only what the filter shows.
+  if (!Array.isArray(threads) && target.selectedIn?.isUnreadOnly) {
+    findAll(threads.all).then((emails) => remove({ ...target, threads: [emails] }), toastError);
+    return;
+  }
   ask({
     title: source.role === "trash" ? t.deleteFromTrash : t.delete,
     submit: t.delete,
@@ -174,13 +179,18 @@ export function toggleStar(target: Target): void {
   run().catch(toastError);
 }
 
-/** Moves one message of a conversation. */
+/** Moves one message of a conversation. Its hidden copies follow it to Trash. */
 export async function moveOne(email: Filed, role: Role): Promise<void> {
   const to = await withRole(role);
-  const shown = openThread.value?.emails.value;
-  if (shown?.length === 1 && shown[0]?.id === email.id && currentMailbox.value?.id !== to.id) closeConversation();
-  // A message that returns to the inbox keeps its copies in ordinary folders.
-  const sources = Object.keys(email.mailboxIds).filter((id) => isDiscarded(to) || isDiscarded(mailboxOf(id)));
-  const left = Object.fromEntries(sources.map((id) => [id, false]));
-  await change([email], () => ({ mailboxIds: { ...left, [to.id]: true } }), t.moved(t.messages(1), nameOf(to)));
+  const thread = openThread.value;
+  const copies = (role === "trash" && thread?.copiesOf(email.id).filter((it) => mayChange(it, "mayRemoveItems"))) || [];
+  const moved = [email, ...copies];
+  const isLast = thread?.emails.value?.every(({ id }) => moved.some((it) => it.id === id));
+  if (isLast && currentMailbox.value?.id !== to.id) closeConversation();
+  const changeOf = ({ mailboxIds }: Filed) => {
+    // A message that returns to the inbox keeps its copies in ordinary folders.
+    const sources = Object.keys(mailboxIds).filter((id) => isDiscarded(to) || isDiscarded(mailboxOf(id)));
+    return { mailboxIds: { ...Object.fromEntries(sources.map((id) => [id, false])), [to.id]: true } };
+  };
+  await change(moved, changeOf, t.moved(t.messages(1), nameOf(to)));
 }

@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import { type Call, call, JmapError, batch as jmapBatch, ref, session } from "../jmap/client";
 import type { Address, Email, GetResponse, IdSet, Mailbox, Thread } from "../jmap/types";
 import { me } from "../shared/session";
+import { SENT_BY } from "../sharing/sentBy";
 import { mailboxOf } from "./mailboxes";
 import { t } from "./messages";
 import { withoutOverrides } from "./text";
@@ -20,8 +21,11 @@ const SUMMARY = [
   "hasAttachment",
   "messageId",
 ] as const;
+export const SENT_BY_PROPERTY = `header:${SENT_BY}` as const;
 export type Filed = Pick<Email, (typeof FILED)[number]>;
-export type Summary = Pick<Email, (typeof SUMMARY)[number]>;
+/** Loaded only where they are shown. */
+export type Extra = Partial<Pick<Email, "cc" | "bcc" | "size">> & { [SENT_BY_PROPERTY]?: string | null };
+export type Summary = Pick<Email, (typeof SUMMARY)[number]> & Extra;
 
 /** The members to add (true) and to remove (false). */
 export interface Change {
@@ -78,21 +82,23 @@ export function chunks<T>(all: T[], size: number): T[][] {
  * first. This is one request, unless the threads have more emails than one Email/get may return.
  */
 export async function withThreads<T extends unknown[]>(
+  extra: (keyof Extra)[],
   ...calls: Call[]
 ): Promise<{ results: T; threads: Map<string, Summary[]>; state: string }> {
   let results: unknown[];
   let emails: Summary[] = [];
   const last = calls.length - 1;
+  const properties = [...SUMMARY, ...extra];
   try {
     const ids = ref(last, "Thread/get", "/list/*/emailIds");
-    results = await jmapBatch<unknown[]>(...calls, ["Email/get", { "#ids": ids, properties: SUMMARY }]);
+    results = await jmapBatch<unknown[]>(...calls, ["Email/get", { "#ids": ids, properties }]);
     emails = (results.pop() as GetResponse<Summary>).list;
   } catch (error) {
     if (!(error instanceof JmapError && error.failure.type === "requestTooLarge")) throw error;
     results = await jmapBatch<unknown[]>(...calls);
     const all = (results[last] as GetResponse<Thread>).list.flatMap(({ emailIds }) => emailIds);
     for (const ids of chunks(all, session().maxObjectsInGet)) {
-      emails.push(...(await call<GetResponse<Summary>>("Email/get", { ids, properties: SUMMARY })).list);
+      emails.push(...(await call<GetResponse<Summary>>("Email/get", { ids, properties })).list);
     }
   }
   const byId = new Map(emails.map((email) => [email.id, email]));

@@ -1,11 +1,12 @@
 import { computed, signal } from "@preact/signals";
 import { type Call, ref } from "../jmap/client";
 import type { QueryResponse } from "../jmap/types";
-import { type Summary, shownIn, withThreads } from "./emails";
+import { type Extra, isUnread, type Summary, shownIn, withThreads } from "./emails";
 import { Feed } from "./feed";
 import { mailboxOf } from "./mailboxes";
+import { ORDERS, type Order } from "./order";
 import type { Filter } from "./search";
-import { query, searchText } from "./view";
+import { isUnreadOnly, order, query, searchText } from "./view";
 
 export interface Snippet {
   emailId: string;
@@ -16,7 +17,7 @@ export interface Snippet {
 /** A conversation in the list. */
 export interface Row {
   threadId: string;
-  /** The newest email that matches. */
+  /** The first email that matches, in the order of the list. */
   email: Summary;
   /** The thread, oldest first. */
   emails: Summary[];
@@ -32,7 +33,6 @@ export interface Slice {
   hasMore: boolean;
 }
 
-export const NEWEST_FIRST = [{ property: "receivedAt", isAscending: false }];
 const FIRST_ROWS = 50;
 /** Rows that are loaded on each side of the visible ones. */
 const AHEAD = 40;
@@ -46,13 +46,31 @@ export class Listing extends Feed<Slice> {
   /** The row that keys act on. It follows its thread, and keeps its index if the thread leaves. */
   private readonly mark = signal<{ index: number; threadId?: string }>({ index: 0 });
   private wanted = { position: 0, limit: FIRST_ROWS };
+  /** The emails that the unread filter has listed. They stay when they are read. */
+  private readonly listed = new Set<string>();
 
   constructor(
-    readonly filter: Filter,
+    private readonly scope: Filter,
     /** Undefined for a search. */
     readonly mailboxId: string | undefined,
+    readonly order: Order,
+    readonly isUnreadOnly: boolean,
   ) {
     super();
+  }
+
+  /** Matches the emails that the list shows now. */
+  get filter(): Filter {
+    if (!this.isUnreadOnly) return this.scope;
+    const kept = this.listed.size > 0 ? [{ emailIds: [...this.listed] }] : [];
+    const unread = { operator: "OR", conditions: [{ notKeyword: "$seen" }, ...kept] };
+    return { operator: "AND", conditions: [this.scope, unread] };
+  }
+
+  private extraProperties(): (keyof Extra)[] {
+    const role = mailboxOf(this.mailboxId)?.role;
+    const recipients = role === "sent" || role === "drafts" ? (["cc", "bcc"] as const) : [];
+    return this.order === "size" ? [...recipients, "size"] : [...recipients];
   }
 
   /** The loaded rows with the pending changes. */
@@ -122,7 +140,8 @@ export class Listing extends Feed<Slice> {
     const ids = ref(0, "Email/query", "/ids");
     const snippets: Call[] = calculateTotal ? [] : [["SearchSnippet/get", { filter, "#emailIds": ids }]];
     const { results, threads } = await withThreads<[QueryResponse, unknown, { list: Snippet[] }]>(
-      ["Email/query", { filter, sort: NEWEST_FIRST, collapseThreads: true, calculateTotal, ...wanted }],
+      this.extraProperties(),
+      ["Email/query", { filter, sort: ORDERS[this.order], collapseThreads: true, calculateTotal, ...wanted }],
       ["Email/get", { "#ids": ids, properties: ["threadId"] }],
       ...snippets,
       ["Thread/get", { "#ids": ref(1, "Email/get", "/list/*/threadId") }],
@@ -135,6 +154,10 @@ export class Listing extends Feed<Slice> {
       const snippet = calculateTotal ? undefined : marked.list.find(({ emailId }) => emailId === id);
       return { threadId: email.threadId, email, emails: threads.get(email.threadId) ?? [], snippet };
     });
+    if (this.isUnreadOnly) {
+      for (const email of byId.values()) if (isUnread(email)) this.listed.add(email.id);
+      for (const id of found.ids) this.listed.add(id);
+    }
     const hasMore = !calculateTotal && found.ids.length === wanted.limit;
     const total = found.total ?? wanted.position + rows.length;
     return { data: { position: wanted.position, rows, total, hasMore }, state: found.queryState };
@@ -145,12 +168,12 @@ export class Listing extends Feed<Slice> {
 export const listingKey = computed(() => {
   const found = query.value;
   if (!found || "invalid" in found) return undefined;
-  return JSON.stringify([found.filter, searchText.value === undefined]);
+  return JSON.stringify([found.filter, searchText.value === undefined, order.value, isUnreadOnly.value]);
 });
 
 /** The list of the present route. */
 export const listing = computed(() => {
   if (!listingKey.value) return undefined;
-  const [filter, isMailbox] = JSON.parse(listingKey.value);
-  return new Listing(filter, isMailbox ? filter.inMailbox : undefined);
+  const [filter, isMailbox, sort, unreadOnly] = JSON.parse(listingKey.value);
+  return new Listing(filter, isMailbox ? filter.inMailbox : undefined, sort, unreadOnly);
 });

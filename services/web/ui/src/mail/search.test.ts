@@ -40,6 +40,14 @@ test("terms become conditions", () => {
     ["-(from:(a OR b) c) d", and(not(and(or({ from: "a" }, { from: "b" }), { text: "c" })), { text: "d" })],
     ["-from:(a OR b)", not(or({ from: "a" }, { from: "b" }))],
     ['"filename:a" 10:30 f(x)', and({ text: "filename:a" }, { text: "10:30" }, { text: "f(x)" })],
+    ["from: jose Subject:  Lunch", and({ from: "jose" }, { subject: "Lunch" })],
+    ['-to: "a b" is: unread', and(not({ to: '"a b"' }), { notKeyword: "$seen" })],
+    ["subject: (a OR b)", or({ subject: "a" }, { subject: "b" })],
+    ["re: lunch", and({ text: "re:" }, { text: "lunch" })],
+    ["in: Monday", and({ text: "in:" }, { text: "Monday" })],
+    ["from: to:bob", and({ text: "from:" }, { to: "bob" })],
+    ["budg* * from:*@x.test", and({ text: "budg" }, { from: "@x.test" })],
+    ['filename:a*.pdf "b*"', and(and({ attachmentName: "a" }, { attachmentName: ".pdf" }), { text: "b*" })],
     ["before:2026-3-1", { before: new Date(2026, 2, 1).toISOString().replace(".000", "") }],
   ];
   for (const [text, filter] of known) assert.deepEqual(parseSearch(text, folders), { filter }, text);

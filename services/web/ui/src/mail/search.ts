@@ -29,11 +29,17 @@ interface Terms {
 
 /** The text between parentheses, which may contain this many further levels. */
 const enclosed = (levels: number): string => (levels ? `(?:[^()]|\\(${enclosed(levels - 1)}\\))*` : "[^()]*");
+const OPERATOR =
+  "(?:from|to|b?cc|subject|body|filename|has|is|in|label|before|after|(?:new|old)er_than|larger|smaller):";
+/** A space may follow a known operator, unless another one comes next. */
+const GAP = String.raw`(?<=\b${OPERATOR})\s+(?!-?${OPERATOR})`;
 // The scheme of a URL is not an operator.
 const TERM = new RegExp(
-  String.raw`(-?)(?:([a-z]\w*):(?=\S)(?!//))?(?:["“”]([^"“”]*)["“”]?|\((${enclosed(3)})\)(?!\S)|(\S+))`,
+  String.raw`(-?)(?:([a-z]\w*):(${GAP})?(?=\S)(?!//))?(?:["“”]([^"“”]*)["“”]?|\((${enclosed(3)})\)(?!\S)|(\S+))`,
   "gi",
 );
+/** The operators that take text, and none. */
+const TEXTS = /^(?:|from|to|b?cc|subject|body|filename)$/;
 const HOURS: Record<string, number> = { h: 1, d: 24, w: 7 * 24, m: 30 * 24, y: 365 * 24 };
 const STATES = new Map<string, Filter>([
   ["unread", { notKeyword: "$seen" }],
@@ -115,7 +121,7 @@ function join(operator: "AND" | "OR", conditions: Filter[]): Filter {
 function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal {
   const groups: Filter[][] = [];
   let [namesFolder, isAlternative, isNegated] = [false, false, false];
-  for (const [whole, sign, prefix = "", quoted, inner, word] of text.matchAll(TERM)) {
+  for (const [whole, sign, prefix = "", gap, quoted, inner, word] of text.matchAll(TERM)) {
     if (whole === "AND" && groups.length > 0) continue;
     if (whole === "NOT") {
       isNegated = true;
@@ -127,7 +133,7 @@ function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal
       continue;
     }
     const [operator, value] = [prefix.toLowerCase() || outer, quoted ?? inner ?? word ?? ""];
-    if (!value.trim()) continue;
+    if (!value.trim() || /^\*+$/.test(word ?? "")) continue;
     let found: Filter | undefined | null;
     if (inner !== undefined) {
       const terms = parseTerms(inner, context, operator);
@@ -140,8 +146,13 @@ function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal
         context.addresses.map((address) => ({ [operator]: phrase(address) })),
       );
     } else {
-      found = condition(operator, value, context);
+      // Terms match anywhere in a word, so a wildcard only separates them.
+      const pieces = word && TEXTS.test(operator) ? word.split("*").filter(Boolean) : [value];
+      const all = pieces.map((piece) => condition(operator, piece, context));
+      found = all.every((it) => it !== undefined && it !== null) ? join("AND", all) : all[0];
     }
+    // Ordinary text, such as "check in: Monday".
+    if (found === undefined && gap) found = join("AND", [{ text: `${prefix}:` }, { text: phrase(value) }]);
     if (found === undefined) return { invalid: whole };
     if (found === null) return { invalid: whole, unsupported: operator };
     const term = minus ? { operator: "NOT", conditions: [found] } : found;

@@ -4,6 +4,7 @@ import { showDay, showView, turnPage, VIEWS } from "../calendar/route";
 import { today } from "../calendar/time";
 import { compose } from "../compose";
 import { holdKey } from "../compose/typeAhead";
+import { shortcutKey } from "../shared/keys";
 import { href, navigate } from "../shared/router";
 import { stored } from "../shared/stored";
 import { askSnooze } from "../snooze/dialog";
@@ -21,11 +22,12 @@ import {
 } from "./actions";
 import { type Area, area, t as areas, isOffered } from "./areas";
 import { undoLast } from "./changes";
-import { listing } from "./listing";
+import { listing, type Row } from "./listing";
 import { moveTarget } from "./MoveDialog";
 import { t } from "./messages";
+import { openRowMenu } from "./RowActions";
 import { MAX_EXPANDED, openThread } from "./thread";
-import { closeConversation, listHref, openThreadId, STARRED, searchHref } from "./view";
+import { closeConversation, isSplit, listHref, openThreadId, STARRED, searchHref } from "./view";
 
 /** Single keys can be turned off (WCAG 2.1.4). */
 export const shortcutChoice = stored("shortcuts", ["on", "off"]);
@@ -74,8 +76,21 @@ const stepMessage = (by: number) => (): void => {
   (at < 0 ? heads.at(by > 0 ? 0 : -1) : heads[at + by])?.focus();
 };
 
+/** A row's own email is not its newest in every order. */
+function newestOf(row: Row | undefined): Row["email"] | undefined {
+  const id = listing.value?.mailboxId;
+  return row?.emails.findLast(({ mailboxIds }) => id && mailboxIds[id]) ?? row?.email;
+}
+
+function showMenu(): void {
+  const [row, element] = [cursorRow(), document.querySelector(".list-row.is-cursor")];
+  if (!row || !element || (openThreadId.value && !isSplit.value)) return;
+  const { left, bottom } = element.getBoundingClientRect();
+  openRowMenu(row.threadId, element, { x: left, y: bottom });
+}
+
 const answer = (kind: "reply" | "replyAll" | "forward") => (): void => {
-  const email = openThread.value ? openThread.value.latest.value : cursorRow()?.email;
+  const email = openThread.value ? openThread.value.latest.value : newestOf(cursorRow());
   if (email) compose({ kind, emailId: email.id });
 };
 
@@ -175,6 +190,7 @@ const SHORTCUTS: Group[] = [
         () => t.markUnread,
         on((target) => mark(target, "unread")),
       ),
+      key(".", () => t.more, showMenu),
       key("z", () => t.undoLast, undoLast),
     ],
   },
@@ -245,7 +261,8 @@ export function onShortcut(event: KeyboardEvent): void {
   const hasModifier = event.metaKey || (!isSymbol && (event.ctrlKey || event.altKey));
   if (isTyping || event.defaultPrevented || document.querySelector("dialog:modal") || holdKey(event)) return;
   if (shortcutChoice.value === "off" || hasModifier || event.key === "Shift") return;
-  const pressed = Date.now() - prefix.at < SEQUENCE_MS ? `${prefix.key} ${event.key}` : event.key;
+  const latin = shortcutKey(event);
+  const pressed = Date.now() - prefix.at < SEQUENCE_MS ? `${prefix.key} ${latin}` : latin;
   const all = activeShortcuts().flatMap(({ shortcuts }) => shortcuts);
   const startsSequence = all.some(({ keys }) => keys.some((own) => own.startsWith(`${pressed} `)));
   prefix = { key: pressed, at: startsSequence ? Date.now() : 0 };

@@ -1,5 +1,6 @@
 import { computed, signal, untracked } from "@preact/signals";
-import { isDraft, isUnread, type Summary, shownIn, withThreads } from "./emails";
+import { likelyCopies } from "./copies";
+import { isDraft, isUnread, SENT_BY_PROPERTY, type Summary, shownIn, withThreads } from "./emails";
 import { Feed } from "./feed";
 import { listing, type Row } from "./listing";
 import { currentMailbox, openThreadId } from "./view";
@@ -9,8 +10,17 @@ export class OpenThread extends Feed<Summary[]> {
   /** The ids of the expanded emails. */
   readonly expanded = signal<ReadonlySet<string>>(new Set());
   readonly emails = computed(() => this.data.value && shownIn(currentMailbox.value, this.data.value));
+  /** The pairs of likely copies that have been or are being compared. False: they differ, or that is unknown. */
+  private readonly compared = signal<Record<string, boolean>>({});
+  /** The ids of the hidden copies, each with the id of the email that is shown for it. */
+  private readonly copies = computed(() => {
+    const likely = [...likelyCopies(this.emails.value ?? [])].slice(0, MAX_COPIES);
+    return new Map(likely.filter((pair) => this.compared.value[pair.join()] !== false));
+  });
+  /** What the user sees: each message once. Actions apply to `emails`. */
+  readonly messages = computed(() => this.emails.value?.filter(({ id }) => !this.copies.value.has(id)));
   /** The email that a reply answers. */
-  readonly latest = computed(() => this.emails.value?.findLast((email) => !isDraft(email)));
+  readonly latest = computed(() => this.messages.value?.findLast((email) => !isDraft(email)));
   private readonly known = new Set<string>();
   /** The email that a search found. */
   private readonly hit: string | undefined;
@@ -31,8 +41,25 @@ export class OpenThread extends Feed<Summary[]> {
     for (const { id } of fresh) this.known.add(id);
     const unread = fresh.filter(isUnread);
     const newest = fresh.filter((email) => [emails.at(-1)?.id, this.latest.value?.id, this.hit].includes(email.id));
-    this.expand([...unread.slice(-MAX_EXPANDED), ...newest], true);
+    const wanted = [...unread.slice(-MAX_EXPANDED), ...newest];
+    const originals = emails.filter(({ id }) => wanted.some((email) => this.copies.value.get(email.id) === id));
+    this.expand([...wanted, ...originals], true);
     return unread;
+  }
+
+  copiesOf(id: string): Summary[] {
+    return this.emails.value?.filter((email) => this.copies.value.get(email.id) === id) ?? [];
+  }
+
+  /** Compares the new likely copies with their originals, and shows those that differ. */
+  async confirmCopies(): Promise<void> {
+    for (const pair of this.copies.value) {
+      const key = pair.join();
+      if (key in this.compared.value) continue;
+      this.compared.value = { ...this.compared.value, [key]: true };
+      const isCopy = await import("./confirmCopy").then(({ confirmCopy }) => confirmCopy(pair)).catch(() => false);
+      this.compared.value = { ...this.compared.value, [key]: isCopy };
+    }
   }
 
   expand(emails: Summary[], isExpanded: boolean): void {
@@ -43,13 +70,15 @@ export class OpenThread extends Feed<Summary[]> {
   }
 
   protected async load(): Promise<{ data: Summary[]; state: string }> {
-    const { threads, state } = await withThreads(["Thread/get", { ids: [this.id] }]);
+    const { threads, state } = await withThreads([SENT_BY_PROPERTY], ["Thread/get", { ids: [this.id] }]);
     return { data: threads.get(this.id) ?? [], state };
   }
 }
 
 /** The number of emails that are expanded at once. Each costs a request. */
 export const MAX_EXPANDED = 50;
+/** The most copies that are hidden. Each costs two downloads. */
+const MAX_COPIES = 20;
 
 export const openThread = computed(() => {
   const id = openThreadId.value;

@@ -1,4 +1,5 @@
 // The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT, #/settings/PAGE and #/recover.
+// A list also takes `unread=1` and `sort=ORDER`.
 
 import { computed, signal } from "@preact/signals";
 import { identities } from "../compose/identities";
@@ -8,6 +9,7 @@ import { href, navigate, route } from "../shared/router";
 import { me } from "../shared/session";
 import { media } from "../shared/theme";
 import { findRole, isRole, labelOf, mailboxes, mailboxOf, nameOf, pathOf } from "./mailboxes";
+import { parseOrder } from "./order";
 import { parseSearch, type Search } from "./search";
 
 /** Whether the list and the conversation are side by side. The same width as in mail.css. */
@@ -42,6 +44,11 @@ export const openThreadId = computed(() => {
   return path[0] === "mailbox" ? path[2] : path[0] === "search" ? path[1] : undefined;
 });
 
+export const isUnreadOnly = computed(() => route.value.query.has("unread"));
+export const order = computed(() => parseOrder(route.value.query.get("sort")));
+/** Whether the list shows recipients instead of senders. */
+export const isOutgoing = computed(() => ["sent", "drafts"].includes(currentMailbox.value?.role ?? ""));
+
 /** Trash and Junk. */
 export const isDiscarded = (mailbox: Mailbox | undefined): boolean =>
   mailbox?.role === "trash" || mailbox?.role === "junk";
@@ -68,9 +75,10 @@ export const STARRED = "is:starred";
 export const searchHref = (text: string): string => href(["search"], { q: text });
 
 /** The present list, with this conversation open or with none. */
-export function listHref(threadId?: string): string {
+export function listHref(threadId?: string, { unreadOnly = isUnreadOnly.value, sort = order.value } = {}): string {
   const list = searchText.value === undefined ? ["mailbox", route.value.path[1] ?? home.value] : ["search"];
-  return href(threadId ? [...list, threadId] : list, { q: searchText.value });
+  const options = { q: searchText.value, unread: unreadOnly ? "1" : "", sort: sort === "newest" ? "" : sort };
+  return href(threadId ? [...list, threadId] : list, options);
 }
 
 export function closeConversation(): void {

@@ -26,7 +26,7 @@ function show(sheets: Sheet[]): HTMLElement {
 /** Unlike the browser's own command, this waits for the images of collapsed messages. */
 export async function printConversation(): Promise<void> {
   const thread = openThread.value;
-  const sheets = await loadSheets(thread?.emails.value ?? []);
+  const sheets = await loadSheets(thread?.messages.value ?? []);
   if (thread !== openThread.value) return;
   const hosts = [...show(sheets).querySelectorAll(".printout-html")];
   const images = hosts.flatMap((host) => [...(host.shadowRoot?.querySelectorAll("img") ?? [])]);
@@ -35,7 +35,7 @@ export async function printConversation(): Promise<void> {
 }
 
 addEventListener("beforeprint", () => {
-  const emails = openThread.value?.emails.value;
+  const emails = openThread.value?.messages.value;
   try {
     if (!root && emails?.length) show(loadSheetsNow(emails));
   } catch (error) {

@@ -1,6 +1,7 @@
 import { X } from "lucide-preact";
 import type { JSX } from "preact";
 import { LazyDefaultReminder } from "../calendar";
+import { densityChoice } from "../mail/density";
 import { Notifications } from "../notifications/Notifications";
 import { IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
@@ -40,6 +41,16 @@ export function General(): JSX.Element {
                 value={themeChoice.value}
                 options={optionsOf(t.themes)}
                 onChange={(theme) => update({ theme })}
+              />
+            )}
+          </Field>
+          <Field label={t.density}>
+            {(field) => (
+              <Choice
+                {...field}
+                value={densityChoice.value}
+                options={optionsOf(t.densities)}
+                onChange={(density) => update({ density })}
               />
             )}
           </Field>

@@ -20,6 +20,8 @@ export const t = messages(
     appearance: "Appearance",
     language: "Language",
     browserLanguage: "Same as the browser",
+    density: "Message list",
+    densities: { comfortable: "Comfortable", compact: "Compact" },
     theme: "Theme",
     themes: {
       auto: "Same as the system",
@@ -78,6 +80,8 @@ export const t = messages(
     appearance: "Aspetto",
     language: "Lingua",
     browserLanguage: "Come il browser",
+    density: "Elenco dei messaggi",
+    densities: { comfortable: "Normale", compact: "Compatto" },
     theme: "Tema",
     themes: {
       auto: "Come il sistema",

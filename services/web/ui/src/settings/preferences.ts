@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import { call, set } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse } from "../jmap/types";
+import { DENSITIES, type Density, densityChoice } from "../mail/density";
 import { type Language, languageChoice } from "../shared/i18n";
 import { themeChoice } from "../shared/theme";
 
@@ -10,6 +11,7 @@ export interface Preferences {
   /** Null until the user chooses: this browser's last choice applies. */
   language: Language | "auto" | null;
   theme: "auto" | "light" | "dark" | null;
+  density: Density | null;
   /** How long the server holds a sent message, so that it can be undone. */
   undoSeconds: number;
   format: "html" | "text";
@@ -25,6 +27,7 @@ function parse(given: Record<string, unknown>): Preferences {
   return {
     language: (["auto", "en", "it"] as const).find((value) => value === given.language) ?? null,
     theme: (["auto", "light", "dark"] as const).find((value) => value === given.theme) ?? null,
+    density: DENSITIES.find((value) => value === given.density) ?? null,
     undoSeconds: UNDO_SECONDS.find((value) => value === given.undoSeconds) ?? 10,
     format: given.format === "text" ? "text" : "html",
     imageSenders: senders.filter((sender) => typeof sender === "string"),
@@ -38,6 +41,7 @@ let updates = 0;
 function adopt(next: Preferences): void {
   preferences.value = next;
   if (next.language) languageChoice.value = next.language;
+  if (next.density) densityChoice.value = next.density;
   if (next.theme) themeChoice.value = next.theme;
 }
 

@@ -2,11 +2,29 @@
 import { FolderLock, User, Users } from "lucide-preact";
 import type { JSX } from "preact";
 import { accountHref, openShared, sharedAccounts, sharedId } from "../jmap/accounts";
+import { session } from "../jmap/client";
+import { mailboxes } from "../mail/mailboxes";
+import { t as mail } from "../mail/messages";
 import { currentMailbox } from "../mail/view";
+import { count } from "../shared/format";
 import { Empty } from "../shared/Status";
 import { t } from "./messages";
 import { may } from "./rights";
+import { unreadCounts, unreadIn } from "./unread";
 import "./sharing.css";
+
+function UnreadCount({ id = session().ownId }: { id: string | undefined }): JSX.Element | null {
+  const unread = id === session().accountId ? unreadIn(mailboxes.value) : unreadCounts.value[id];
+  if (!unread) return null;
+  return (
+    <>
+      <span class="folder-count" aria-hidden>
+        {count(unread)}
+      </span>
+      <span class="visually-hidden">, {mail.unreadCount(unread)}</span>
+    </>
+  );
+}
 
 export function AccountList(): JSX.Element | null {
   if (sharedAccounts.value.length === 0 && !sharedId) return null;
@@ -26,6 +44,7 @@ export function AccountList(): JSX.Element | null {
           <a class="row" href={href} title={name} aria-current={id === sharedId} draggable={false}>
             <Icon size={16} aria-hidden />
             <bdi class="truncate">{name}</bdi>
+            <UnreadCount id={id} />
           </a>
         </li>
       ))}

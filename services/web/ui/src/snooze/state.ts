@@ -4,8 +4,8 @@ import { batch, call, ref } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { Email, GetResponse } from "../jmap/types";
 import { FILED } from "../mail/emails";
-import { NEWEST_FIRST } from "../mail/listing";
 import { isSnoozed, mailboxes } from "../mail/mailboxes";
+import { NEWEST_FIRST } from "../mail/order";
 import { currentMailbox } from "../mail/view";
 
 const PROPERTIES = [...FILED, "threadId", "from", "subject"] as const;
