@@ -74,7 +74,8 @@ for (const size of [192, 512]) {
   const src = await asset(`icon-${size}.png`, await readFile(`src/shared/icon-${size}.png`));
   for (const purpose of ["any", "maskable"]) icons.push({ src, sizes: `${size}x${size}`, type: "image/png", purpose });
 }
-const app = { id: "/", name: TITLES.mail, start_url: "/", scope: "/", display: "standalone", icons };
+const protocol_handlers = [{ protocol: "mailto", url: "/#/mailbox/inbox?mailto=%s" }];
+const app = { id: "/", name: TITLES.mail, start_url: "/", scope: "/", display: "standalone", icons, protocol_handlers };
 const manifest = await asset("mail.webmanifest", JSON.stringify(app));
 const installable = `<link rel="manifest" href="${manifest}">\n<link rel="apple-touch-icon" href="${icons[0].src}">`;
 await build({

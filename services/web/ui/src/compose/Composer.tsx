@@ -1,19 +1,19 @@
-import { ChevronUp, CircleAlert, Maximize2, Minimize2, Minus, X } from "lucide-preact";
+import { ChevronUp, CircleAlert, Maximize2, Minimize2, Minus, SquareArrowOutUpRight, X } from "lucide-preact";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../shared/Button";
 import { isPhone } from "../shared/theme";
 import { ComposerForm } from "./ComposerForm";
 import type { Draft } from "./Draft";
-import { close, expanded, focusRequests } from "./drafts";
+import { close, expanded, focusRequests, popOut } from "./drafts";
 import { t } from "./messages";
 import { hasOnlyFiles, isEmbeddable } from "./paste";
 import { typeHeldKeys } from "./typeAhead";
 
 const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") ?? false;
 
-/** A draft's window. */
-export function Composer({ draft }: { draft: Draft }): JSX.Element {
+/** A draft's window, in the dock or below the message that it answers. */
+export function Composer({ draft, isInline }: { draft: Draft; isInline?: boolean }): JSX.Element {
   const root = useRef<HTMLElement>(null);
   const [isLarge, setLarge] = useState(false);
   const [dropping, setDropping] = useState<"attach" | "embed" | false>(false);
@@ -27,7 +27,8 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
     const first = draft.content.value.to.length ? ".compose-body" : ".recipient-field input";
     const target = root.current?.querySelector<HTMLElement>(first);
     if (target instanceof HTMLTextAreaElement) target.setSelectionRange(0, 0);
-    target?.focus();
+    target?.focus({ preventScroll: isInline });
+    if (isInline) root.current?.scrollIntoView({ block: "nearest" });
     // The editor ignores changes until it has observed its first content.
     queueMicrotask(typeHeldKeys);
   }, [isExpanded, focusRequests.value]);
@@ -51,12 +52,12 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
     draft.attach([...files]);
   }
 
-  const shape = isExpanded ? (isLarge ? "expanded large" : "expanded") : "minimised";
+  const shape = isInline ? "expanded inline" : isExpanded ? (isLarge ? "expanded large" : "expanded") : "minimised";
   return (
     <section
       ref={root}
       class={`composer ${shape} ${dropping ? "dropping" : ""}`}
-      role="dialog"
+      role={isInline ? "region" : "dialog"}
       aria-label={title}
       data-drop-hint={dropping === "embed" ? t.dropInText : t.dropHere}
       onKeyDown={onKeyDown}
@@ -90,7 +91,8 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
             expanded.value = isExpanded ? null : draft;
           }}
         />
-        {isExpanded && !isPhone.value && (
+        {isInline && <IconButton icon={SquareArrowOutUpRight} label={t.popOut} onClick={() => popOut(draft)} />}
+        {isExpanded && !isInline && !isPhone.value && (
           <IconButton
             icon={isLarge ? Minimize2 : Maximize2}
             label={isLarge ? t.smaller : t.larger}

@@ -1,18 +1,33 @@
+import { effect } from "@preact/signals";
 import type { JSX } from "preact";
 import { Composer } from "./Composer";
-import { entries } from "./drafts";
+import { anchored, entries, expanded } from "./drafts";
+import { inline } from "./ReplySlot";
 import "./back";
 import "./compose.css";
 
 export { closeAll, open, recover } from "./drafts";
 
-/** The open composers, along the bottom of the window. */
+/** A reply whose conversation is closed waits in the dock, so that it does not cover the next one. */
+function minimise(): void {
+  expanded.value = null;
+}
+
+effect(() => {
+  const { draft, emailId } = anchored.value ?? {};
+  const view = draft && <Composer key={draft.writer} draft={draft} isInline />;
+  inline.value = view && emailId ? { emailId, view, onLeave: minimise } : null;
+});
+
+/** The other open composers, along the bottom of the window. */
 export function Dock(): JSX.Element {
   return (
     <div class="dock">
-      {entries.value.map(({ draft }) => (
-        <Composer key={draft.writer} draft={draft} />
-      ))}
+      {entries.value
+        .filter(({ draft }) => draft !== anchored.value?.draft)
+        .map(({ draft }) => (
+          <Composer key={draft.writer} draft={draft} />
+        ))}
     </div>
   );
 }

@@ -1,4 +1,14 @@
-import { Bold, Italic, Link, List, ListOrdered, RemoveFormatting, TextQuote, Underline } from "lucide-preact";
+import {
+  Bold,
+  ImagePlus,
+  Italic,
+  Link,
+  List,
+  ListOrdered,
+  RemoveFormatting,
+  TextQuote,
+  Underline,
+} from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type Squire from "squire-rte";
@@ -8,6 +18,7 @@ import { Field } from "../shared/Field";
 import { Form } from "../shared/Form";
 import { isValid } from "./addresses";
 import { t } from "./messages";
+import { TextMenus } from "./TextMenus";
 
 const FORMATS = [
   { name: "bold", icon: Bold, tag: "B", on: "bold", off: "removeBold" },
@@ -25,13 +36,18 @@ function linkTarget(text: string): string {
   throw new Error(t.linkWrong);
 }
 
-/** The buttons of a rich text editor. They are one tab stop; the arrow keys move between them. */
-export function FormatBar({ editor }: { editor: Squire }): JSX.Element {
+/** The buttons of a rich text editor. The arrow keys move between them. */
+export function FormatBar({ editor, onImages }: { editor: Squire; onImages: (files: File[]) => void }): JSX.Element {
   const [, setRound] = useState(0);
   const [isLinking, setLinking] = useState(false);
   const [link, setLink] = useState<{ url: string; range: Range }>();
   useEffect(() => {
     for (const event of ["pathChange", "input"]) editor.addEventListener(event, () => setRound((old) => old + 1));
+    // On a Mac, Ctrl+K deletes the rest of the line.
+    editor.setKeyHandler(/Mac|iP/.test(navigator.platform) ? "Meta-k" : "Ctrl-k", (_, event) => {
+      event.preventDefault();
+      setLinking(true);
+    });
   }, [editor]);
   // The editor can take the focus only after the dialog has closed.
   useEffect(() => {
@@ -45,6 +61,16 @@ export function FormatBar({ editor }: { editor: Squire }): JSX.Element {
     const all = [...(event.currentTarget as Element).querySelectorAll("button")];
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
     if (step) all.at((all.indexOf(event.target as HTMLButtonElement) + step) % all.length)?.focus();
+  }
+
+  function pickImages(): void {
+    const picker = Object.assign(document.createElement("input"), { type: "file", multiple: true });
+    picker.accept = "image/png,image/jpeg,image/gif,image/webp";
+    picker.onchange = () => {
+      editor.focus();
+      onImages([...(picker.files ?? [])]);
+    };
+    picker.click();
   }
 
   const isLink = editor.hasFormat("A");
@@ -67,6 +93,8 @@ export function FormatBar({ editor }: { editor: Squire }): JSX.Element {
             onClick={() => editor[editor.hasFormat(tag) ? off : on]().focus()}
           />
         ))}
+        <TextMenus editor={editor} />
+        <IconButton icon={ImagePlus} label={t.insertImage} tabIndex={-1} onClick={pickImages} />
         <IconButton
           icon={Link}
           label={t.link}

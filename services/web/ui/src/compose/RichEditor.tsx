@@ -1,9 +1,13 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import Squire from "squire-rte";
+import { errorText } from "../shared/http";
+import { Notice } from "../shared/Status";
 import { FormatBar } from "./FormatBar";
 import { sanitise } from "./html";
-import { dataFile, hasOnlyFiles, withTableStyles } from "./paste";
+import { logoOf } from "./logo";
+import { t } from "./messages";
+import { dataFile, hasOnlyFiles, isEmbeddable, withTableStyles } from "./paste";
 import { keepIndent } from "./text";
 import "./editor.css";
 
@@ -13,7 +17,8 @@ interface Props {
   html: string;
   /** The address of the image with this Content-ID. */
   imageUrl?: (cid: string) => string | undefined;
-  /** Takes pasted and dropped images, and returns the Content-ID of each that it accepts. */
+  /** Takes pasted and dropped images, and returns the Content-ID of each that it accepts. Without it, they are
+   * scaled down and become data URLs. */
   embed?: (files: File[]) => (string | undefined)[];
   onInput: (html: string) => void;
 }
@@ -27,14 +32,27 @@ export function RichEditor(props: Props): JSX.Element {
   const shown = useRef({ given: "", own: "" });
   const squire = useRef<Squire>(null);
   const [editor, setEditor] = useState<Squire>();
+  const [problem, setProblem] = useState<string>();
 
   useLayoutEffect(() => {
     if (!root.current) return;
+    let hasLostImage = false;
     const created = new Squire(root.current, {
       blockAttributes: { dir: "auto" },
       undo: { documentSizeThreshold: 100_000, undoLimit: 50 },
       sanitizeToDOMFragment: (html) => {
-        const fragment = sanitise(html, (cid) => latest.current.imageUrl?.(cid));
+        hasLostImage = false;
+        const fragment = sanitise(
+          html,
+          (cid) => latest.current.imageUrl?.(cid),
+          () => {
+            hasLostImage = true;
+          },
+        );
+        // The editor finds the colour that it replaces by this class.
+        for (const span of fragment.querySelectorAll("span")) {
+          if (span.style.length === 1 && span.style.color) span.className = "color";
+        }
         return document.importNode(fragment, true);
       },
     });
@@ -45,6 +63,8 @@ export function RichEditor(props: Props): JSX.Element {
       latest.current.onInput(html);
     });
     created.addEventListener("willPaste", (event: Event) => {
+      setProblem(hasLostImage ? t.imageNotPasted : undefined);
+      hasLostImage = false;
       const { embed, imageUrl } = latest.current;
       const { fragment } = (event as CustomEvent<{ fragment: DocumentFragment }>).detail;
       for (const image of embed ? fragment.querySelectorAll("img") : []) {
@@ -64,7 +84,18 @@ export function RichEditor(props: Props): JSX.Element {
     shown.current = { given: props.html, own: squire.current.setHTML(props.html).getHTML() };
   }, [props.html]);
 
+  async function insertLogos(files: File[]): Promise<void> {
+    for (const file of files) {
+      const { url, width } = await logoOf(file);
+      editor?.saveUndoState().insertImage(url, { alt: "", width: String(width) });
+    }
+  }
+
   function insertImages(files: File[]): void {
+    const other = files.find((file) => !isEmbeddable(file));
+    setProblem(other && t.notImage(other.name));
+    if (other) return;
+    if (!props.embed) insertLogos(files).catch((error) => setProblem(errorText(error)));
     for (const [at, cid] of (props.embed?.(files) ?? []).entries()) {
       const attributes = { "data-cid": cid ?? "", alt: files[at]?.name ?? "", style: "max-width: 100%" };
       if (cid) editor?.saveUndoState().insertImage(props.imageUrl?.(cid) ?? "", attributes);
@@ -75,7 +106,7 @@ export function RichEditor(props: Props): JSX.Element {
     const data = event.clipboardData;
     if (!data || !root.current?.contains(event.target as Node)) return;
     const [text, html] = [data.getData("text/plain"), data.getData("text/html")];
-    if (props.embed && hasOnlyFiles(data)) insertImages([...data.files]);
+    if (hasOnlyFiles(data)) insertImages([...data.files]);
     else if (/<table\b/i.test(html)) editor?.insertHTML(withTableStyles(html), true);
     else if (!html && keepIndent(text) !== text)
       editor?.insertPlainText(keepIndent(text).replace(/\r\n?/g, "\n"), true);
@@ -86,7 +117,7 @@ export function RichEditor(props: Props): JSX.Element {
 
   function onDrop(event: DragEvent): void {
     const files = [...(event.dataTransfer?.files ?? [])];
-    if (!props.embed || !files.length) return;
+    if (!files.length) return;
     event.preventDefault();
     event.stopPropagation();
     const caret = document.caretPositionFromPoint?.(event.clientX, event.clientY);
@@ -102,7 +133,8 @@ export function RichEditor(props: Props): JSX.Element {
     <div class="rich-editor" onPasteCapture={onPaste} onDropCapture={onDrop}>
       {/* biome-ignore lint/a11y/useSemanticElements: no element edits rich text */}
       <div ref={root} class="compose-body" role="textbox" aria-multiline aria-label={props.label} tabIndex={0} />
-      {editor && <FormatBar editor={editor} />}
+      {problem && <Notice tone="warning">{problem}</Notice>}
+      {editor && <FormatBar editor={editor} onImages={insertImages} />}
     </div>
   );
 }

@@ -1,4 +1,6 @@
 // Sanitising removes style sheets and background images, which a text colour may depend on.
+import { isThemeColour } from "./themeColours";
+
 let canvas: CanvasRenderingContext2D | null | undefined;
 
 /** From 0 for black to 255 for white. Undefined if the colour is invalid or mostly transparent. */
@@ -22,6 +24,23 @@ function background(element: HTMLElement | null): number {
   if (!element) return 255;
   const legacy = element.matches("table, thead, tbody, tfoot, tr, td, th") ? element.getAttribute("bgcolor") : null;
   return brightness(element.style.backgroundColor) ?? brightness(legacy) ?? background(element.parentElement);
+}
+
+/** Removes the colours of web mail's own themes, and a white background on the white page. */
+export function dropThemeColours(root: DocumentFragment): void {
+  for (const element of root.querySelectorAll<HTMLElement>("[style]")) {
+    const { style } = element;
+    for (const name of Array.from(style)) {
+      if (name.endsWith("color") && isThemeColour(style.getPropertyValue(name))) style.removeProperty(name);
+    }
+    if (
+      style.backgroundColor === "rgb(255, 255, 255)" &&
+      !element.hasAttribute("bgcolor") &&
+      background(element.parentElement) === 255
+    ) {
+      style.removeProperty("background-color");
+    }
+  }
 }
 
 const MIN_DIFFERENCE = 50;

@@ -1,9 +1,10 @@
 // The open composers.
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { isTemporary, session } from "../jmap/client";
 import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
 import { hasEnded, onNews } from "../shared/session";
+import { isPhone } from "../shared/theme";
 import type { Snapshot } from "./content";
 import { Draft } from "./Draft";
 import { knownIdentities } from "./identities";
@@ -12,6 +13,7 @@ import { claim, localCopies, readCopy } from "./local";
 import { confirmLoss, LOGOUT_WAIT_MS } from "./logout";
 import { t } from "./messages";
 import { earlierReply, prepare } from "./prepare";
+import { slots } from "./ReplySlot";
 import { deliver, send } from "./send";
 import type { Timing } from "./submit";
 
@@ -25,6 +27,20 @@ interface Entry {
 export const entries = signal<Entry[]>([]);
 /** The others are minimised. */
 export const expanded = signal<Draft | null>(null);
+
+/** The email below which each reply or forward is shown, unless the user has moved it to the dock. */
+const anchors = signal(new Map<Draft, string>());
+
+/** The expanded draft, if its email is on the screen. */
+export const anchored = computed(() => {
+  const draft = expanded.value;
+  const emailId = draft && anchors.value.get(draft);
+  return draft && emailId && !isPhone.value && slots.value.includes(emailId) ? { draft, emailId } : null;
+});
+
+export function popOut(draft: Draft): void {
+  anchors.value = new Map([...anchors.value].filter(([other]) => other !== draft));
+}
 
 /** Counts the requests to focus the expanded composer. */
 export const focusRequests = signal(0);
@@ -60,6 +76,7 @@ function remove(draft: Draft): void {
   entry?.release();
   entries.value = entries.value.filter((other) => other !== entry);
   if (expanded.value === draft) expanded.value = null;
+  popOut(draft);
   if (!expanded.value && hasFocus && entry?.opener instanceof HTMLElement) entry.opener.focus();
 }
 
@@ -71,17 +88,19 @@ async function unsentReply(emailId: string): Promise<Draft | string | undefined>
   return drafts.length ? drafts.find((draft) => draft.sending.value === "no") : draftId;
 }
 
-function show(draft: Draft): void {
+function show(draft: Draft, anchor: string | undefined): void {
+  if (anchor) anchors.value = new Map(anchors.value).set(draft, anchor);
   expanded.value = draft;
   focusRequests.value++;
 }
 
-export async function open(request: ComposeRequest): Promise<void> {
+export async function open(request: ComposeRequest, below?: string): Promise<void> {
+  const anchor = request.kind === "new" || request.kind === "draft" ? below : request.emailId;
   const earlier =
     request.kind !== "new" && request.kind.startsWith("reply") ? await unsentReply(request.emailId) : null;
   if (earlier) {
     toast({ text: t.replyReopened });
-    return earlier instanceof Draft ? show(earlier) : open({ kind: "draft", emailId: earlier });
+    return earlier instanceof Draft ? show(earlier, anchor) : open({ kind: "draft", emailId: earlier }, anchor);
   }
   const isOpen = ({ draft }: Entry): boolean => request.kind === "draft" && draft.emailId === request.emailId;
   let draft = entries.value.find(isOpen)?.draft ?? null;
@@ -90,7 +109,7 @@ export async function open(request: ComposeRequest): Promise<void> {
     draft = entryOf(snapshot.messageId)?.draft ?? (await add(snapshot.messageId, snapshot));
   }
   draft ??= entries.value.find(isOpen)?.draft ?? null;
-  if (draft) show(draft);
+  if (draft) show(draft, anchor);
   else toast({ text: t.inOtherTab });
 }
 

@@ -1,12 +1,13 @@
 // HTML bodies: what may enter the editor, and what leaves it.
 import DOMPurify from "dompurify";
-import { dropUnreadableColours } from "./colours";
+import { dropThemeColours, dropUnreadableColours } from "./colours";
+import { isRemote, placeholder } from "./remote";
 import { quoteText } from "./text";
 
 const TAGS = `a b blockquote br caption code col colgroup dd div dl dt em font h1 h2 h3 h4 h5 h6 hr i img li ol p pre s
   small span strike strong sub sup table tbody td tfoot th thead tr u ul`;
-const ATTRIBUTES = `align alt bgcolor border cellpadding cellspacing color colspan data-cid data-part dir face height href
-  rowspan size src start style title valign width`;
+const ATTRIBUTES = `align alt bgcolor border cellpadding cellspacing color colspan data-cid data-part data-remote dir face
+  height href rowspan size src start style title valign width`;
 /** Nothing that positions, hides or loads. */
 const STYLES =
   /^(?:color|background-color|(?:font|text|padding|margin|border|list-style)(?:-.*)?|line-height|vertical-align|white-space.*|(?:max-)?width|height|direction)$/;
@@ -25,9 +26,14 @@ function restrictStyle({ style }: HTMLElement): void {
 
 /**
  * Sanitises HTML from any source. The result belongs to an inert document.
- * An image stays if it is embedded, or if `imageUrl` knows its Content-ID.
+ * An image stays if it is embedded, or if `imageUrl` knows its Content-ID. An `https:` image becomes a placeholder
+ * until `exportHtml`. `onLost` is called for any other.
  */
-export function sanitise(html: string, imageUrl: (cid: string) => string | undefined): DocumentFragment {
+export function sanitise(
+  html: string,
+  imageUrl: (cid: string) => string | undefined,
+  onLost?: () => void,
+): DocumentFragment {
   const clean = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: TAGS.split(/\s+/),
     ALLOWED_ATTR: ATTRIBUTES.split(/\s+/),
@@ -43,6 +49,7 @@ export function sanitise(html: string, imageUrl: (cid: string) => string | undef
     // Drops the declarations that this browser could not parse.
     element.setAttribute("style", element.style.cssText);
   }
+  dropThemeColours(fragment);
   dropUnreadableColours(fragment);
   for (const link of fragment.querySelectorAll("a")) {
     if (!/^(?:https?|mailto|tel):/i.test(link.getAttribute("href") ?? "")) link.removeAttribute("href");
@@ -51,11 +58,19 @@ export function sanitise(html: string, imageUrl: (cid: string) => string | undef
     const source = image.getAttribute("src") ?? "";
     const cid = image.dataset.cid ?? (/^cid:/i.test(source) ? decodeCid(source.slice(4)) : undefined);
     const url = cid && imageUrl(cid);
+    const remote = image.dataset.remote ?? source.trim();
     image.alt ||= "";
+    delete image.dataset.remote;
     if (url) {
       image.dataset.cid = cid;
       image.setAttribute("src", url);
-    } else if (!/^data:image\/(?:png|jpeg|gif|webp);/i.test(source)) image.replaceWith(image.alt);
+    } else if (!cid && isRemote(remote)) {
+      image.dataset.remote = remote;
+      image.setAttribute("src", placeholder(image.getAttribute("width"), image.getAttribute("height")));
+    } else if (!/^data:image\/(?:png|jpeg|gif|webp);/i.test(source)) {
+      image.replaceWith(image.alt);
+      onLost?.();
+    }
   }
   return fragment;
 }
@@ -85,10 +100,12 @@ export function exportHtml(html: string, attached?: Set<string | null>): { html:
   for (const image of root.querySelectorAll<HTMLElement>("img[data-cid]")) {
     if (attached && !attached.has(image.dataset.cid ?? "")) image.remove();
   }
+  for (const image of root.querySelectorAll<HTMLElement>("img[data-remote]")) {
+    image.setAttribute("src", image.dataset.remote ?? "");
+  }
   const cids = new Set(Array.from(root.querySelectorAll("img"), (image) => image.dataset.cid ?? ""));
-  for (const element of root.querySelectorAll("[data-cid], [data-part]")) {
-    element.removeAttribute("data-cid");
-    element.removeAttribute("data-part");
+  for (const element of root.querySelectorAll("[data-cid], [data-part], [data-remote]")) {
+    for (const name of ["data-cid", "data-part", "data-remote"]) element.removeAttribute(name);
   }
   for (const quote of root.querySelectorAll("blockquote")) {
     quote.setAttribute("type", "cite");

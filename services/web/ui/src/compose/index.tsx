@@ -3,9 +3,12 @@ import { signal } from "@preact/signals";
 import type { ComponentType, JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Address } from "../jmap/types";
+import { loadPreferences } from "../settings/preferences";
 import { toastError } from "../shared/overlays";
+import { href, navigate, type Route, route } from "../shared/router";
 import { beforeLogout } from "../shared/session";
 import { localCopies } from "./local";
+import { parseMailto } from "./mailtoUrl";
 import { holdKeys } from "./typeAhead";
 
 export type ComposeRequest =
@@ -33,11 +36,23 @@ export function compose(request: ComposeRequest): void {
 
 beforeLogout.add(() => loaded?.closeAll());
 
+/** Opens the link that the browser has passed to web mail as its handler. A reload does not open it again. */
+function followMailto({ path, query }: Route): void {
+  const request = parseMailto(query.get("mailto") ?? "");
+  if (!request) return;
+  navigate(href(path), { replace: true });
+  // They have the user's choice of plain or rich text.
+  void loadPreferences()
+    .catch(() => undefined)
+    .then(() => compose(request));
+}
+
 /** A browser does not repeat a failed import, so the composer loads soon after the mailbox, while the server answers. */
 const PRELOAD_MS = 3000;
 
 /** Renders the open composers, and reopens the drafts that a closed tab had not saved. Needs the JMAP session. */
 export function Composers(): JSX.Element | null {
+  useEffect(() => route.subscribe(followMailto), []);
   useEffect(() => {
     const start = (): Promise<void> => load().then(({ recover }) => recover());
     const timer = setTimeout(() => start().catch(() => undefined), localCopies().length ? 0 : PRELOAD_MS);

@@ -31,7 +31,22 @@ async function fetchOriginal({ kind, emailId }: Exclude<ComposeRequest, { kind: 
   const given = { ids: [emailId], properties: PROPERTIES, bodyProperties: PART_PROPERTIES, fetchTextBodyValues: true };
   const [email] = (await call<GetResponse<Original>>("Email/get", kind === "draft" ? inOwn(given) : given)).list;
   if (!email) throw new Error(t.gone);
-  return email;
+  if (!email.hasRemoteImages) return email;
+  const wanted = { ids: [emailId], properties: ["safeHtmlWithImages"] };
+  const found = await call<GetResponse<{ id: string; safeHtmlWithImages: string }>>(
+    "Email/get",
+    kind === "draft" ? inOwn(wanted) : wanted,
+  ).catch((error) => {
+    // A process of the previous release does not know the property.
+    if (!(error instanceof JmapError && error.failure.type === "invalidArguments")) throw error;
+  });
+  return { ...email, safeHtml: found?.list[0]?.safeHtmlWithImages ?? email.safeHtml };
+}
+
+/** Whether a forward lacks remote images: those without TLS, backgrounds, or all in plain text. */
+function losesImages({ hasRemoteImages, safeHtml }: Original, format: Content["format"]): boolean {
+  const keepsAll = format === "html" && safeHtml.includes(' src="https:') && !/ src="http:|url\(/.test(safeHtml);
+  return hasRemoteImages && !keepsAll;
 }
 
 /** The identities that reach nobody else. During an upgrade the server may not tell, and all count. */
@@ -180,7 +195,7 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
       ...forward,
       body: firstBody(identity, format, forwarded(email, format)),
       attachments: await ownFiles(attachmentsOf(email, format)),
-      original: email.hasRemoteImages ? await asAttachment(email) : undefined,
+      original: losesImages(email, format) ? await asAttachment(email) : undefined,
     });
   }
   const list = request.kind === "replyList" && listAddress(email);

@@ -4,7 +4,7 @@ import { fieldsToInput, fromLocalInput } from "./localTime";
 import { t } from "./messages";
 
 /** The server's `maxDelayedSend`. */
-const MAX_DELAY_MS = 7 * 86_400_000;
+const MAX_DELAY_MS = 30 * 86_400_000;
 
 /** Asks when to send, and proposes tomorrow morning. */
 export function askSendTime(then: (at: number) => void): void {

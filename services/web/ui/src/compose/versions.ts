@@ -4,6 +4,7 @@ import type { Address, Email, GetResponse, SetResponse } from "../jmap/types";
 import { ownMailboxId } from "../mail/mailboxes";
 import { isValid } from "./addresses";
 import type { Attachment, Content, Snapshot } from "./content";
+import { withImageParts } from "./dataImages";
 import { exportHtml, htmlToText } from "./html";
 import { identityOf } from "./identities";
 import { utcDate } from "./localTime";
@@ -59,7 +60,7 @@ export interface Version {
 
 export async function createVersion({ messageId, writer, content }: Snapshot, date: number): Promise<Version> {
   const identity = identityOf(content.identityId);
-  const { parts, attached } = bodyOf(content);
+  const { parts, attached } = bodyOf(await withImageParts(content, identity.email));
   const draft = {
     mailboxIds: { [await ownMailboxId("drafts")]: true },
     keywords: { $draft: true, $seen: true },

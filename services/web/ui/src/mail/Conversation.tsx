@@ -12,6 +12,7 @@ import {
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { compose } from "../compose";
+import { inline, ReplySlot } from "../compose/ReplySlot";
 import { printConversation } from "../print";
 import { Button, IconButton } from "../shared/Button";
 import { common } from "../shared/messages";
@@ -21,6 +22,7 @@ import { mayChange } from "../sharing/rights";
 import { ActionButtons } from "./ActionButtons";
 import { openTarget } from "./actions";
 import { change } from "./changes";
+import { isDraft } from "./emails";
 import { Message } from "./Message";
 import { t } from "./messages";
 import { MAX_EXPANDED, type OpenThread } from "./thread";
@@ -48,7 +50,8 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
     if (!isInList) scroller.current?.focus();
   }, [Boolean(target)]);
 
-  const all = emails ?? [];
+  // The saved versions of the reply would repeat it.
+  const all = (emails ?? []).filter((email) => !inline.value || !isDraft(email));
   // Between the first message and the one before the first expanded message.
   const firstExpanded = all.findIndex(({ id }, at) => at > 0 && expanded.has(id));
   const hidden = showsAll ? 0 : (firstExpanded < 0 ? all.length : firstExpanded) - 2;
@@ -112,8 +115,9 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
                 thread.expand([email], !expanded.has(email.id));
               }}
             />,
+            <ReplySlot key={`reply ${email.id}`} emailId={email.id} />,
           ])}
-          {latest && (
+          {latest && inline.value?.emailId !== latest.id && (
             <div class="answers">
               <Button icon={Reply} onClick={() => compose({ kind: "reply", emailId: latest.id })}>
                 {t.reply}

@@ -47,8 +47,23 @@ export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): J
   }, []);
 
   useLayoutEffect(() => {
-    const styles = page && isDark.value ? darken(page) : undefined;
-    return () => styles?.undo();
+    let styles = page && isDark.value ? darken(page) : undefined;
+    if (!page || !styles) return;
+    let request = 0;
+    // The clipboard gets the author's colours, not the theme's.
+    const onCopy = (): void => {
+      styles?.undo();
+      cancelAnimationFrame(request);
+      request = requestAnimationFrame(() => {
+        styles = darken(page);
+      });
+    };
+    page.addEventListener("copy", onCopy);
+    return () => {
+      page.removeEventListener("copy", onCopy);
+      cancelAnimationFrame(request);
+      styles?.undo();
+    };
   }, [page, isDark.value]);
 
   useLayoutEffect(() => {

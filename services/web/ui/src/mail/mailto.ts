@@ -1,21 +1,10 @@
 import { compose } from "../compose";
-import { parseList } from "../compose/addresses";
+import { parseMailto } from "../compose/mailtoUrl";
 
-/** Opens the composer instead of the system's mail client if the click is on a mailto link (RFC 6068). */
+/** Opens the composer instead of the system's mail client if the click is on a mailto link. */
 export function onLinkClick(event: MouseEvent): void {
-  const href = (event.target as Element).closest("a")?.getAttribute("href") ?? "";
-  const [, addresses, query = ""] = /^mailto:([^?]*)(?:\?([^#]*))?/i.exec(href) ?? [];
-  if (addresses === undefined) return;
+  const request = parseMailto((event.target as Element).closest("a")?.getAttribute("href") ?? "");
+  if (!request) return;
   event.preventDefault();
-  // Unlike decodeURIComponent, this accepts a stray "%". A "+" is not a space.
-  const fields = [...new URLSearchParams(`to=${addresses.replaceAll("&", "%26")}&${query}`.replaceAll("+", "%2B"))];
-  const values = (name: string) => fields.filter(([key]) => key.toLowerCase() === name).map(([, value]) => value);
-  const list = (name: string) => parseList(values(name).join(";"));
-  compose({
-    kind: "new",
-    to: list("to"),
-    cc: list("cc"),
-    subject: values("subject")[0] ?? "",
-    text: values("body")[0] ?? "",
-  });
+  compose(request);
 }

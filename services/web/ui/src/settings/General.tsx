@@ -1,9 +1,10 @@
 import { X } from "lucide-preact";
 import type { JSX } from "preact";
 import { LazyDefaultReminder } from "../calendar";
+import { HANDLER } from "../compose/mailtoUrl";
 import { densityChoice } from "../mail/density";
 import { Notifications } from "../notifications/Notifications";
-import { IconButton } from "../shared/Button";
+import { Button, IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
 import { languageChoice } from "../shared/i18n";
 import { toastError } from "../shared/overlays";
@@ -81,6 +82,15 @@ export function General(): JSX.Element {
           </Field>
         </div>
       </Section>
+      {"registerProtocolHandler" in navigator && (
+        <Section title={t.emailLinks} about={t.emailLinksAbout}>
+          <div>
+            <Button onClick={() => navigator.registerProtocolHandler("mailto", location.origin + HANDLER)}>
+              {t.openEmailLinks}
+            </Button>
+          </div>
+        </Section>
+      )}
       <LazyDefaultReminder />
       <Section title={t.images} about={imageSenders.length ? t.imagesAbout : t.imagesNone}>
         <ul class="settings-list">

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { formatList, isValid, parseList } from "../compose/addresses";
 import { exportHtml, htmlToText } from "../compose/html";
 import { loadIdentities } from "../compose/identities";
+import { fitLogos } from "../compose/logo";
 import { t as composing } from "../compose/messages";
 import { RichEditor } from "../compose/RichEditor";
 import { textToHtml } from "../compose/text";
@@ -38,7 +39,7 @@ export function IdentityDialog({ identity, onClose }: { identity?: Identity; onC
       name: value("name").trim(),
       replyTo: addresses(value("replyTo")),
       bcc: addresses(value("bcc")),
-      ...(edited !== undefined && signatures(edited)),
+      ...(edited !== undefined && signatures(await fitLogos(edited))),
     };
     const created = { ...fields, email: value("email").trim() };
     try {

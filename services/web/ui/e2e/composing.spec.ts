@@ -1,0 +1,154 @@
+import type { Locator } from "@playwright/test";
+import { composer, emailsIn, field, setUndo, status, write } from "./composer";
+import { deliver, expect, expectAccessible, logIn, PASSWORD, png, screenshots, test, until } from "./harness";
+import { button, folder, item, row } from "./mailbox";
+
+test.use({ viewport: { width: 1366, height: 768 } });
+
+function paste(editor: Locator, html: string): Promise<void> {
+  return editor.evaluate((target, html) => {
+    const clipboardData = new DataTransfer();
+    clipboardData.setData("text/html", html);
+    target.dispatchEvent(new ClipboardEvent("paste", { bubbles: true, cancelable: true, clipboardData }));
+  }, html);
+}
+
+test("a reply opens below its message, and keeps its text and remote images", async ({ page, server, alice, bob }) => {
+  await setUndo(server, alice, 0);
+  const html = '<p>Your ticket</p><img src="https://far.test/code.png" width="80" height="80">';
+  const ticket = { from: bob.address, subject: "Ticket", id: "ticket@remote.test", html };
+  await deliver(server, alice, ticket);
+  await deliver(server, alice, { from: bob.address, subject: "Lunch", text: "Noon?" });
+  await logIn(page, alice);
+  await row(page, "Ticket").click();
+  await button(page, "Reply all").last().click();
+  const editor = field(page, "Message");
+  await expect(page.locator(".thread .composer .compose-body")).toBeFocused();
+  await page.keyboard.type("Thanks");
+  await deliver(server, alice, { from: bob.address, subject: "Re: Ticket", references: [ticket.id], text: "Gate 4" });
+  await expect(page.getByRole("article").last()).toContainText("Gate 4");
+  await page.keyboard.type(" a lot");
+  await paste(editor, '<img src="https://far.test/map.png">');
+  await expect(editor.locator("img[src^='data:image/svg']")).toHaveCount(2);
+  await expect(status(page)).toHaveText("Saved");
+  await expect(page.getByRole("article")).toHaveCount(2);
+  await expect(page.getByRole("article").first()).toBeInViewport();
+  await expect(button(page, "Send")).toBeInViewport();
+  await expectAccessible(page);
+  await screenshots(page, "inline-reply");
+
+  await row(page, "Lunch").click();
+  await expect(page.locator(".dock .minimised")).toBeVisible();
+  await row(page, "Ticket").click();
+  await button(page, "Continue writing").click();
+  await button(page, "Open in a window").click();
+  await expect(page.locator(".dock .compose-body")).toContainText("Thanks a lot");
+  await button(page, "Send").click();
+  const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
+  expect(reply.html).toMatch(/src="https:..far.test.map.png".*src="https:..far.test.code.png"/s);
+  expect(reply.html).not.toMatch(/data[:-]/);
+});
+
+test("a signature's logo is scaled down, and sent once as a part", async ({ page, server, alice, bob }) => {
+  await setUndo(server, alice, 0);
+  await server.jmap(alice, "Identity/set", { create: { second: { email: alice.address, name: "Plain" } } });
+  await logIn(page, alice, "/#/settings/identities");
+  await button(page, `Edit ${alice.address}`).first().click();
+  const signature = page.getByRole("textbox", { name: "Signature" });
+  await signature.click();
+  await paste(signature, 'Alice<img src="file:///logo.png">');
+  await expect(page.getByText("An image could not be pasted.")).toBeVisible();
+  const chooser = page.waitForEvent("filechooser");
+  await button(page, "Insert image").click();
+  await (await chooser).setFiles({ name: "logo.png", mimeType: "image/png", buffer: png(1200, 300) });
+  await expect(signature.locator("img")).toHaveAttribute("width", "240");
+  await screenshots(page, "signature-logo");
+  await button(page, "Save").click();
+  await expect(signature).toHaveCount(0);
+
+  await folder(page, "Drafts").click();
+  await write(page, bob.address, "Logo");
+  for (const [index, logos] of [
+    [1, 0],
+    [0, 1],
+  ] as const) {
+    await field(page, "From").selectOption({ index });
+    await expect(field(page, "Message").locator("img")).toHaveCount(logos);
+  }
+  await button(page, "Save and close").click();
+  await expect(page.getByText("Draft saved.")).toBeVisible();
+  await row(page, "Logo").click();
+  await button(composer(page), "Send").click();
+  const email = await until("the message", async () => (await emailsIn(server, bob, "inbox"))[0]);
+  expect(email.attachments).toMatchObject([{ type: "image/png", disposition: "inline" }]);
+  expect(email.html.match(/src="[^"]*"/g)).toEqual([`src="cid:${email.attachments[0].cid}"`]);
+});
+
+test("the author's colours are sent, and the theme's are not", async ({ page, server, alice, bob }) => {
+  await deliver(server, alice, { from: bob.address, subject: "Plain", text: "First line" });
+  await deliver(server, alice, {
+    from: bob.address,
+    subject: "Rich",
+    html: '<p>One <b style="color:#008">navy</b> word</p>',
+  });
+  await page.emulateMedia({ colorScheme: "dark" });
+  await logIn(page, alice);
+  await write(page, bob.address, "Colours", "");
+  await button(page, "Minimise").click();
+  for (const [subject, line] of [
+    ["Plain", page.locator(".text-block")],
+    ["Rich", page.frameLocator("iframe").locator("p")],
+  ] as const) {
+    await row(page, subject).click();
+    await expect(line).toHaveCSS("color", "rgb(230, 233, 240)");
+    await line.click({ clickCount: 3, position: { x: 5, y: 8 } });
+    await page.keyboard.press("Control+c");
+    await button(page, "Continue writing").click();
+    await field(page, "Message").press("Control+End");
+    await page.keyboard.press("Control+v");
+    await button(page, "Minimise").click();
+  }
+  await button(page, "Continue writing").click();
+  await field(page, "Message").press("Control+End");
+  await page.keyboard.type("\nurgent");
+  await page.keyboard.press("Shift+Home");
+  for (const [menu, choice] of [
+    ["Text colour", "Red"],
+    ["Text size", "Large"],
+  ] as const) {
+    await button(page, menu).click();
+    await item(page, choice).click();
+  }
+  await expect(field(page, "Message").getByText("urgent")).toHaveCSS("color", "rgb(255, 138, 128)");
+  await page.keyboard.press("Control+k");
+  await page.getByLabel("Web or email address").fill("far.test/a");
+  await page.keyboard.press("Enter");
+  await expect(field(page, "Message").getByRole("link")).toHaveAttribute("href", "https://far.test/a");
+  await button(page, "Send later").click();
+  await page.getByLabel("Date and time").fill(new Date(Date.now() + 29 * 86_400_000).toISOString().slice(0, 16));
+  await button(page, "Schedule").click();
+  await expect(page.getByText("Scheduled for")).toBeVisible();
+  const [{ html, text }] = await emailsIn(server, alice, "sent");
+  expect(text).toMatch(/First line.*One navy word.*urgent/s);
+  for (const kept of ["rgb(0, 0, 136)", "rgb(204, 0, 0)", "18px"]) expect(html).toContain(kept);
+  expect(html).not.toMatch(/background|230, 233, 240/);
+});
+
+test("a mailto link from another site opens a composer after the login", async ({ page, server, alice }) => {
+  await page.addInitScript("navigator.registerProtocolHandler = (...given) => { window.handler = given }");
+  await logIn(page, alice, "/#/settings/general");
+  await button(page, "Open email links in Postino").click();
+  const [scheme, url] = await page.evaluate<[string, string]>("window.handler");
+  expect(scheme).toBe("mailto");
+  await page.goto("about:blank");
+  await page.context().clearCookies();
+  await page.goto(url.replace("%s", encodeURIComponent("mailto:a+b@remote.test?subject=Q%26A&attach=notes.txt")));
+  await page.getByLabel("Email address").fill(alice.address);
+  await page.getByLabel("Password").fill(PASSWORD);
+  await page.keyboard.press("Enter");
+  await expect(field(page, "Subject")).toHaveValue("Q&A");
+  await expect(composer(page).locator(".recipient")).toContainText("a+b@remote.test");
+  await expect(composer(page).locator(".compose-files")).toHaveCount(0);
+  expect(page.url()).not.toContain("mailto");
+  expect((await server.jmap(alice, "EmailSubmission/query")).ids).toEqual([]);
+});
