@@ -142,12 +142,16 @@ async fn busy_in(
     let mut all = Vec::new();
     while let Some(mut page) = pages.next().await? {
         page.retain(|it| Some(uid_of(it)) != without);
-        let own = owner.own();
+        let (own, is_room) = (owner.own(), owner.room);
         let zone = floating_zone(calendar).unwrap_or_else(|| default_zone.clone());
         all = compute(move || {
             let mut merged = all.len();
             for object in page {
-                let calendar = Component::parse(&object.data)?;
+                let mut calendar = Component::parse(&object.data)?;
+                // An event that is marked as free occupies a room too.
+                if is_room {
+                    calendar.items_mut().for_each(|it| it.remove("TRANSP"));
+                }
                 // An invitation that is too dense to expand must not hide the other events.
                 all.extend(
                     busy_periods(&calendar, period, &zone, &|it| own.contains(it))

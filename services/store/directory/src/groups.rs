@@ -1,12 +1,14 @@
 //! `GroupReads`: the members of a group, and the principals of a domain and its organisation.
 
+mod reach;
+
 use postino_proto::groups::NAME_PREFIX;
 use postino_proto::store::v1::group_reads_server::GroupReads;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     AccountState, FoundMember, GroupMember, GroupSenders, ListPrincipalsRequest,
-    ListPrincipalsResponse, ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest,
-    SearchPrincipalsResponse,
+    ListPrincipalsResponse, ReadMembersRequest, ReadMembersResponse, ReadReachedAccountsRequest,
+    ReadReachedAccountsResponse, SearchPrincipalsRequest, SearchPrincipalsResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
@@ -38,6 +40,17 @@ impl GroupReads for DirectoryReader {
             .shards
             .read(&control, move |rows, space| page(rows, space, &request));
         page.await.map(Response::new)
+    }
+
+    async fn read_reached_accounts(
+        &self,
+        request: Request<ReadReachedAccountsRequest>,
+    ) -> Result<Response<ReadReachedAccountsResponse>, Status> {
+        let (request, control) = (request.into_inner(), self.shards.replica(ShardId::CONTROL)?);
+        let found = self.shards.read(&control, move |rows, space| {
+            reach::accounts(rows, space, request.group, request.sender).map_err(broken)
+        });
+        found.await.map(Response::new)
     }
 
     async fn search_principals(

@@ -123,6 +123,8 @@ methods! {
     "AgendaEvent/create", CALENDAR, crate::calendar::change::create;
     "AgendaEvent/update", CALENDAR, crate::calendar::change::update;
     "AgendaEvent/move", CALENDAR, crate::calendar::change::reschedule;
+    "AgendaEvent/undo", CALENDAR, crate::calendar::undo::undo;
+    "AgendaEvent/conflicts", CALENDAR, crate::calendar::conflicts::conflicts;
     "AgendaEvent/destroy", CALENDAR, crate::calendar::change::destroy;
     "AgendaEvent/answer", CALENDAR, crate::calendar::change::answer;
     "AgendaEvent/deleted", CALENDAR, crate::calendar::recovery::deleted;
@@ -158,7 +160,7 @@ pub(crate) fn is_shared(name: &str) -> bool {
 
 /// Whether a method changes nothing that the client asks for.
 pub(crate) fn only_reads(name: &str) -> bool {
-    const READS: [&str; 16] = [
+    const READS: [&str; 17] = [
         "get",
         "changes",
         "query",
@@ -173,6 +175,7 @@ pub(crate) fn only_reads(name: &str) -> bool {
         "grants",
         "export",
         "freeBusy",
+        "conflicts",
         "rooms",
         "checkUnsubscribe",
     ];

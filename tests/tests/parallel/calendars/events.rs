@@ -1,5 +1,7 @@
 //! The JMAP extension for calendars.
 
+mod planning;
+
 use anyhow::Result;
 use postino_tests::dav::{Site, event};
 use postino_tests::jmap::{Jmap, text};
@@ -108,6 +110,9 @@ async fn web_mail_edits_shares_and_schedules_events() -> Result<()> {
     a_delegate_sees_only_the_time_of_a_private_event(&alice, &bob).await?;
     an_export_comes_in_pieces(&alice).await?;
     attendees_answer(&site, &alice, &bob).await?;
+    planning::a_room_is_taken_on_one_date(&alice, &bob).await?;
+    planning::a_move_is_undone(&alice, &bob).await?;
+    planning::a_group_has_its_members_times(&site, &alice, &bob).await?;
     an_emailed_invitation_waits_for_a_click(&bob).await
 }
 

@@ -458,6 +458,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.store.v1.GroupReads/ReadMembers", &[ROUTING]),
     ("/postino.store.v1.GroupReads/SearchPrincipals", &[ACCESS]),
     ("/postino.store.v1.GroupReads/ListPrincipals", &[ACCESS]),
+    ("/postino.store.v1.GroupReads/ReadReachedAccounts", &[ACCESS]),
     ("/postino.store.v1.LastLogins/RecordLogin", &[STORE, INGRESS, ACCESS]),
     ("/postino.store.v1.LastLogins/GetLastLogin", &[STORE]),
     ("/postino.store.v1.LoginState/GetStoredCredential", &[STORE]),

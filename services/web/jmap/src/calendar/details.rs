@@ -10,6 +10,11 @@ use super::values::{self, bad_data, merged};
 
 /// Characters of a title or location in a list.
 const MAX_CAPTION: usize = 300;
+const MAX_ATTACHMENTS: usize = 50;
+/// Bytes of an attachment's URL.
+const MAX_URL: usize = 4_000;
+/// The parameters in which RFC 8607, Outlook, Apple and Thunderbird name a file.
+const FILE_NAMES: [&str; 4] = ["FILENAME", "X-FILENAME", "X-APPLE-FILENAME", "X-LABEL"];
 const MEETING_LINKS: [&str; 4] = [
     "CONFERENCE",
     "X-MICROSOFT-SKYPETEAMSMEETINGURL",
@@ -61,6 +66,7 @@ pub(super) fn describe(
         "reminders": edit::reminders(item),
         "organizer": item.property("ORGANIZER").map(person),
         "attendees": Value::from_iter(guests(item).map(|it| attendee(it, deliveries))),
+        "attachments": Value::from_iter(item.all("ATTACH").take(MAX_ATTACHMENTS).map(attachment)),
         "meetingUrl": links.find(|it| it.starts_with("https://")),
     });
     Ok(merged(details, format(own_zone, span)))
@@ -88,14 +94,26 @@ pub(super) fn participation(attendee: &Property) -> &'static str {
         .unwrap_or("needs-action")
 }
 
-fn person(party: &Property) -> Value {
+pub(super) fn is_room(attendee: &Property) -> bool {
+    attendee.has_parameter("CUTYPE", "ROOM") || attendee.has_parameter("CUTYPE", "RESOURCE")
+}
+
+/// The URL may have any scheme. An embedded file has none.
+fn attachment(file: &Property) -> Value {
+    let name = FILE_NAMES.iter().find_map(|it| file.parameter(it));
+    let name: String = name.unwrap_or_default().chars().take(MAX_CAPTION).collect();
+    let has_url = file.parameter("ENCODING").is_none() && file.value.len() <= MAX_URL;
+    json!({"name": name, "url": has_url.then(|| file.text())})
+}
+
+pub(super) fn person(party: &Property) -> Value {
     json!({"email": party.address().unwrap_or_default(), "name": party.parameter("CN").unwrap_or_default()})
 }
 
 fn attendee(attendee: &Property, deliveries: &Deliveries) -> Value {
     let more = json!({
         "isOptional": attendee.has_parameter("ROLE", "OPT-PARTICIPANT"),
-        "isRoom": attendee.has_parameter("CUTYPE", "ROOM") || attendee.has_parameter("CUTYPE", "RESOURCE"),
+        "isRoom": is_room(attendee),
         "participation": participation(attendee),
         "delivery": attendee.address().and_then(|it| deliveries.get(&it)),
     });

@@ -11,7 +11,7 @@ use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{Collection, CollectionObject, ObjectPeriod, ReadObjectsRequest};
 use serde_json::{Value, json};
 
-use super::details::caption;
+use super::details::{caption, guests, is_room, participation, person};
 use super::search::Query;
 use super::source::{Owner, is_event};
 use super::values::{self, merged};
@@ -226,7 +226,12 @@ impl Listing {
             let item = occurrence.component;
             let shared = described
                 .entry(std::ptr::from_ref(item))
-                .or_insert_with(|| merged(owner.standing(collection, object, item), outline(item)));
+                .or_insert_with(|| {
+                    merged(
+                        owner.standing(collection, object, item),
+                        outline(owner, item),
+                    )
+                });
             if !self.make_room(rank) {
                 break;
             }
@@ -270,11 +275,16 @@ impl Listing {
     }
 }
 
-fn outline(item: &Component) -> Value {
+fn outline(owner: &Owner, item: &Component) -> Value {
+    let (rooms, people): (Vec<_>, Vec<_>) = guests(item)
+        .filter(|it| participation(it) == "declined" && !owner.is(it))
+        .partition(|it| is_room(it));
     json!({
         "title": caption(item, "SUMMARY"),
         "location": caption(item, "LOCATION"),
         "isCancelled": item.has_value("STATUS", "CANCELLED"),
-        "hasAttendees": super::details::guests(item).next().is_some(),
+        "hasAttendees": guests(item).next().is_some(),
+        "declinedRoom": rooms.first().copied().map(person),
+        "declinedGuests": people.len(),
     })
 }

@@ -59,7 +59,7 @@ impl Owner {
         self.addresses.iter().any(|it| it == address)
     }
 
-    fn is(&self, party: &Property) -> bool {
+    pub(super) fn is(&self, party: &Property) -> bool {
         party.address().is_some_and(|it| self.has(&it))
     }
 

@@ -7,7 +7,8 @@ use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::group_reads_client::GroupReadsClient;
 use postino_proto::store::v1::{
     ListPrincipalsRequest, ListPrincipalsResponse, PrincipalEntry, ReadMembersRequest,
-    ReadMembersResponse, SearchPrincipalsRequest, SearchPrincipalsResponse,
+    ReadMembersResponse, ReadReachedAccountsRequest, ReadReachedAccountsResponse,
+    SearchPrincipalsRequest, SearchPrincipalsResponse,
 };
 use postino_types::ShardId;
 
@@ -45,6 +46,9 @@ impl StoreClient {
 unary! { GroupReadsClient, quick:
     /// A page of a group's direct members. Not cached.
     read_members(ReadMembersRequest) -> ReadMembersResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// The accounts of a small group that a sender's message reaches. Not cached.
+    read_reached_accounts(ReadReachedAccountsRequest) -> ReadReachedAccountsResponse,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of a domain's accounts and groups. Not cached.
     list_principals(ListPrincipalsRequest) -> ListPrincipalsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
