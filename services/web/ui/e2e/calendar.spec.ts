@@ -27,7 +27,9 @@ test("an event is created, dragged, resized, repeated, split, deleted and restor
   await expect(button(page, "New event")).toBeEnabled();
   await page.keyboard.press("c");
   await control(page, "Title").fill("Gym");
-  await control(page, "Time zone").selectOption("Europe/London");
+  await control(page, "Time zone").fill("manch");
+  await page.keyboard.press("Enter");
+  await expect(control(page, "Time zone")).toHaveValue("Europe/London");
   await control(page, "End time").fill("08:00");
   await page.keyboard.press("Enter");
   await expect(dialog(page).getByRole("alert")).toHaveText("The event ends before it starts.");

@@ -1,7 +1,6 @@
-import { Bell, CalendarDays, Pencil, Text, Trash2 } from "lucide-preact";
+import { Bell, CalendarDays, Pencil, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { TextBody } from "../mail/TextBody";
 import { Choice } from "../settings/Choice";
 import { Button } from "../shared/Button";
 import { Dialog } from "../shared/Dialog";
@@ -38,7 +37,8 @@ function Reply({ event, given }: { event: CalendarEvent; given: Participation })
 }
 
 function Body({ event, occurrence }: { event: CalendarEvent; occurrence: Occurrence }): JSX.Element {
-  const { description, reminders, participation, isCancelled, isPrivate } = event;
+  const { reminders, participation, isCancelled, isPrivate } = event;
+  const refusing = event.attendees.find((own) => own.isRoom && own.participation === "declined");
   const calendar = calendarOf(event.calendarId);
   const isWritable = calendar && calendar.access !== "read";
   const mayWrite = isWritable && !(calendar.owner && isPrivate);
@@ -50,14 +50,8 @@ function Body({ event, occurrence }: { event: CalendarEvent; occurrence: Occurre
   return (
     <div class="stack">
       {isCancelled && <Notice tone="warning">{t.cancelled}</Notice>}
+      {refusing && !isCancelled && <Notice tone="warning">{t.roomDeclined(refusing.name || refusing.email)}</Notice>}
       <Facts event={event} />
-      {description && (
-        <Fact icon={Text} label={t.description}>
-          <div class="text-body">
-            <TextBody text={description} depth={0} purpose="new" />
-          </div>
-        </Fact>
-      )}
       {reminders.length > 0 && (
         <Fact icon={Bell} label={t.reminders}>
           {reminders.map(describeReminder).join(", ")}

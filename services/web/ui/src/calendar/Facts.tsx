@@ -1,5 +1,17 @@
 // What an event's dialog and an invitation's card have in common.
-import { Check, CircleHelp, Clock, type LucideIcon, MapPin, Repeat, Users, Video, X } from "lucide-preact";
+import {
+  Check,
+  CircleHelp,
+  Clock,
+  type LucideIcon,
+  MapPin,
+  Paperclip,
+  Repeat,
+  Text,
+  Users,
+  Video,
+  X,
+} from "lucide-preact";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { withoutOverrides } from "../mail/text";
@@ -8,7 +20,9 @@ import { t as sent } from "../sent/messages";
 import { Button } from "../shared/Button";
 import { Badge, type Tone } from "../shared/Status";
 import type { Answer, Attendee, Details, Participation, Person } from "./api";
+import { Description, Files, linked } from "./Description";
 import { describeRule, hours, when } from "./format";
+import { webLink } from "./markup";
 import { t } from "./messages";
 import { userZone } from "./time";
 import "./event.css";
@@ -87,16 +101,8 @@ function People({ organizer, attendees }: Details): JSX.Element {
   );
 }
 
-function webLink(text: string | null): URL | undefined {
-  try {
-    return text && /^https?:\/\/\S+$/i.test(text) ? new URL(text) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 export function Facts({ event, hasLinks = true }: { event: Details; hasLinks?: boolean }): JSX.Element {
-  const { shown, start, isAllDay, timeZone, rule, location } = event;
+  const { shown, start, isAllDay, timeZone, rule, location, description, attachments } = event;
   const link = hasLinks && (webLink(event.meetingUrl) ?? webLink(location));
   const zones = timeZone && start !== shown.start ? `${userZone()} · ${hours(event)} ${timeZone}` : userZone();
   return (
@@ -112,7 +118,7 @@ export function Facts({ event, hasLinks = true }: { event: Details; hasLinks?: b
       )}
       {location && (
         <Fact icon={MapPin} label={t.location}>
-          <bdi>{location}</bdi>
+          <bdi>{linked(location, hasLinks)}</bdi>
         </Fact>
       )}
       {link && (
@@ -124,6 +130,16 @@ export function Facts({ event, hasLinks = true }: { event: Details; hasLinks?: b
         </Fact>
       )}
       {event.attendees.length > 0 && <People {...event} />}
+      {description.trim() && (
+        <Fact icon={Text} label={t.description}>
+          <Description text={description} hasLinks={hasLinks} />
+        </Fact>
+      )}
+      {Boolean(attachments?.length) && (
+        <Fact icon={Paperclip} label={t.attachments}>
+          <Files files={attachments} hasLinks={hasLinks} />
+        </Fact>
+      )}
     </>
   );
 }

@@ -16,8 +16,8 @@ import { common } from "../shared/messages";
 import { toastError } from "../shared/overlays";
 import type { Occurrence, Period, Scope } from "./api";
 import { clock, firstWeekday, titleOf } from "./format";
-import { change } from "./live";
 import { t } from "./messages";
+import { moveEvent } from "./move";
 import { DAYS_IN, shownDay, view } from "./route";
 import { askScope, targetOf } from "./scope";
 import { colorOf, opened, startEvent } from "./state";
@@ -33,6 +33,11 @@ const SHORT = 45;
 const occurrenceOf = (event: Calendar.Event) => event.extendedProps?.occurrence as Occurrence | undefined;
 const periodOf = ({ start, end }: { start: Date; end: Date }): Period => ({ start: localOf(start), end: localOf(end) });
 
+function refusalOf({ declinedRoom: room, declinedGuests, isCancelled }: Occurrence): string {
+  const all = [room && t.roomDeclined(room.name || room.email), declinedGuests && t.guestsDeclined(declinedGuests)];
+  return isCancelled ? "" : all.filter(Boolean).join(", ");
+}
+
 function inputOf(occurrence: Occurrence): Calendar.EventInput {
   const { id, recurrenceId, start, end, isAllDay, isCancelled, participation, mayEdit } = occurrence;
   return {
@@ -45,6 +50,7 @@ function inputOf(occurrence: Occurrence): Calendar.EventInput {
     classNames: [
       `is-${isCancelled ? "declined" : (participation ?? "accepted")}`,
       lengthOf(occurrence) < SHORT ? "is-short" : "",
+      refusalOf(occurrence) && (occurrence.declinedRoom ? "lacks-room" : "lacks-guests"),
     ],
     styles: [`--color: ${colorOf(occurrence.calendarId)}`],
     extendedProps: { occurrence },
@@ -54,12 +60,13 @@ function inputOf(occurrence: Occurrence): Calendar.EventInput {
 function eventContent({ event, timeText }: Calendar.EventContentInfo): Calendar.Content {
   const occurrence = occurrenceOf(event);
   if (!occurrence) return event.allDay ? "\u00a0" : timeText;
-  const { start, location, isCancelled, participation } = occurrence;
+  const { start, location, isCancelled, participation, declinedRoom } = occurrence;
   const state = isCancelled ? t.cancelled : participation && t.participation[participation];
   const parts = {
     "event-title": titleOf(occurrence),
+    "event-place event-refusal": refusalOf(occurrence),
     "event-time": event.allDay ? view.peek() === "agenda" && t.allDay : timeText,
-    "event-place": location,
+    "event-place": location !== declinedRoom?.name && location !== declinedRoom?.email && location,
     "visually-hidden": `${clock(start, { dateStyle: "full" })} ${state ?? ""}`,
   };
   const domNodes = Object.entries(parts).flatMap(([className, textContent]) =>
@@ -72,7 +79,7 @@ function onDragged({ event, revert }: { event: Calendar.Event; revert: () => voi
   const occurrence = occurrenceOf(event);
   const time = { ...periodOf(event), isAllDay: event.allDay, timeZone: userZone() };
   if (!occurrence || (time.start === occurrence.start && time.end === occurrence.end)) return;
-  const move = (scope: Scope) => change("AgendaEvent/move", { ...targetOf(occurrence, scope), ...time });
+  const move = (scope: Scope) => moveEvent({ ...targetOf(occurrence, scope), ...time });
   // A slip of the mouse must not send mail.
   if (occurrence.recurrenceId || occurrence.hasAttendees) {
     revert();

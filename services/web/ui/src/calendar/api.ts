@@ -61,6 +61,9 @@ export interface Occurrence extends Period {
   isPrivate: boolean;
   isCancelled: boolean;
   hasAttendees: boolean;
+  /** The first room and the number of people who have declined it, without the calendar's owner. */
+  declinedRoom?: Person | null;
+  declinedGuests?: number;
   /** The answer of the calendar's owner; null unless someone else invited the owner. */
   participation: Participation | null;
   /** The user may write the event, and its organiser, if any, is the calendar's owner. */
@@ -93,7 +96,7 @@ export interface EventFields {
   calendarId: string;
   title: string;
   location: string;
-  /** Plain text. */
+  /** Plain text, or HTML as Google Calendar writes it. */
   description: string;
   /** These four change together. The times are those of the occurrence, in `timeZone`. */
   start: Local;
@@ -119,6 +122,8 @@ export interface Details extends Omit<EventFields, "calendarId"> {
   attendees: Attendee[];
   /** From CONFERENCE, or Teams' or Google's property for it. */
   meetingUrl: string | null;
+  /** The name may be empty. The URL has any scheme, and is null for an embedded file. */
+  attachments?: { name: string; url: string | null }[];
   isCancelled: boolean;
   /** The occurrence was changed apart from its series. */
   isException: boolean;
@@ -135,7 +140,18 @@ export interface Availability extends Person {
   isRoom: boolean;
   /** Null if the user may not see it, as for any outside address. */
   busy: Period[] | null;
+  /** Of a group that the user is in. A group is busy if one of its members is. */
+  members?: Availability[];
 }
+
+/** The dates of a series on which someone is busy, with the first 10 starts. */
+export interface Conflicts {
+  count: number;
+  starts: Local[];
+}
+
+/** Opaque. */
+export type Undo = { id: string };
 
 /** The calendar part of an email. */
 export interface Invitation {
@@ -220,7 +236,14 @@ interface Methods {
   /** An attendee may change `calendarId`, `reminders`, `isFree` and `isPrivate`. An event stays in its account. */
   "AgendaEvent/update": [Target & { changes: Partial<EventFields> }, object];
   /** A drag: the times are in the request's zone, and the event keeps its own. */
-  "AgendaEvent/move": [Target & Period & Zoned & { isAllDay: boolean }, object];
+  "AgendaEvent/move": [Target & Period & Zoned & { isAllDay: boolean }, { undo?: Undo }];
+  /** Fails with `stateMismatch` if the event has changed since the move. Answers are no change. */
+  "AgendaEvent/undo": [Undo, object];
+  /** For a year of an unsaved series, in the order of `emails`. Null where `Agenda/freeBusy` has no times. */
+  "AgendaEvent/conflicts": [
+    Zoned & Partial<Omit<Target, "version">> & { changes: Partial<EventFields>; emails: string[] },
+    { checked: number; list: (Conflicts | null)[] },
+  ];
   /** An organiser cancels, and an attendee declines. */
   "AgendaEvent/destroy": [Target, object];
   /** The scope is "this" or "all". */

@@ -2,8 +2,8 @@ import { formatTime } from "../shared/format";
 import { locale } from "../shared/i18n";
 import type { Local, Period } from "./api";
 import { t } from "./messages";
-import { parseRule, untilDate, WEEKDAYS } from "./rule";
-import { asUtc, DAY, HOUR, midnight, plus, WEEK } from "./time";
+import { type DayKind, parseNthDay, parseRule, untilDate, WEEKDAYS } from "./rule";
+import { asUtc, DAY, HOUR, midnight, monthStart, plus, WEEK } from "./time";
 
 type Options = Intl.DateTimeFormatOptions;
 
@@ -38,14 +38,17 @@ export const weekdayName = (code: string, weekday: Options["weekday"] = "long"):
 export const monthlyDay = (code: string): string => t.onNth(Number.parseInt(code, 10), weekdayName(code.slice(-2)));
 
 export function describeRule(text: string, start: Local): string {
-  const rule = parseRule(text, start);
+  const nthDay = parseNthDay(text);
+  const rule = nthDay ?? parseRule(text, start);
   if (!rule) return t.customRule;
   const { FREQ, INTERVAL = "1", BYDAY, COUNT, UNTIL } = rule;
   const days = (codes: string): string =>
     t.onDays(new Intl.ListFormat(locale()).format(codes.split(",").map((code) => weekdayName(code))));
   return [
     INTERVAL === "1" ? t.frequencies[FREQ] : `${t.every} ${INTERVAL} ${t.units[FREQ]}`,
-    BYDAY && ` ${FREQ === "MONTHLY" ? monthlyDay(BYDAY) : days(BYDAY)}`,
+    BYDAY && ` ${days(BYDAY)}`,
+    nthDay && ` ${t.onNth(nthDay.nth, t.dayKinds[nthDay.day as DayKind] ?? weekdayName(nthDay.day))}`,
+    nthDay?.month && ` ${t.inMonth(clock(monthStart(A_SUNDAY, nthDay.month - 1), { month: "long" }))}`,
     COUNT && `, ${t.times(Number(COUNT))}`,
     UNTIL && `, ${t.until(clock(midnight(untilDate(UNTIL)), { dateStyle: "medium" }))}`,
   ].join("");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { followStart, monthlyDays, moveSeries, parseRule, writeRule } from "./rule";
+import { followStart, monthlyDays, moveSeries, parseNthDay, parseRule, writeRule } from "./rule";
 
 /** January 2027 starts on a Friday. */
 const day = (number: number): string => `2027-01-${number}T09:00:00`;
@@ -37,4 +37,24 @@ test("a rule follows its start to another day", () => {
 
 test("a stored series moves all its weekdays", () => {
   assert.equal(moveSeries("FREQ=WEEKLY;BYDAY=SU,TU", day(12), day(11)), "FREQ=WEEKLY;BYDAY=SA,MO");
+});
+
+test("a day is read by its position in the month", () => {
+  assert.equal(rewritten("FREQ=MONTHLY;BYDAY=TH;BYSETPOS=1"), "FREQ=MONTHLY;BYDAY=1TH");
+  assert.equal(rewritten("FREQ=MONTHLY;BYDAY=TH;BYSETPOS=1,3"), undefined);
+  const cases = {
+    "MONTHLY;BYDAY=TH;BYSETPOS=-1": "-1 TH",
+    "MONTHLY;BYDAY=MO,TU,WE,TH,FR;BYSETPOS=-1": "-1 weekday",
+    "MONTHLY;BYDAY=SU,SA;BYSETPOS=2": "2 weekend",
+    "MONTHLY;BYMONTHDAY=-1": "-1 day",
+    "YEARLY;BYDAY=TH;BYMONTH=11;BYSETPOS=4": "4 TH 11",
+    "YEARLY;BYDAY=+4TH;BYMONTH=11": "4 TH 11",
+    "YEARLY;BYDAY=4TH": undefined,
+    "MONTHLY;BYDAY=MO,TU;BYSETPOS=1": undefined,
+    "MONTHLY;BYDAY=TH;BYSETPOS=-2": undefined,
+  };
+  for (const [text, expected] of Object.entries(cases)) {
+    const found = parseNthDay(`FREQ=${text}`);
+    assert.equal(found && `${found.nth} ${found.day} ${found.month ?? ""}`.trim(), expected, text);
+  }
 });

@@ -21,10 +21,35 @@ const DAYS: Partial<Record<Frequency, RegExp>> = {
   MONTHLY: new RegExp(`^(?:[1-4]|-1)${NAME}$`),
 };
 
+function partsOf(text: string): Record<string, string> {
+  const parts: Record<string, string> = Object.fromEntries(text.split(";").map((part) => part.split("=")));
+  const { BYSETPOS, ...others } = parts;
+  // Outlook writes "1TH" as a position among the Thursdays.
+  const isNth = BYSETPOS && parts.FREQ === "MONTHLY" && WEEKDAYS.includes(parts.BYDAY ?? "") && !parts.BYMONTHDAY;
+  return isNth ? { ...others, BYDAY: `${Number(BYSETPOS)}${parts.BYDAY}` } : parts;
+}
+
+const DAY_KINDS = { day: WEEKDAYS, weekday: WEEKDAYS.slice(1, 6), weekend: ["SA", "SU"] };
+export type DayKind = keyof typeof DAY_KINDS;
+
+/** One day of a month by its position, such as the last weekday. `day` is a kind, or a code such as "TH". */
+export function parseNthDay(text: string): (Rule & { nth: number; day: string; month?: number }) | undefined {
+  const { FREQ, INTERVAL, COUNT, UNTIL, WKST: _, BYMONTH, BYDAY, BYSETPOS, BYMONTHDAY, ...others } = partsOf(text);
+  if (Object.keys(others).length > 0 || (FREQ !== "MONTHLY" && FREQ !== "YEARLY")) return undefined;
+  if (FREQ === "YEARLY" ? !/^(?:0?[1-9]|1[0-2])$/.test(BYMONTH ?? "") : BYMONTH) return undefined;
+  if (BYMONTHDAY && (BYMONTHDAY !== "-1" || BYDAY || BYSETPOS)) return undefined;
+  const [, own, codes = ""] = /^([+-]?\d)?(.*)$/.exec(BYDAY ?? "") ?? [];
+  const sorted = codes.split(",").sort().join();
+  const kind = Object.entries(DAY_KINDS).find(([, days]) => days.toSorted().join() === sorted)?.[0];
+  const day = BYMONTHDAY ? "day" : WEEKDAYS.includes(codes) ? codes : !own && kind;
+  const nth = Number(BYMONTHDAY ?? own ?? BYSETPOS);
+  if (!day || (own && BYSETPOS) || ![1, 2, 3, 4, -1].includes(nth)) return undefined;
+  return { FREQ, INTERVAL, COUNT, UNTIL, nth, day, month: BYMONTH ? Number(BYMONTH) : undefined };
+}
+
 /** Undefined if the editor cannot show the rule. */
 export function parseRule(text: string, start: Local): Rule | undefined {
-  const parts: Record<string, string> = Object.fromEntries(text.split(";").map((part) => part.split("=")));
-  const { FREQ: name, INTERVAL, BYDAY, COUNT, UNTIL, WKST, ...others } = parts;
+  const { FREQ: name, INTERVAL, BYDAY, COUNT, UNTIL, WKST, ...others } = partsOf(text);
   const FREQ = FREQUENCIES.find((known) => known === name);
   if (!FREQ || (BYDAY && !DAYS[FREQ]?.test(BYDAY))) return undefined;
   // Outlook spells out what the start implies.

@@ -14,7 +14,8 @@ import { agenda, type Invitee, type Period, type Person } from "../api";
 import { t as events } from "../messages";
 import { calendarOf } from "../state";
 import { DAY, lasting, lengthOf, midnight, nextFree, userZone, WEEK } from "../time";
-import { Availability, HourScale, loadBusy, stateOf } from "./Availability";
+import { Availability, datesLabel, HourScale, loadBusy, stateOf } from "./Availability";
+import { type Draft, useConflicts } from "./conflicts";
 import type { Part } from "./inputs";
 import { t } from "./messages";
 
@@ -30,7 +31,11 @@ function FindTime({ fields, edit, host, query }: Part & { host: Person; query: Q
   async function find(): Promise<void> {
     const period = lasting(fields.start, SEARCHED);
     const busy = await query([host, ...fields.attendees.filter(({ isOptional }) => !isOptional)], period);
-    const found = nextFree(fields, [...busy.values()].flat(), period.end);
+    const found = nextFree(
+      fields,
+      [...busy.values()].flatMap(({ periods }) => periods),
+      period.end,
+    );
     if (!found) throw new Error(t.noFreeTime);
     edit(found);
   }
@@ -62,7 +67,11 @@ function Controls({ attendee, fields: { attendees, location }, edit }: Part & { 
   );
 }
 
-export function Attendees({ eventId, ...part }: Part & { eventId: string | null }): JSX.Element {
+export function Attendees({
+  eventId,
+  series,
+  ...part
+}: Part & { eventId: string | null; series: Draft | undefined }): JSX.Element {
   const { fields, edit } = part;
   const { attendees, start } = fields;
   const host = { name: "", email: calendarOf(fields.calendarId)?.owner ?? me.value?.address ?? "" };
@@ -75,6 +84,18 @@ export function Attendees({ eventId, ...part }: Part & { eventId: string | null 
     useLoad(() => query(people, days), JSON.stringify([people.map(keyOf), days, timeZone]));
   const busy = useBusy(attendees.length > 0 ? [host, ...attendees] : []);
   const booked = useBusy(rooms.slice(0, CHECKED_ROOMS)).data;
+  const dates = useConflicts(series, attendees.length > 0 ? [host, ...attendees] : []);
+  const roomDates = useConflicts(series, rooms.slice(0, CHECKED_ROOMS)).data;
+  const timesOf = (person: Person) => ({
+    person,
+    wanted: fields,
+    isLoading: !busy.data || !dates.data,
+    busy: busy.data?.get(keyOf(person))?.periods,
+    members: busy.data?.get(keyOf(person))?.members.filter((member) => distinct([member], [host, ...attendees]).length),
+    dates: dates.data?.get(keyOf(person)),
+  });
+  const roomState = (key: string): string =>
+    datesLabel(roomDates?.get(key)) ?? t.states[stateOf(roomDates && booked?.get(key)?.periods, fields)];
 
   function add(addresses: Address[]): void {
     const added = distinct(addresses, [host, ...attendees]).map(({ name, email }) => {
@@ -85,7 +106,7 @@ export function Attendees({ eventId, ...part }: Part & { eventId: string | null 
     edit({ attendees: [...attendees, ...added], location: fields.location || (room ? nameOf(room) : "") });
   }
   const roomItems = rooms.map((room) => ({
-    label: `${nameOf(room)} · ${t.states[stateOf(booked?.get(keyOf(room)), fields)]}`,
+    label: `${nameOf(room)} · ${roomState(keyOf(room))}`,
     run: () => add([room]),
   }));
   return (
@@ -101,15 +122,15 @@ export function Attendees({ eventId, ...part }: Part & { eventId: string | null 
       {attendees.length > 0 && (
         <>
           <ul class="availability" aria-label={events.attendees}>
-            <Availability person={host} busy={busy.data} wanted={fields} />
+            <Availability {...timesOf(host)} />
             {attendees.map((attendee) => (
-              <Availability key={attendee.email} person={attendee} busy={busy.data} wanted={fields}>
+              <Availability key={attendee.email} {...timesOf(attendee)}>
                 <Controls {...part} attendee={attendee} />
               </Availability>
             ))}
           </ul>
           <HourScale wanted={fields} />
-          {busy.error && <Notice tone="warning">{busy.error}</Notice>}
+          {(busy.error || dates.error) && <Notice tone="warning">{busy.error || dates.error}</Notice>}
           {!fields.isAllDay && <FindTime {...part} host={host} query={query} />}
         </>
       )}

@@ -1,19 +1,20 @@
 import type { ComponentChildren, JSX } from "preact";
-import { isValid, keyOf } from "../../compose/addresses";
+import { isValid } from "../../compose/addresses";
 import { chunks } from "../../mail/emails";
 import { Badge } from "../../shared/Status";
-import { agenda, type Local, type Period, type Person, type Zone } from "../api";
+import { agenda, type Conflicts, type Local, type Period, type Person, type Zone } from "../api";
 import { clock, hours } from "../format";
 import { DAY, HOUR, lasting, lengthOf, midnight, overlaps, plus, WORKING_HOURS } from "../time";
+import { MAX_PER_CALL } from "./conflicts";
 import { t } from "./messages";
 
-const MAX_PER_CALL = 50;
 /** The style sheet draws as many columns. */
 const MARKS = 6;
 const TONES = { free: "success", busy: "danger", unknown: "info", invalid: "danger" } as const;
 
 /** By address. It lacks those whose calendars the user may not see. */
-type Busy = Map<string, Period[]>;
+type Busy = Map<string, { periods: Period[]; members: (Person & { busy: Period[] | null })[] }>;
+type Dates = Conflicts & { checked: number };
 
 export async function loadBusy(
   all: string[],
@@ -22,10 +23,15 @@ export async function loadBusy(
   const found: Busy = new Map();
   for (const emails of chunks(all, MAX_PER_CALL)) {
     const { list } = await agenda("Agenda/freeBusy", { ...given, emails });
-    for (const [at, { busy }] of list.entries()) if (busy) found.set(emails[at] ?? "", busy);
+    for (const [at, { busy, members = [] }] of list.entries()) {
+      if (busy) found.set(emails[at] ?? "", { periods: busy, members });
+    }
   }
   return found;
 }
+
+export const datesLabel = (dates: Dates | undefined): string | undefined =>
+  dates?.count ? t.busyOn(dates.count, dates.checked) : undefined;
 
 export function stateOf(busy: Period[] | undefined, wanted: Period): keyof typeof TONES {
   if (!busy) return "unknown";
@@ -52,16 +58,19 @@ export function HourScale({ wanted }: { wanted: Period }): JSX.Element {
 
 interface Props {
   person: Person;
-  /** Undefined while it loads. */
-  busy: Busy | undefined;
+  busy: Period[] | undefined;
+  isLoading: boolean;
+  /** Of a series. */
+  dates?: Dates;
+  members?: (Person & { busy: Period[] | null })[];
   wanted: Period;
   children?: ComponentChildren;
 }
 
 /** A person's day as a bar, with the event's time marked. */
-export function Availability({ person, busy, wanted, children }: Props): JSX.Element {
-  const [scale, own] = [scaleOf(wanted), busy?.get(keyOf(person))];
-  const state = isValid(person) ? stateOf(own, wanted) : "invalid";
+export function Availability({ person, busy, isLoading, dates, members = [], wanted, children }: Props): JSX.Element {
+  const [scale, taken] = [scaleOf(wanted), datesLabel(dates)];
+  const state = isValid(person) ? stateOf(busy, wanted) : "invalid";
   const percent = (end: Local): number => Math.min(Math.max(lengthOf({ ...scale, end }) / lengthOf(scale), 0), 1) * 100;
   const place = ({ start, end }: Period) => ({ left: `${percent(start)}%`, right: `${100 - percent(end)}%` });
   return (
@@ -70,11 +79,11 @@ export function Availability({ person, busy, wanted, children }: Props): JSX.Ele
         <bdi class="truncate" title={person.email}>
           {person.name || person.email}
         </bdi>
-        {busy && <Badge tone={TONES[state]}>{t.states[state]}</Badge>}
+        {!isLoading && <Badge tone={TONES[taken ? "busy" : state]}>{taken ?? t.states[state]}</Badge>}
         {children}
       </div>
       <div class="availability-bar">
-        {own
+        {busy
           ?.filter((period) => overlaps(period, scale))
           .map((period) => (
             <span
@@ -86,6 +95,25 @@ export function Availability({ person, busy, wanted, children }: Props): JSX.Ele
           ))}
         <span class="is-wanted" style={place(wanted)} />
       </div>
+      {dates && taken && (
+        <p class="availability-dates">
+          {dates.starts.map((start) => clock(start, { dateStyle: "medium" })).join(" · ")}
+          {dates.count > dates.starts.length && " …"}
+        </p>
+      )}
+      {members.length > 0 && (
+        <ul class="availability" aria-label={person.name || person.email}>
+          {members.map((member) => (
+            <Availability
+              key={member.email}
+              person={member}
+              busy={member.busy ?? undefined}
+              isLoading={false}
+              wanted={wanted}
+            />
+          ))}
+        </ul>
+      )}
     </li>
   );
 }

@@ -7,12 +7,14 @@ import { Choice } from "../../settings/Choice";
 import { Dialog } from "../../shared/Dialog";
 import { Field } from "../../shared/Field";
 import { Form } from "../../shared/Form";
+import { useLoad } from "../../shared/hooks";
 import { common } from "../../shared/messages";
 import { ask, toast } from "../../shared/overlays";
 import { Notice } from "../../shared/Status";
 import { agenda, type CalendarEvent, type EventFields, type Local, type Scope } from "../api";
 import { changesOf, collides } from "../edits";
 import { change } from "../live";
+import { isHtml } from "../markup";
 import { t as events } from "../messages";
 import { followStart, moveSeries } from "../rule";
 import { scopesOf, targetOf } from "../scope";
@@ -20,6 +22,7 @@ import { calendarOf, calendars, closeEvent, nameOf, setShown } from "../state";
 import { userZone } from "../time";
 import { Alarms } from "./Alarms";
 import { Attendees } from "./Attendees";
+import type { Draft } from "./conflicts";
 import type { Part } from "./inputs";
 import { t } from "./messages";
 import { Repetition } from "./Repetition";
@@ -44,6 +47,23 @@ function TextField({ name, fields, edit }: Part & { name: "title" | "location" |
   );
 }
 
+function DescriptionField(part: Part): JSX.Element | null {
+  const [isRich] = useState(() => isHtml(part.fields.description));
+  const { data, error } = useLoad(async () => (isRich ? import("./RichText") : undefined));
+  if (!isRich || error) return <TextField name="description" {...part} />;
+  return data ? (
+    <data.RichText html={part.fields.description} onInput={(description) => part.edit({ description })} />
+  ) : null;
+}
+
+/** The times and the rule as they would be saved. Undefined for a single date. */
+function seriesOf(fields: EventFields, event: CalendarEvent | undefined, scope: Scope): Draft | undefined {
+  if (!fields.rule || scope === "this" || fields.end <= fields.start) return undefined;
+  const { start, end, isAllDay, timeZone, rule } = event ? changesOf(event, fields) : fields;
+  const target = event && { id: event.id, recurrenceId: event.recurrenceId, scope };
+  return { ...target, changes: { start, end, isAllDay, timeZone, rule }, timeZone: fields.timeZone ?? userZone() };
+}
+
 /** An existing event stays in its account. */
 function CalendarChoice({ fields, edit, isNew }: Part & { isNew: boolean }): JSX.Element {
   const options = calendars.value
@@ -63,7 +83,12 @@ function CalendarChoice({ fields, edit, isNew }: Part & { isNew: boolean }): JSX
   );
 }
 
-function Columns({ event, scope, ...part }: Part & { event: CalendarEvent | undefined; scope: Scope }): JSX.Element {
+function Columns({
+  event,
+  scope,
+  series,
+  ...part
+}: Part & { event: CalendarEvent | undefined; scope: Scope; series: Draft | undefined }): JSX.Element {
   const { fields, edit } = part;
   const mayEdit = event?.mayEdit ?? true;
   const mayHide = scope === "all" && (fields.isPrivate || !calendarOf(fields.calendarId)?.owner);
@@ -75,11 +100,15 @@ function Columns({ event, scope, ...part }: Part & { event: CalendarEvent | unde
           <Times {...part} />
           {scope !== "this" && <Repetition {...part} />}
           <TextField name="location" {...part} />
-          <TextField name="description" {...part} />
+          <DescriptionField {...part} />
         </div>
       )}
       <div class="stack">
-        {mayEdit ? <Attendees {...part} eventId={event?.id ?? null} /> : <Notice>{t.onlyOrganizer}</Notice>}
+        {mayEdit ? (
+          <Attendees {...part} eventId={event?.id ?? null} series={series} />
+        ) : (
+          <Notice>{t.onlyOrganizer}</Notice>
+        )}
         {scope === "all" && <CalendarChoice {...part} isNew={!event} />}
         <Alarms {...part} />
         <div class="row event-checks">
@@ -157,7 +186,13 @@ export function Editor({ fields: initial, event }: { fields: EventFields; event?
             {(field) => <Choice {...field} value={scope} options={scopesOf(event)} onChange={setScope} />}
           </Field>
         )}
-        <Columns event={event} scope={scope} fields={{ ...fields, rule: shownRule }} edit={edit} />
+        <Columns
+          event={event}
+          scope={scope}
+          series={seriesOf(fields, event, scope)}
+          fields={{ ...fields, rule: shownRule }}
+          edit={edit}
+        />
       </Form>
     </Dialog>
   );

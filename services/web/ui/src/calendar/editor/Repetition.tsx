@@ -3,9 +3,19 @@ import { Choice, optionsOf } from "../../settings/Choice";
 import { Button } from "../../shared/Button";
 import { Field } from "../../shared/Field";
 import type { Local } from "../api";
-import { clock, firstWeekday, monthlyDay, weekdayName } from "../format";
+import { clock, describeRule, firstWeekday, monthlyDay, weekdayName } from "../format";
 import { t as events } from "../messages";
-import { dayCode, type Frequency, monthlyDays, parseRule, type Rule, untilDate, WEEKDAYS, writeRule } from "../rule";
+import {
+  dayCode,
+  type Frequency,
+  monthlyDays,
+  parseNthDay,
+  parseRule,
+  type Rule,
+  untilDate,
+  WEEKDAYS,
+  writeRule,
+} from "../rule";
 import { DAY, dateOf, monthStart, plus } from "../time";
 import { type Part, ValueInput } from "./inputs";
 import { t } from "./messages";
@@ -83,7 +93,10 @@ export function Repetition({ fields: { rule: text, start }, edit }: Part): JSX.E
   }
   return (
     <div class="event-group">
-      <Field label={events.repeat} hint={text && !rule ? text : undefined}>
+      <Field
+        label={events.repeat}
+        hint={text && !rule ? (parseNthDay(text) ? describeRule(text, start) : text) : undefined}
+      >
         {(field) => (
           <Choice
             {...field}

@@ -1,13 +1,13 @@
 import type { JSX } from "preact";
-import { useMemo, useRef } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import { Check } from "../../settings/Check";
-import { Choice } from "../../settings/Choice";
 import type { Local, Zone } from "../api";
 import { t as events } from "../messages";
 import { defaultReminders } from "../state";
 import { DAY, dateOf, HOUR, lasting, lengthOf, midnight, minuteOfDay, plus, userZone } from "../time";
 import { type Part, ValueInput } from "./inputs";
 import { t } from "./messages";
+import { ZoneChoice } from "./ZoneChoice";
 
 interface MomentProps {
   labels: typeof t.start;
@@ -38,12 +38,6 @@ function Moment({ labels, value, isAllDay, onChange }: MomentProps): JSX.Element
   );
 }
 
-/** Browsers list only one name of each zone, and the event may have another. */
-function zoneOptions(own: Zone | null): [string, string][] {
-  const zones = new Set([own ?? "", userZone(), "UTC", ...Intl.supportedValuesOf("timeZone")]);
-  return [...zones].sort().map((zone) => [zone, zone.replaceAll("_", " ") || t.floating]);
-}
-
 export function Times({ fields, edit }: Part): JSX.Element {
   const { start, end, isAllDay, timeZone } = fields;
   // The times come back when "All day" is turned off again.
@@ -57,7 +51,6 @@ export function Times({ fields, edit }: Part): JSX.Element {
     // Such a reminder would go off just before midnight.
     if (isAllDay) edit({ reminders: fields.reminders.filter((minutes) => !defaultReminders.value.includes(minutes)) });
   }
-  const zones = useMemo(() => zoneOptions(timeZone), [isAllDay]);
   // Users name the last day, and iCalendar the day after it.
   const beyond = isAllDay ? DAY : 0;
   return (
@@ -76,14 +69,7 @@ export function Times({ fields, edit }: Part): JSX.Element {
       />
       <div class="row">
         <Check label={events.allDay} checked={isAllDay} onChange={setAllDay} />
-        {!isAllDay && (
-          <Choice
-            aria-label={t.timeZone}
-            value={timeZone ?? ""}
-            options={zones}
-            onChange={(zone) => edit({ timeZone: zone || null })}
-          />
-        )}
+        {!isAllDay && <ZoneChoice value={timeZone} onChange={(timeZone) => edit({ timeZone })} />}
       </div>
     </div>
   );
