@@ -16,6 +16,7 @@ import { IconButton } from "../shared/Button";
 import { Dialog } from "../shared/Dialog";
 import { Field } from "../shared/Field";
 import { Form } from "../shared/Form";
+import { shortcutKey } from "../shared/keys";
 import { isValid } from "./addresses";
 import { t } from "./messages";
 import { TextMenus } from "./TextMenus";
@@ -44,7 +45,10 @@ export function FormatBar({ editor, onImages }: { editor: Squire; onImages: (fil
   useEffect(() => {
     for (const event of ["pathChange", "input"]) editor.addEventListener(event, () => setRound((old) => old + 1));
     // On a Mac, Ctrl+K deletes the rest of the line.
-    editor.setKeyHandler(/Mac|iP/.test(navigator.platform) ? "Meta-k" : "Ctrl-k", (_, event) => {
+    const modifier = /Mac|iP/.test(navigator.platform) ? "metaKey" : "ctrlKey";
+    // Squire's key handlers know only Latin layouts.
+    editor.getRoot().addEventListener("keydown", (event) => {
+      if (!event[modifier] || event.altKey || shortcutKey(event) !== "k") return;
       event.preventDefault();
       setLinking(true);
     });
