@@ -232,7 +232,7 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-roster" | "postino-classifier" | "postino-learning" => 2,
         "postino-calendar" | "postino-contacts" | "postino-dav" | "postino-itip" => 2,
         "postino-groupware" | "postino-rules" => 2,
-        "postino-command" => 4,
+        "postino-command" | "postino-outlook" => 4,
         "postino-transfer" => 5,
         "postino-admin" => 6,
         "postino" | "postino-tests" => 7,
