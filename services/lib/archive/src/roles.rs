@@ -40,7 +40,9 @@ const INBOX: &str = "inbox|posteingang|boîte de réception|bandeja de entrada|p
     caixa de entrada|postvak in|skrzynka odbiorcza|inkorg|inkorgen|indbakke|innboks|saapuneet|\
     doručená pošta|входящие|受信トレイ|收件箱|收件匣";
 
-pub(crate) fn is_inbox_name(name: &str) -> bool {
+/// Whether Outlook gives the inbox this name in one of its common languages.
+#[doc(hidden)]
+pub fn is_inbox_name(name: &str) -> bool {
     let name = name.to_lowercase();
     INBOX.split('|').any(|known| known == name)
 }

@@ -1,6 +1,7 @@
 //! `postino import`: mail files into the mailboxes of an account.
 
 mod acls;
+mod outlook;
 mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,10 +21,12 @@ use tokio::task::spawn_blocking;
 use super::export::at;
 use super::sink::{self, Folder, Sink, SourceUids};
 use crate::AdminError;
+use crate::collections::loader::{Batch, Loader};
 use crate::progress::{Progress, Unit};
 use crate::sieve::{AccountScripts, copy, files};
 use crate::spam::{self, imported::SpamTraining};
 use crate::target::Target;
+use outlook::Outlook;
 use summary::Summary;
 
 /// Events that the reading thread may be ahead.
@@ -38,7 +41,7 @@ const NO_SUBSCRIPTIONS: &str =
 pub struct ImportArgs {
     /// The account that receives the mail.
     pub address: String,
-    /// A Maildir, an mbox or .eml file, a directory of these, or a zip or tar archive.
+    /// A Maildir, an mbox, .eml or .msg file, a directory of these, a zip or tar archive, or a PST file.
     pub path: PathBuf,
     /// The mailbox for a single file, or for the messages of the top directory.
     #[arg(long, value_name = "NAME", default_value = "INBOX")]
@@ -62,6 +65,9 @@ pub struct ImportCommand {
     /// Afterwards, train the spam filter from the account's Junk folder and read mail.
     #[arg(long)]
     train_spam: bool,
+    /// The Windows code page, such as 1251, of Outlook items that are not Unicode and name none.
+    #[arg(long, value_name = "NUMBER", value_parser = outlook::code_page)]
+    code_page: Option<u32>,
 }
 
 impl ImportCommand {
@@ -83,6 +89,7 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
     run(ImportCommand {
         arguments,
         train_spam: false,
+        code_page: None,
     })
     .await
 }
@@ -108,20 +115,27 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
         .map_err(|error| AdminError::Input(format!("{mailbox:?}: {error}")))?;
     let progress = Progress::new(Unit::Octets, 0);
     progress.now("looking for mail");
-    let searched = path.clone();
-    let plan = spawn_blocking(move || Plan::new(&searched, &top)).await;
-    let plan = plan.map_err(io::Error::other).flatten();
-    let plan = plan.map_err(|error| at(&path, &error))?;
+    let owner = sink.as_ref().map(|sink| sink.address().to_string());
+    let owner = owner.unwrap_or_else(|| address.clone());
+    let (searched, code_page) = (path.clone(), command.code_page);
+    let found = spawn_blocking(move || -> io::Result<_> {
+        let mut plan = Plan::new(&searched, &top)?;
+        let outlook = Outlook::open(plan.take_outlook_files(), owner, code_page)?;
+        Ok((plan, outlook))
+    });
+    let found = found.await.map_err(io::Error::other).flatten();
+    let (plan, outlook) = found.map_err(|error| at(&path, &error))?;
     let scripts = files::find(&path)?;
-    if plan.is_empty() && scripts.is_empty() {
+    if plan.is_empty() && outlook.is_empty() && scripts.is_empty() {
         let what = "neither a Maildir nor an mbox file nor a message was found";
         let error = AdminError::Input(format!("{}: {what}", path.display()));
         return Err(crate::collections::other_command(&path, error));
     }
-    let mailboxes: Vec<MailboxName> = plan.mailboxes().cloned().collect();
-    let roles = roles::choose(mailboxes.iter().map(|name| (name, None)));
+    let mut mailboxes = outlook.mailboxes();
+    mailboxes.extend(plan.mailboxes().map(|name| (name.clone(), None)));
+    let roles = roles::choose(mailboxes.iter().map(|(name, role)| (name, *role)));
     let mut import = Import {
-        mailboxes: mailboxes.iter().collect(),
+        mailboxes: mailboxes.iter().map(|(name, _)| name).collect(),
         roles: roles.into_iter().collect(),
         sink: sink.as_ref(),
         path: path.display().to_string(),
@@ -132,7 +146,10 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
         summary: Summary::new(dry_run),
     };
     let acls = acls::read(&plan, &address, &mut import.summary);
-    let mut imported = import.read(plan, pop3_uidl_format, &progress).await;
+    let mut loader = Loader::new((!dry_run).then_some(&target), &address);
+    let reading = import.read(plan, outlook, pop3_uidl_format, &mut loader, &progress);
+    let mut imported = reading.await;
+    import.summary.collections = loader.into_tallies();
     if imported.is_ok() && !scripts.is_empty() {
         imported = import.scripts(scripts, &target, &address).await;
     }
@@ -156,6 +173,12 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     import.summary.print(&address, imported, target.json)
 }
 
+/// What the reading thread sends.
+enum Found {
+    Mail(Event),
+    Objects(Batch),
+}
+
 struct Import<'a> {
     /// `None` in a dry run.
     sink: Option<&'a Sink>,
@@ -176,26 +199,31 @@ impl Import<'_> {
     async fn read(
         &mut self,
         plan: Plan,
+        outlook: Outlook,
         uidls: UidlFormat,
+        loader: &mut Loader<'_>,
         progress: &Progress,
     ) -> Result<(), AdminError> {
-        let (total, done) = (plan.size(), Arc::new(AtomicU64::new(0)));
+        let (total, done) = (plan.size() + outlook.size(), Arc::new(AtomicU64::new(0)));
         let (sender, mut events) = mpsc::channel(READ_AHEAD);
         let counter = Arc::clone(&done);
         let reading = spawn_blocking(move || {
-            plan.read(&uidls, &counter, &mut |event| {
-                let stopped = |_| io::Error::other("the import has stopped");
-                sender.blocking_send(event).map_err(stopped)
-            })
+            let stopped = |_| io::Error::other("the import has stopped");
+            let send = |found: Found| sender.blocking_send(found).map_err(stopped);
+            plan.read(&uidls, &counter, &mut |event| send(Found::Mail(event)))?;
+            outlook.read(&counter, &send)
         });
         let mut handled = Ok(());
         while handled.is_ok()
             && let Some(event) = events.recv().await
         {
-            if let Event::Open(mailbox, _) = &event {
+            if let Found::Mail(Event::Open(mailbox, _)) = &event {
                 progress.now(mailbox.as_str());
             }
-            handled = self.handle(event).await;
+            handled = match event {
+                Found::Mail(event) => self.handle(event).await,
+                Found::Objects(batch) => loader.store(batch).await,
+            };
             progress.reach(done.load(Ordering::Relaxed), total);
         }
         // The thread stops at its next event, and removes its temporary files.

@@ -43,6 +43,17 @@ impl Contents {
         contents
     }
 
+    /// The same for an item that was converted, whose lines the user does not know.
+    pub(super) fn converted(kind: Kind, label: &str, text: &str) -> Self {
+        let mut contents = Self::read(kind, label, Ok(text.as_bytes()));
+        let notes = contents.failures.iter_mut().chain(&mut contents.warnings);
+        let items = contents.items.iter_mut().map(|it| &mut it.label);
+        for own in items.chain(notes.map(|it| &mut it.0)) {
+            label.clone_into(own);
+        }
+        contents
+    }
+
     fn parse(&mut self, kind: Kind, file: &str, data: &[u8]) -> Result<(), String> {
         if kind == Kind::AddressBook {
             for (line, card) in postino_contacts::read_file(data).map_err(|it| it.to_string())? {

@@ -10,7 +10,7 @@ const RESERVED: [&str; 3] = ["inbox", "outbox", "directory"];
 /// Characters of a name that is made here. With a suffix, they fit a file name.
 const NAME_LENGTH: usize = 60;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
     Calendar,

@@ -5,6 +5,7 @@ mod files;
 mod import;
 pub(crate) mod item;
 pub(crate) mod kind;
+pub(crate) mod loader;
 mod manage;
 pub(crate) mod owner;
 pub(crate) mod recover;

@@ -8,6 +8,7 @@ mod files;
 mod from_dovecot;
 mod live;
 mod oauth;
+mod outlook;
 mod roles;
 mod throttled;
 mod uids;

@@ -254,6 +254,7 @@ fn copy(
     let opened = Opened::new(content, budget)?;
     let (found, length) = match content::identify(&opened.head) {
         found if single::is_message(path, found) => (Content::Message, u64::MAX),
+        found @ Content::Unsupported(content::MSG) => (found, u64::MAX),
         Content::Unknown if name.contains("subscri") => (Content::Unknown, MAX_SUBSCRIPTIONS),
         found => (found, opened.head.len() as u64),
     };

@@ -22,8 +22,10 @@ pub(super) const DBOX: &str = "Dovecot's sdbox and mdbox formats are not support
 const ENCRYPTED: &str = "encrypted by Dovecot's mail_crypt plugin; on the old server, write a decrypted \
     copy with `doveadm -o plugin/mail_crypt_save_version=0 backup -u USER maildir:DIRECTORY` and import \
     that directory";
-const OUTLOOK: &str = "Outlook's PST and OST formats are not supported; convert the file with `readpst -r` \
-    and import the result";
+pub(super) const PST: &str = "an Outlook data file; give a PST file to `postino import` by itself, and \
+    convert an OST file with `readpst -r`";
+pub(super) const MSG: &str = "Outlook's .msg format is read only by `postino import`";
+const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1";
 pub(super) const CYRUS: &str = "a Cyrus mail spool; Cyrus keeps folder names and flags in its own \
     databases, so copy the accounts from the running server with `postino migrate imap`";
 const UTF_16: &str =
@@ -61,7 +63,8 @@ pub(super) fn identify(head: &[u8]) -> Content {
         }
         _ if head.starts_with(b"CRYPTED\x03\x07") => Content::Unsupported(ENCRYPTED),
         _ if head.starts_with(b"2 M1e C") => Content::Unsupported(DBOX),
-        _ if head.starts_with(b"!BDN") => Content::Unsupported(OUTLOOK),
+        _ if head.starts_with(b"!BDN") => Content::Unsupported(PST),
+        _ if head.starts_with(COMPOUND_FILE) => Content::Unsupported(MSG),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Content::Unsupported(UTF_16),
         _ if is_mail && has_bare_cr_lines(first) => Content::Unsupported(BARE_CR),
         // RFC 5322 section 4.5 allows a space before the colon of a From field.

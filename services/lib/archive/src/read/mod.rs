@@ -13,6 +13,7 @@ mod listing;
 mod maildir;
 mod mbox;
 mod names;
+mod native;
 mod outlook;
 mod run;
 mod single;
@@ -36,6 +37,10 @@ use crate::metadata::UidBase;
 use crate::uidlist::UidlFormat;
 use container::Unpacked;
 use content::Content;
+#[doc(hidden)]
+pub use names::mailbox;
+#[doc(hidden)]
+pub use native::OutlookFile;
 use run::Run;
 pub use run::buffer;
 use walk::{Found, Kind};

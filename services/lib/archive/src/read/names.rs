@@ -84,7 +84,7 @@ pub(super) fn of_subscriptions(text: &str, separator: char) -> Vec<Vec<String>> 
 }
 
 /// The mailbox with these levels, and whether its name had to be changed to be valid.
-pub(super) fn mailbox(levels: &[String]) -> (MailboxName, bool) {
+pub fn mailbox(levels: &[String]) -> (MailboxName, bool) {
     let wanted = levels.join("/");
     if let Ok(name) = wanted.parse() {
         return (name, false);

@@ -17,8 +17,6 @@ use crate::roles::{is_inbox_name, of_name};
 
 pub(super) const ATTACHMENT: &str = "an attachment that `readpst -S` took out of its message; convert \
     the PST file with `readpst -r` instead";
-pub(super) const MSG: &str = "Outlook's .msg format is not supported; export the folder to a PST file \
-    and convert that with `readpst -r`";
 /// How many files of a directory are examined.
 const SAMPLE: usize = 20;
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use postino_types::MailboxName;
 
 use super::compression::{Budget, Opened};
-use super::content::{self, CYRUS, Content, DBOX};
+use super::content::{self, CYRUS, Content, DBOX, MSG, PST};
 use super::{names, outlook, single};
 use crate::maildir::PARTS;
 use crate::roles::is_inbox_name;
@@ -70,6 +70,8 @@ pub(super) struct Found {
     pub(super) size: u64,
     /// The sources that readpst wrote: the index of each, and its levels.
     outlook: Vec<(usize, Vec<String>)>,
+    /// PST and MSG files with their mailboxes. They are also among the skipped files.
+    pub(super) native: Vec<(PathBuf, MailboxName)>,
 }
 
 /// Searches a file or a directory, whose path is canonical.
@@ -254,7 +256,7 @@ impl Walk<'_> {
                 return Ok(true);
             }
             Content::Mbox => self.mbox(base, path)?,
-            _ if is_auxiliary && !is_listed(".mbox .eml") => {}
+            _ if is_auxiliary && !is_listed(".mbox .eml .msg") => {}
             // macOS writes one of these beside each file that it copies to another file system.
             Content::Unknown if name.starts_with("._") => {}
             Content::Empty if is_root => {
@@ -272,9 +274,11 @@ impl Walk<'_> {
                 self.skip(path, "a copy of the .eml file of that name", false);
             }
             _ if !is_root && is_listed(NOT_MAIL) => self.skip(path, "not mail", false),
+            Content::Unsupported(PST) if is_root => self.native(base, path, PST),
+            Content::Unsupported(MSG) => self.native(base, path, MSG),
             Content::Unsupported(advice) => self.skip(path, advice, true),
             Content::Zip | Content::Tar => self.skip(path, NESTED, true),
-            _ if is_listed(".msg") => self.skip(path, outlook::MSG, true),
+            _ if is_listed(".msg") => self.native(base, path, MSG),
             _ => self.skip(path, UNKNOWN, true),
         }
         Ok(false)
@@ -292,6 +296,17 @@ impl Walk<'_> {
             self.add(Kind::Mbox, path, &names::of_mbox(relative));
         }
         Ok(())
+    }
+
+    /// Notes a file that only `postino import` reads.
+    fn native(&mut self, base: &Path, path: &Path, advice: &str) {
+        let directory = path.strip_prefix(base).ok().and_then(Path::parent);
+        let mailbox = match &directory.map(names::of_directory).unwrap_or_default()[..] {
+            [] => self.top.clone(),
+            levels => names::mailbox(levels).0,
+        };
+        self.found.native.push((path.to_owned(), mailbox));
+        self.skip(path, advice, true);
     }
 
     /// Adds a source whose name depends on the others.

@@ -7,6 +7,7 @@ use postino_types::MailboxName;
 use serde::Serialize;
 
 use crate::archive::sink::{Refused, Report, UNFINISHED, Uids};
+use crate::collections::tally::{self, Tally};
 use crate::share::copy::Acls;
 use crate::spam::imported::{SpamTraining, is_junk};
 use crate::{AdminError, output};
@@ -27,6 +28,8 @@ pub(super) struct Summary {
     /// The names of the imported Sieve scripts.
     pub(super) scripts: Vec<String>,
     pub(super) shares: Acls,
+    /// The calendars and address books that Outlook's files filled.
+    pub(super) collections: Vec<Tally>,
     pub(super) spam_training: Option<SpamTraining>,
 }
 
@@ -79,6 +82,8 @@ struct Totals<'a> {
     scripts: &'a [String],
     #[serde(skip_serializing_if = "Acls::is_empty")]
     shares: &'a Acls,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    collections: &'a [Tally],
     #[serde(skip_serializing_if = "Option::is_none")]
     spam_training: Option<&'a SpamTraining>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -196,6 +201,7 @@ impl Summary {
                 };
                 output::rows(false, columns, &totals.folders);
             }
+            tally::table(&self.collections);
             self.print_lists();
         }
         output::done(json, &totals.sentence(address), &totals);
@@ -207,8 +213,12 @@ impl Summary {
         Err(AdminError::Shown)
     }
 
+    fn count_left_behind(&self) -> u64 {
+        self.left_behind.count + self.collections.iter().map(|it| it.failed).sum::<u64>()
+    }
+
     fn incomplete(&self) -> Option<AdminError> {
-        let what = match self.left_behind.count {
+        let what = match self.count_left_behind() {
             0 => return None,
             1 => "1 file or message".to_owned(),
             count => format!("{count} files or messages"),
@@ -234,7 +244,7 @@ impl Summary {
             octets: sum(|row| row.octets),
             known: sum(|row| row.known),
             dry_run: self.dry_run,
-            left_behind: self.left_behind.count,
+            left_behind: self.count_left_behind(),
             folders,
             skipped: self
                 .left_behind
@@ -245,6 +255,7 @@ impl Summary {
             warnings: self.warnings.values().collect(),
             scripts: &self.scripts,
             shares: &self.shares,
+            collections: &self.collections,
             spam_training: self.spam_training.as_ref(),
             error: error.map(AdminError::to_string),
             next: error.and_then(AdminError::next_step),
@@ -311,8 +322,15 @@ impl Totals<'_> {
             0 => String::new(),
             count => format!("; shared mailboxes: {count}"),
         };
+        let objects = match self.collections {
+            [] => String::new(),
+            all => format!(
+                "; events, tasks and contacts: {}",
+                all.iter().map(|it| it.added).sum::<u64>()
+            ),
+        };
         format!(
-            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{scripts}{shares}",
+            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{objects}{scripts}{shares}",
             self.messages, self.mailboxes
         )
     }

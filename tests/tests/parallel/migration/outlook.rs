@@ -1,0 +1,169 @@
+//! `postino import` of PST and MSG files, on three stores.
+
+#[path = "../../../../services/lib/outlook/src/tests/writer/mod.rs"]
+mod writer;
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use postino_mapi::{Key, Value};
+use postino_tests::imap::Imap;
+use postino_tests::status::{list, until_status};
+use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
+
+use crate::migration::roles::roles;
+use writer::pst::{ANSI, TOP, UNICODE, Writer, entry};
+use writer::{contact, mail, meeting, msg, tags, text, with_file, with_item};
+
+/// Returns the offset of an attachment's data.
+fn write_pst(path: &Path, width: usize) -> Result<usize> {
+    let mut pst = Writer::create(path, width)?;
+    let [inbox, sent, other] =
+        ["Eingang", "Ausgang", "2019/20"].map(|it| pst.folder(TOP, it, "IPF.Note"));
+    let [team, calendar] = ["Team", "Termine"].map(|it| pst.folder(TOP, it, "IPF.Appointment"));
+    let contacts = pst.folder(TOP, "Leute", "IPF.Contact");
+    pst.inbox = inbox;
+    pst.store.extend(tags([(0x35e4, entry(sent))]));
+    let holder = pst.folders.entry(inbox).or_default();
+    holder.1.extend(tags([(0x36d0, entry(calendar))]));
+
+    let mut unread = with_item(mail("Forwarded"), mail("Attached"));
+    unread
+        .properties
+        .insert(Key::Tag(0x0e07), Value::Integer(0));
+    for (folder, item) in [
+        (inbox, mail("Twin")),
+        (inbox, mail("Twin")),
+        (TOP, mail("Twin")),
+        (sent, unread),
+        (calendar, meeting("Review")),
+        (team, meeting("Outing")),
+        (contacts, contact("Ann Lee")),
+    ] {
+        pst.add(folder, &item)?;
+    }
+    let offset = pst.add(other, &with_file(mail("Report"), vec![7; 300_000]))?;
+    pst.finish()?;
+    Ok(usize::try_from(offset)?)
+}
+
+/// The exit code and the summary.
+async fn import(
+    cluster: &Cluster,
+    address: &str,
+    path: &Path,
+    options: &[&str],
+) -> Result<(i32, serde_json::Value)> {
+    let path = path.display().to_string();
+    let command = [&["import", address, path.as_str(), "--json"][..], options].concat();
+    let output = cluster.command(&command).await?;
+    Ok((output.code, serde_json::from_slice(&output.stdout)?))
+}
+
+/// New messages, known messages, and new objects.
+fn counts(summary: &serde_json::Value) -> [Option<u64>; 3] {
+    let added = list(summary, "collections")
+        .iter()
+        .map(|it| it["added"].as_u64())
+        .sum();
+    [
+        summary["messages"].as_u64(),
+        summary["known"].as_u64(),
+        added,
+    ]
+}
+
+#[tokio::test]
+async fn outlook_files_are_imported_once_and_damage_is_listed() -> Result<()> {
+    let cluster = Cluster::builder().stores(3).start().await?;
+    until_status(&cluster, "store-1", "feature level 10", |status| {
+        let shards = list(status, "shards");
+        !shards.is_empty() && shards.iter().all(|it| it["level"].as_u64() >= Some(10))
+    })
+    .await?;
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("no extension");
+    write_pst(&file, UNICODE)?;
+    for (options, expected) in [
+        (&["--dry-run"][..], [5, 0, 3]),
+        (&[][..], [5, 0, 3]),
+        (&[][..], [0, 5, 0]),
+    ] {
+        let (code, summary) = import(&cluster, ALICE, &file, options).await?;
+        assert_eq!(
+            (code, counts(&summary)),
+            (0, expected.map(Some)),
+            "{summary}"
+        );
+    }
+    let mut alice = Imap::login(cluster.imap()?, ALICE, PASSWORD).await?;
+    let expected = "2019_20, Ausgang \\Sent, Drafts \\Drafts, INBOX, Junk \\Junk, Trash \\Trash";
+    assert_eq!(roles(&mut alice).await?, expected);
+    for (mailbox, count, is_seen) in [("INBOX", 3, true), ("Ausgang", 1, false)] {
+        assert_eq!(alice.count(mailbox).await?, count);
+        alice.ok(&format!("EXAMINE {mailbox}")).await?;
+        let fetched = alice.ok("FETCH 1 (FLAGS INTERNALDATE)").await?;
+        assert_eq!(fetched.find("\\Seen").is_some(), is_seen, "{mailbox}");
+        assert!(fetched.find("2-Mar-2020 10:00:00 +0000").is_some());
+    }
+    let forwarded = String::from_utf8(alice.messages("Ausgang").await?.concat())?;
+    assert!(forwarded.contains("Subject: Attached"), "{forwarded}");
+    for (kind, name, file, line) in [
+        ("calendar", "default", "a.ics", "SUMMARY:Review"),
+        ("calendar", "Team", "b.ics", "SUMMARY:Outing"),
+        ("contacts", "default", "c.vcf", "FN:Ann Lee"),
+    ] {
+        let path = directory.path().join(file).display().to_string();
+        cluster
+            .command(&[kind, "export", ALICE, &path, "--from", name])
+            .await?
+            .success()?;
+        let exported = fs::read_to_string(path)?.replace("\r\n ", "");
+        assert!(exported.contains(line), "{exported}");
+        assert_eq!(exported.contains(BOB), kind == "calendar");
+    }
+
+    // Bob is an attendee of both meetings. He gets a damaged file, and no invitation.
+    let offset = write_pst(&file, ANSI)?;
+    let mut bytes = fs::read(&file)?;
+    bytes[offset] ^= 1;
+    fs::write(&file, bytes)?;
+    let (code, summary) = import(&cluster, BOB, &file, &["--mailbox", "Old"]).await?;
+    assert_eq!(
+        (code, counts(&summary)),
+        (1, [5, 0, 3].map(Some)),
+        "{summary}"
+    );
+    let skipped = summary["skipped"].to_string();
+    for part in ["2019/20", "(Report)", "attachment 1: damaged"] {
+        assert!(skipped.contains(part), "{skipped}");
+    }
+    let mut bob = Imap::login(cluster.imap()?, BOB, PASSWORD).await?;
+    for (mailbox, count) in [("INBOX", 0), ("Old", 3), ("Old/2019_20", 1)] {
+        assert_eq!(bob.count(mailbox).await?, count, "{mailbox}");
+    }
+
+    let saved = directory.path().join("saved");
+    fs::create_dir_all(saved.join("Project"))?;
+    let mut note = mail("Saved");
+    note.properties.insert(Key::Tag(0x1000), text("Größe"));
+    for (name, item) in [
+        ("Project/courier.msg", &note),
+        ("Project/b", &note),
+        ("c.MSG", &contact("Cy")),
+    ] {
+        fs::write(saved.join(name), msg::write(item)?)?;
+    }
+    fs::write(saved.join("Project/d.eml"), "Subject: d\r\n\r\n")?;
+    for expected in [[3, 0, 1], [0, 3, 0]] {
+        let (code, summary) = import(&cluster, BOB, &saved, &[]).await?;
+        assert_eq!(
+            (code, counts(&summary)),
+            (0, expected.map(Some)),
+            "{summary}"
+        );
+    }
+    assert_eq!(bob.count("Project").await?, 3);
+    Ok(())
+}
