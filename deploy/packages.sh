@@ -56,6 +56,8 @@ test=(
     python3-authres
     # What faults are made with.
     nftables faketime mount
+    # An independent reader of PST files.
+    pff-tools
     # Compresses the input of an import test.
     xz-utils
     # What builds the image.
