@@ -33,6 +33,8 @@ pub mod sharing;
 pub mod sieve;
 pub mod spam;
 #[doc(hidden)]
+pub mod split;
+#[doc(hidden)]
 pub mod sso;
 mod streaming;
 mod tracking;

@@ -30,6 +30,7 @@ fn envelopes_are_golden() {
         paths: Vec::new(),
         notify: None,
         held: Vec::new(),
+        split: None,
     };
     let origin = Origin {
         client_address: "x".into(),
@@ -64,6 +65,7 @@ fn envelopes_are_golden() {
         child_of: String::new(),
         expanded_from: String::new(),
         local_members_only: false,
+        handover: None,
     };
     check(
         envelope,

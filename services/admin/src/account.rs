@@ -157,6 +157,9 @@ pub(crate) struct Row {
     shared: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     room: bool,
+    /// Where its mail goes at the old server, while it waits.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    old_address: String,
 }
 
 /// Runs `postino account`.
@@ -355,6 +358,7 @@ pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
         AccountState::Active if entry.disabled => "disabled",
+        AccountState::Active if crate::split::waits(&entry) => "waiting",
         AccountState::Active if entry.room => "room",
         AccountState::Active if entry.shared => "shared",
         AccountState::Unspecified | AccountState::Active => "active",
@@ -370,6 +374,7 @@ pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
         name: entry.name,
         shared: entry.shared,
         room: entry.room,
+        old_address: entry.old_address,
         account: entry.account,
         shard: entry.shard,
         state,

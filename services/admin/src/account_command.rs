@@ -12,6 +12,7 @@ use crate::forward_outside::{self, OutsideAction};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
 use crate::offboarding::{self, ConvertArgs, OffboardArgs};
+use crate::split::{self, switch::SwitchArgs};
 use crate::target::Target;
 use crate::vacation::{self, VacationAction};
 use crate::{AdminError, account_details, confirmation};
@@ -45,6 +46,8 @@ enum Action {
         /// The new address and login name, in a hosted domain.
         new: String,
     },
+    /// In a split domain, deliver the mail of accounts here, and print the forwarding for the old server.
+    Switch(SwitchArgs),
     /// Offboard a leaver: end all access, share the mailbox with a colleague, and hand over the meetings.
     Offboard(OffboardArgs),
     /// Turn an account into a shared mailbox, a room or a user. It keeps its mail, and its logins end.
@@ -191,6 +194,16 @@ impl AccountCommand {
     /// Runs `postino account`.
     #[postino_boxed::boxed(local)]
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let Action::Account(AccountAction::Add { address, .. }) = &self.action else {
+            return self.act(target).await;
+        };
+        let address = address.clone();
+        self.act(target.clone()).await?;
+        split::note_new_account(&target, &address).await;
+        Ok(())
+    }
+
+    async fn act(self, target: Target) -> Result<(), AdminError> {
         let asks = |yes: bool| !yes && confirmation::is_interactive(&target);
         let done = match self.action {
             Action::Account(AccountAction::Add { address, .. }) if self.one_time => {
@@ -228,6 +241,7 @@ impl AccountCommand {
                 let renamed = names::rename_account(&target, &old, &new).await;
                 return renamed.map_err(|error| error.or_see(ACCOUNTS, ADDRESSES));
             }
+            Action::Switch(arguments) => split::switch::run(&target, arguments).await,
             Action::Offboard(arguments) => offboarding::offboard(&target, arguments).await,
             Action::Convert(arguments) => offboarding::convert(&target, arguments).await,
             Action::TimeZone { address, zone } => {

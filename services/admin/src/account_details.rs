@@ -14,7 +14,7 @@ use crate::next_step::ALIASES;
 use crate::target::Target;
 use crate::{AdminError, account, account_limits, app_password, output, pages, usage};
 
-const FIELDS: [&str; 21] = [
+const FIELDS: [&str; 22] = [
     "address",
     "name",
     "state",
@@ -27,6 +27,7 @@ const FIELDS: [&str; 21] = [
     "hourly_recipients",
     "daily_recipients",
     "spam",
+    "old_address",
     "forward",
     "keeps_copy",
     "aliases",

@@ -10,6 +10,7 @@ pub use super::domain_limits::LimitsArgs;
 use super::next_step::{DOMAINS, HOSTED};
 use super::pages;
 use super::setup::records::{self, CheckArgs, DnsArgs};
+pub use super::split::SplitArgs;
 use super::target::Target;
 use super::{AdminError, confirmation, dkim, domain_details, names, output};
 
@@ -36,6 +37,8 @@ pub enum DomainCommand {
     },
     /// Show or change the limits of a domain: accounts, quota, storage and daily recipients.
     Limits(Box<LimitsArgs>),
+    /// Pass the mail of unknown recipients and waiting accounts to the old server, for a move in stages.
+    Split(Box<SplitArgs>),
     /// Move all accounts, aliases and groups to another domain. The old one becomes a domain alias.
     Rename {
         /// The hosted domain.
@@ -87,6 +90,7 @@ pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), A
             return done.map_err(|error| error.or_see(DOMAIN_ALIASES, DOMAIN_ALIASES));
         }
         DomainCommand::Limits(arguments) => super::domain_limits::run(&arguments, &target).await,
+        DomainCommand::Split(arguments) => super::split::run(&arguments, &target).await,
         DomainCommand::Rename { old, new } => names::rename_domain(&target, &old, &new).await,
         DomainCommand::Show { domain } => domain_details::show(&target, &domain).await,
         DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,

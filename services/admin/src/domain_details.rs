@@ -12,7 +12,7 @@ use crate::domain_limits::Limits;
 use crate::target::Target;
 use crate::{AdminError, dkim, output, pages};
 
-const FIELDS: [&str; 10] = [
+const FIELDS: [&str; 11] = [
     "domain",
     "alias_of",
     "domain_aliases",
@@ -20,6 +20,7 @@ const FIELDS: [&str; 10] = [
     "aliases",
     "groups",
     "catch_all",
+    "split",
     "administrators",
     "dkim_keys",
     "limits",
@@ -33,6 +34,7 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
     if !found.domain_is_local {
         return Err(Status::not_found("there is no such domain").into());
     }
+    let split = crate::split::is_on(&found, name);
     let catch_all = match found.entry {
         Some(Entry::Alias(alias)) => alias.targets,
         _ => Vec::new(),
@@ -65,6 +67,7 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         "aliases": aliases?,
         "groups": groups.map(|groups| groups.len()),
         "catch_all": catch_all,
+        "split": split,
         "administrators": administrators,
         "dkim_keys": keys.as_ref().map(|keys| Vec::from_iter(keys.iter().map(dkim::Row::from))),
     });

@@ -73,6 +73,7 @@ pub mod setup;
 pub mod share;
 pub mod sieve;
 pub mod spam;
+mod split;
 pub mod sso;
 pub mod trace;
 pub mod upgrade;

@@ -37,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub const DEFAULT_DATA: &str = "postino-data";
 
 /// Which running system a command talks to.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub struct Target {
     /// The data directory of a process with the store role [env: POSTINO_DATA] [default: postino-data].
@@ -54,7 +54,7 @@ pub struct Target {
 }
 
 /// The admin's identity, for systems that use mutual TLS (grpc.tls).
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Identity {
     /// PEM file with the admin certificate, which names the role "admin".
     #[arg(long, value_name = "FILE", global = true, env = "POSTINO_CERTIFICATE")]

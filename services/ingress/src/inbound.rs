@@ -85,6 +85,12 @@ impl InboundConfig {
         postino_config::check("inbound", &rules)
     }
 
+    /// Whether a client at this address is an internal server.
+    #[doc(hidden)]
+    pub fn is_internal(&self, address: IpAddr) -> bool {
+        self.peer_at(address) == Peer::Internal
+    }
+
     /// A gateway inside an internal network is a gateway, since it brings outsiders' mail.
     pub(crate) fn peer_at(&self, address: IpAddr) -> Peer {
         let address = address.to_canonical();

@@ -160,7 +160,8 @@ fn is_rejected(letter: &Letter, index: u32) -> bool {
 pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group> {
     let mut local: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     // Addresses that need SMTPUTF8 go by themselves: a server without it would get none of the others.
-    let mut remote: BTreeMap<(Domain, bool, &str), Vec<u32>> = BTreeMap::new();
+    // So do those at an old server, and those that it has returned.
+    let mut remote: BTreeMap<(Domain, bool, &str, Option<bool>), Vec<u32>> = BTreeMap::new();
     let mut treated: BTreeMap<Treatments, Vec<u32>> = BTreeMap::new();
     let (mut broken, mut cancelled, mut released) = (Vec::new(), Vec::new(), Vec::new());
     let pending = letter.recipients.iter().filter(is_pending);
@@ -189,6 +190,7 @@ pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group
                     address.domain().clone(),
                     address.needs_smtputf8(),
                     state.next_hop.as_str(),
+                    recipient.split.map(|leg| leg.looped),
                 ))
                 .or_default()
                 .push(index),
@@ -260,6 +262,7 @@ mod tests {
             paths: Vec::new(),
             notify: None,
             held: Vec::new(),
+            split: None,
         };
         let state = |(index, &(status, next_attempt_ms)): (usize, &(RecipientStatus, u64))| {
             RecipientState {

@@ -127,8 +127,8 @@ impl Notifier {
         {
             holder = self.store.past_holder(&plain.folded(), accepted_ms).await?;
         }
-        let mut mailboxes = recipients.iter().filter_map(|it| it.local);
-        Ok(holder.is_some_and(|holder| !mailboxes.any(|it| it.account == holder)))
+        let mut mailboxes = recipients.iter().filter_map(Recipient::principal);
+        Ok(holder.is_some_and(|holder| !mailboxes.any(|it| it == holder)))
     }
 
     /// The notification about some recipients of a letter; `None` if none is to be sent: never for

@@ -201,8 +201,7 @@ fn describe(envelope: &mut Envelope, message: &[u8]) -> EmailContent {
 }
 
 fn is_own(script: &ScriptOrigin, target: &Recipient) -> bool {
-    let local = target.local.as_ref();
-    local.is_some_and(|local| local.account == script.account)
+    target.principal() == Some(script.account)
 }
 
 /// The result of a redirect that failed, when the account keeps the message.

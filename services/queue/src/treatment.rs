@@ -281,7 +281,15 @@ pub(crate) fn is_reportable(letter: &Letter, result: &Attempted) -> bool {
         .envelope
         .as_ref()
         .and_then(|it| it.treatment(result.recipient));
-    treatment.is_none_or(|it| it.kind() != TreatmentKind::Drop) && !is_handed_on(result)
+    // The old server may refuse spam that we would have delivered to Junk.
+    let is_backscatter = letter.envelope.iter().any(|envelope| {
+        let to = envelope.recipient(result.recipient);
+        let is_forged = envelope.spam && envelope.screening.is_some_and(|it| it.may_be_forged);
+        is_forged && to.is_some_and(|it| it.split.is_some())
+    });
+    treatment.is_none_or(|it| it.kind() != TreatmentKind::Drop)
+        && !is_handed_on(result)
+        && !is_backscatter
 }
 
 /// Whether the recipient has moved to a child.

@@ -2,18 +2,19 @@
 //!
 //! [`Expansion::step`] names the address to look up next, [`Expansion::answer`] takes what the
 //! directory holds for it. Each address passes these stages: the address itself, then without its
-//! `+tag`, then the domain's catch-all, then, for a postmaster, the configured postmaster. If all that
+//! `+tag`, then the domain's catch-all, then the configured postmaster or a split domain's old server. If all that
 //! reaches nobody, a postmaster's letter goes to the oldest account.
 
 mod group;
 mod reach;
+mod split;
 mod trail;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use postino_proto::mail::v1::{LocalTarget, Recipient as Target};
+use postino_proto::mail::v1::{Handover, LocalTarget, Recipient as Target};
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse};
+use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse, SplitDomain};
 use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
 
 use self::reach::Reach;
@@ -115,6 +116,11 @@ pub struct Expansion<'a> {
     organisation: Option<String>,
     /// Why a group takes no copy. It is the reply if there is no other target.
     group_refusal: Option<Reply>,
+    /// Set if the address that is being answered is in a split domain.
+    split: Option<SplitDomain>,
+    pub(crate) handover: Handover,
+    /// A folded address that the old server has handed over or refused; may be empty.
+    pub(crate) returned: String,
 }
 
 impl<'a> Expansion<'a> {
@@ -144,6 +150,9 @@ impl<'a> Expansion<'a> {
             is_sender_outside: false,
             organisation: None,
             group_refusal: None,
+            split: None,
+            handover: Handover::default(),
+            returned: String::new(),
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
@@ -245,6 +254,7 @@ impl<'a> Expansion<'a> {
         if is_ours && is_postmaster(&open.address) {
             self.postmaster.get_or_insert_with(|| open.clone());
         }
+        self.split = found.split.filter(|_| self.follows_forwarding);
         match found.entry {
             _ if !found.domain_is_local => self.remote(&open, is_ours),
             Some(Entry::Account(account)) => self.account(open, &account),
@@ -281,6 +291,9 @@ impl<'a> Expansion<'a> {
                     return self.reach.link(open.address.folded(), first.clone());
                 }
                 self.accounts.insert(entry.account, open.address.folded());
+                if self.pass_waiting(&open, entry) {
+                    return;
+                }
                 let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
                 self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
                 if entry.domain_full {
@@ -347,6 +360,9 @@ impl<'a> Expansion<'a> {
     fn nobody(&mut self, open: &Open) {
         if is_postmaster(&open.address) {
             return self.postmaster(open);
+        }
+        if self.pass_unknown(open) {
+            return;
         }
         // A target that is gone costs the other targets of its alias nothing; an expansion that
         // reaches nobody at all is refused by `step`.
@@ -421,6 +437,7 @@ impl<'a> Expansion<'a> {
             paths: Vec::new(),
             notify: None,
             held: Vec::new(),
+            split: None,
         });
     }
 

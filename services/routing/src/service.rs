@@ -5,13 +5,15 @@ mod groups;
 mod lookups;
 mod outbound;
 mod relay;
+mod split;
 
-use postino_proto::mail::v1::LocalTarget;
+use postino_proto::mail::v1::{Handover, LocalTarget};
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, Host, Hosts, PlanRequest, PlanResponse, Refusal,
     ResolveRequest, ResolveResponse, Targets, TlsPolicy, plan_response, resolve_response,
 };
+use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::mark;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Recipient, Reply};
@@ -26,7 +28,7 @@ use crate::metrics::Metrics;
 use crate::outbound::Policies;
 use crate::plan::Planned;
 use crate::planner::{Planner, TimedPlan};
-use crate::relay::RelayDomains;
+use crate::relay::{OldServers, RelayDomains};
 use crate::transport::NextHop;
 
 /// Answers for routing.
@@ -38,6 +40,17 @@ pub struct RoutingService<R, D> {
     policies: Option<Policies>,
     forwarding: Option<Forwarding>,
     relay_domains: Option<RelayDomains>,
+    old_servers: Option<OldServers>,
+}
+
+/// What is known of the message whose recipient is resolved.
+#[derive(Clone, Copy, Default)]
+struct Source<'a> {
+    /// The address in From; may be empty.
+    author: &'a str,
+    handover: Option<&'a Handover>,
+    /// A folded address that the old server has handed over or refused; may be empty.
+    returned: &'a str,
 }
 
 /// What an expansion has found beside its targets.
@@ -63,6 +76,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             policies: None,
             forwarding: None,
             relay_domains: None,
+            old_servers: None,
         }
     }
 
@@ -93,7 +107,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         relay: Relay,
         announced: Option<u64>,
     ) -> Step {
-        self.resolve_fully(recipient, relay, 0, "", announced)
+        self.resolve_fully(recipient, relay, 0, Source::default(), announced)
             .await
             .0
     }
@@ -104,11 +118,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         recipient: &Recipient,
         relay: Relay,
         sender: u64,
-        author: &str,
+        source: Source<'_>,
         announced: Option<u64>,
     ) -> (Step, Findings) {
         let (step, found) = match self
-            .expand_or_reverse(recipient, relay, sender, author)
+            .expand_and_verify(recipient, relay, sender, source)
             .await
         {
             Ok(expanded) => expanded,
@@ -159,18 +173,22 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         recipient: &Recipient,
         relay: Relay,
         sender: u64,
-        author: &str,
+        source: Source<'_>,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let reversed = match (&self.forwarding, recipient) {
             (Some(forwarding), Recipient::Address(address)) => forwarding.reverse(address).await,
             _ => Ok(None),
         };
         match reversed.map_err(|error| DirectoryUnavailable(error.to_string()))? {
-            None => self.expand_or_relay(recipient, relay, sender, author).await,
+            None => self.expand_or_relay(recipient, relay, sender, source).await,
+            // It may be one that the old server has made.
+            Some(Err(_)) if self.is_split(recipient).await? => {
+                Box::pin(self.expand(recipient, relay, sender, source)).await
+            }
             Some(Err(refusal)) => Ok((Step::Refused(refusal), Findings::default())),
             Some(Ok(origin)) => {
                 let (mut step, found) = self
-                    .expand(&Recipient::Address(origin), Relay::Allowed, sender, author)
+                    .expand(&Recipient::Address(origin), Relay::Allowed, sender, source)
                     .await?;
                 if let Step::Targets(targets) = &mut step {
                     for target in targets {
@@ -199,10 +217,12 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         recipient: &Recipient,
         relay: Relay,
         sender: u64,
-        author: &str,
+        source: Source<'_>,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let mut expansion = Expansion::new(&self.rules, recipient, relay);
-        author.clone_into(&mut expansion.author);
+        source.author.clone_into(&mut expansion.author);
+        source.returned.clone_into(&mut expansion.returned);
+        expansion.handover = source.handover.cloned().unwrap_or_default();
         self.finish(expansion, sender).await
     }
 }
@@ -225,7 +245,13 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
             authenticated_account,
             announced,
             author,
+            handover,
         } = request.into_inner();
+        let source = Source {
+            author: &author,
+            handover: handover.as_ref(),
+            returned: "",
+        };
         let relay = match authenticated_account {
             0 => Relay::Denied,
             _ => Relay::Allowed,
@@ -237,13 +263,8 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
                 if let Recipient::Address(address) = &recipient {
                     span.record("mail.recipient_domain", address.domain().as_str());
                 }
-                let resolved = self.resolve_fully(
-                    &recipient,
-                    relay,
-                    authenticated_account,
-                    &author,
-                    announced,
-                );
+                let resolved =
+                    self.resolve_fully(&recipient, relay, authenticated_account, source, announced);
                 self.unless_cut_off(resolved).await?
             }
             Err(error) => (
@@ -279,6 +300,16 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
             Err(_) => false,
         };
         Ok(Response::new(CheckSenderResponse { allowed }))
+    }
+
+    async fn probe_old_server(
+        &self,
+        request: Request<ProbeOldServerRequest>,
+    ) -> Result<Response<OldServer>, Status> {
+        let ProbeOldServerRequest { domain, call_out } = request.into_inner();
+        let domain = domain.parse::<Domain>();
+        let domain = domain.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        Ok(Response::new(self.probe(&domain, call_out).await))
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> Result<Response<PlanResponse>, Status> {

@@ -61,6 +61,12 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     for domain in &manifest.domains {
         planned.push((line(domain), planner.domain(line(domain), domain.get_ref())));
     }
+    for domain in &manifest.split_domains {
+        let step = planner
+            .split(line(domain), domain.get_ref(), &target)
+            .await?;
+        planned.push((line(domain), step));
+    }
     for account in &manifest.accounts {
         let line = line(&account.address);
         planned.push((line, planner.account(line, account)));
@@ -138,6 +144,30 @@ impl Planner<'_> {
             .map_err(|error| format!("{text}: {error}"))?;
         self.declare(domain.as_str())?;
         Ok(Step::domain(line, domain.to_string(), self.inventory))
+    }
+
+    /// The inner error is the entry's.
+    async fn split(
+        &self,
+        line: u64,
+        text: &str,
+        target: &Target,
+    ) -> Result<Result<Step, String>, AdminError> {
+        let domain = match text.parse::<Domain>() {
+            Ok(domain) => domain,
+            Err(error) => return Ok(Err(format!("{text}: {error}"))),
+        };
+        let found = crate::details::lookup(target, format!("@{domain}")).await?;
+        Ok(self.require_domain(&domain).map(|()| Step {
+            line,
+            name: domain.to_string(),
+            change: Change::Split,
+            outcome: match crate::split::is_on(&found, domain.as_str()) {
+                true => Outcome::Unchanged,
+                false => Outcome::Changed,
+            },
+            subject: format!("split delivery for {domain}"),
+        }))
     }
 
     fn account(&mut self, line: u64, account: &Account) -> Result<Step, String> {

@@ -5,6 +5,7 @@ mod bulk;
 use futures::StreamExt as _;
 use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
+use postino_proto::admin::v1::SetSplitRequest;
 use postino_proto::admin::v1::{
     AddAccountRequest, AddAliasRequest, AddDomainAliasRequest, AddDomainRequest,
     ChangeAliasRequest, SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
@@ -27,6 +28,8 @@ const HASHES_AT_ONCE: usize = 8;
 #[derive(Debug)]
 pub(super) enum Change {
     Domain,
+    /// Turns split delivery on.
+    Split,
     DomainAlias {
         target: String,
     },
@@ -146,11 +149,12 @@ impl Step {
     fn stage(&self) -> u8 {
         match self.change {
             Change::Domain => 0,
-            Change::Account { .. } | Change::Update { .. } | Change::DomainAlias { .. } => 1,
+            Change::Split => 1,
+            Change::Account { .. } | Change::Update { .. } | Change::DomainAlias { .. } => 2,
             Change::Alias { .. }
             | Change::Members { .. }
             | Change::Forward { .. }
-            | Change::Limits(_) => 2,
+            | Change::Limits(_) => 3,
         }
     }
 }
@@ -205,7 +209,7 @@ impl Writer<'_> {
     async fn all(&self, steps: &[Step], report: &mut Report) {
         let progress = Progress::new(Unit::Steps, steps.len() as u64);
         report.unfinished = steps.len();
-        for stage in 0..=2 {
+        for stage in 0..=3 {
             let steps = steps.iter().filter(|step| step.stage() == stage).collect();
             let Some(steps) = self.in_bulk(steps, &progress, report).await else {
                 return;
@@ -221,7 +225,10 @@ impl Writer<'_> {
                     Ok(()) => report.record(step.line, step.outcome, step.subject.clone()),
                     Err(error) => {
                         report.skip(step.line, format!("{}: {error}", step.name));
-                        if matches!(error, AdminError::Call(CallError::Unavailable(_))) {
+                        // Without split delivery, new accounts would take the old server's mail.
+                        if matches!(step.change, Change::Split)
+                            || matches!(error, AdminError::Call(CallError::Unavailable(_)))
+                        {
                             return;
                         }
                     }
@@ -235,6 +242,10 @@ impl Writer<'_> {
         match &step.change {
             Change::Domain => {
                 is_new(admin.add_domain(AddDomainRequest { domain: address }).await)?;
+            }
+            Change::Split => {
+                let (domain, on) = (address, true);
+                admin.set_split(SetSplitRequest { domain, on }).await?;
             }
             Change::DomainAlias { target } => {
                 let request = AddDomainAliasRequest {

@@ -16,6 +16,7 @@ use crate::account_limits::Limit;
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Manifest {
     pub(super) domains: Vec<Spanned<String>>,
+    pub(super) split_domains: Vec<Spanned<String>>,
     pub(super) accounts: Vec<Account>,
     pub(super) aliases: Vec<Alias>,
     pub(super) rules: Vec<Spanned<toml::Table>>,

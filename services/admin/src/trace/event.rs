@@ -148,8 +148,12 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 }
                 status => ended(end.attempt, status),
             };
+            let plain = |index| match envelope.recipient(index).and_then(|it| it.split) {
+                Some(_) => format!("{what} (split delivery to the old server)"),
+                None => what.clone(),
+            };
             let what =
-                |index| treatment::ended(envelope, index, end).unwrap_or_else(|| what.clone());
+                |index| treatment::ended(envelope, index, end).unwrap_or_else(|| plain(index));
             events.extend(end.recipients.iter().map(|recipient| Event {
                 recipient: address(envelope, *recipient),
                 remote: end.remote.clone(),

@@ -98,6 +98,8 @@ impl Session {
             None => self.check_from(transaction, &structure).await?,
         };
         let assessment = self.assess(&structure, &outcome, authorship);
+        self.review_handover(transaction, &structure, &outcome, &assessment.author)
+            .await?;
         if !outcome.envelope_changes.is_empty() || !transaction.forwarded.is_empty() {
             let changes = &outcome.envelope_changes;
             Box::pin(self.readdress(transaction, changes, &assessment.author)).await?;

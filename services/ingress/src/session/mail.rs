@@ -139,6 +139,7 @@ impl Session {
         span.in_scope(|| self.server.metrics.mail.since(began));
         match &verdict {
             Verdict::Accept => {
+                let handover = self.handover(&mail.reverse_path);
                 self.transaction = Some(Transaction {
                     span,
                     is_sender_granted,
@@ -155,7 +156,8 @@ impl Session {
                     options: Options::new(
                         self.machine.mail_options(),
                         mail.internationalized == Internationalized::Yes,
-                    ),
+                    )
+                    .with_handover(handover),
                     accepted: Vec::new(),
                     refusal: None,
                 });

@@ -24,6 +24,7 @@ mod replace;
 mod resolving;
 mod rules;
 mod separator;
+mod split;
 mod tracking;
 
 use std::io;

@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 
 use postino_message::Structure;
-use postino_proto::mail::v1::{Envelope, Notify, Recipient as Target, ReturnContent, TlsOption};
+use postino_proto::mail::v1::{
+    Envelope, Handover, Notify, Recipient as Target, ReturnContent, TlsOption,
+};
 use postino_smtp::{MailOptions, RecipientOptions, Returned};
 
 use super::rcpt::Place;
@@ -18,6 +20,7 @@ pub(super) struct Options {
     has_notify: bool,
     /// Groups must not pass the message to remote addresses.
     pub(super) local_members_only: bool,
+    pub(super) handover: Handover,
 }
 
 impl Options {
@@ -27,7 +30,18 @@ impl Options {
             smtputf8,
             has_notify: false,
             local_members_only: false,
+            handover: Handover::default(),
         })
+    }
+
+    pub(super) fn with_handover(mut self: Box<Self>, handover: Handover) -> Box<Self> {
+        self.handover = handover;
+        self
+    }
+
+    /// `None` for most messages.
+    pub(super) fn handover(&self) -> Option<Handover> {
+        (self.handover != Handover::default()).then(|| self.handover.clone())
     }
 
     /// Gives the options of one `RCPT` to its targets. Only one of them keeps SUCCESS, a mailbox if
@@ -76,6 +90,9 @@ impl Options {
         envelope.envelope_id = self.mail.envelope_id.clone().unwrap_or_default();
         envelope.smtputf8 = self.smtputf8;
         envelope.local_members_only = self.local_members_only;
+        if envelope.recipients.iter().any(|it| it.group().is_some()) {
+            envelope.handover = self.handover();
+        }
         envelope.utf8_header =
             self.smtputf8 && structure.fields().any(|field| !field.unfolded().is_ascii());
         envelope.set_tls(self.tls(structure));

@@ -30,7 +30,7 @@ impl Session {
             match target.group() {
                 // It may have outside members.
                 Some(_) => self.user.is_none(),
-                None => target.local.is_none() && (self.user.is_some() || !target.is_relayed()),
+                None => !target.is_hosted() && (self.user.is_some() || !target.is_relayed()),
             }
         });
         let Some(first) = remote.next() else {
@@ -73,7 +73,7 @@ impl Session {
         transaction: &Transaction,
         outcome: &Outcome,
     ) -> Result<(), Reply> {
-        if !transaction.targets.iter().any(|target| target.is_relayed()) {
+        if !transaction.targets.iter().any(super::rcpt::is_foreign) {
             return Ok(());
         }
         let sender = transaction.reverse_path.to_string();
@@ -220,7 +220,7 @@ impl Transaction {
         self.options.local_members_only = true;
         let before = self.targets.len();
         self.targets
-            .retain(|target| target.local.is_some() || target.is_relayed());
+            .retain(|target| target.is_hosted() || target.is_relayed());
         let dropped = before - self.targets.len();
         tracing::info!(reason, dropped, "message not forwarded");
         Ok(())

@@ -35,6 +35,10 @@ impl Session {
             recipient: recipient.clone(),
             authenticated_account: self.relaying_account(),
             announced: Some(self.transaction.as_ref().map_or(0, |mail| mail.announced)),
+            handover: self
+                .transaction
+                .as_ref()
+                .and_then(|it| it.options.handover()),
             ..ResolveRequest::default()
         };
         let options = self.machine.recipient_options().clone();
@@ -71,7 +75,7 @@ impl Session {
             transaction.forwarded.push(recipient.clone());
         }
         let refusal = match verdict(answer) {
-            Ok(targets) if self.port == Port::Lmtp && targets.iter().any(Target::is_relayed) => {
+            Ok(targets) if self.port == Port::Lmtp && targets.iter().any(is_foreign) => {
                 Err(not_hosted())
             }
             Ok(mut targets) => {
@@ -92,6 +96,11 @@ impl Session {
         };
         self.machine.handle(Event::Recipient(ticket, verdict));
     }
+}
+
+/// Whether the client has named an address in a domain that is not hosted.
+pub(super) fn is_foreign(target: &Target) -> bool {
+    target.is_relayed() && !target.is_hosted()
 }
 
 pub(super) fn verdict(answer: Result<ResolveResponse, CallError>) -> Result<Vec<Target>, Reply> {
@@ -126,7 +135,7 @@ impl Transaction {
             .iter_mut()
             .flat_map(|it| std::mem::take(&mut it.held))
             .collect();
-        let is_remote_only = targets.iter().all(|target| target.local.is_none());
+        let is_remote_only = targets.iter().all(|target| !target.is_hosted());
         let (mut known, new): (Vec<_>, Vec<_>) = targets
             .into_iter()
             .map(|target| (Place::of(&target), target))
@@ -167,8 +176,11 @@ pub(super) enum Place {
 
 impl Place {
     pub(super) fn of(target: &Target) -> Self {
-        if let Some(local) = &target.local {
-            return Self::Account(local.account);
+        if let Some(account) = target.principal() {
+            return Self::Account(account);
+        }
+        if target.is_hosted() {
+            return Self::Address(target.address.to_ascii_lowercase());
         }
         // In one spelling, but for case in the local part: only its host knows whether that matters
         // (RFC 5321 section 2.4).

@@ -41,15 +41,9 @@ impl Session {
         let forwarded = std::mem::take(&mut transaction.forwarded);
         if kept.len() < transaction.accepted.len() || self.is_blocked(&forwarded, author).await {
             // Several recipients may share a target, so all that remain are resolved again.
-            let options = options_of(&transaction.targets);
-            transaction.clear_recipients();
-            for recipient in kept {
-                let given = options.get(&recipient).cloned().unwrap_or_default();
-                let request = request(recipient, self.relaying_account(), author);
-                let resolved = self.add_recipient(transaction, request, &given).await;
-                // The directory has changed since RCPT. At the next attempt the client learns how.
-                resolved.map_err(|_| unavailable())?;
-            }
+            let resolved = self.resolve_again(transaction, kept, author).await;
+            // The directory has changed since RCPT. At the next attempt the client learns how.
+            resolved.map_err(|_| unavailable())?;
         }
         let mut refusal = None;
         for recipient in added {
@@ -68,6 +62,23 @@ impl Session {
         refusal
             .filter(|_| transaction.targets.is_empty())
             .map_or(Ok(()), Err)
+    }
+
+    /// Replaces the transaction's recipients, and keeps their DSN options.
+    pub(super) async fn resolve_again(
+        &self,
+        transaction: &mut Transaction,
+        recipients: Vec<String>,
+        author: &str,
+    ) -> Result<(), Reply> {
+        let options = options_of(&transaction.targets);
+        transaction.clear_recipients();
+        for recipient in recipients {
+            let given = options.get(&recipient).cloned().unwrap_or_default();
+            let request = request(recipient, self.relaying_account(), author);
+            self.add_recipient(transaction, request, &given).await?;
+        }
+        Ok(())
     }
 
     /// Whether an account that forwards the mail of one of these recipients has blocked the author.
@@ -91,9 +102,10 @@ impl Session {
     async fn add_recipient(
         &self,
         transaction: &mut Transaction,
-        request: ResolveRequest,
+        mut request: ResolveRequest,
         options: &RecipientOptions,
     ) -> Result<(), Reply> {
+        request.handover = transaction.options.handover();
         let recipient = request.recipient.clone();
         let mut targets = verdict(self.server.clients.routing.resolve(request).await)?;
         transaction.options.apply(options, &mut targets);

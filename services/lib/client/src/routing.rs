@@ -31,6 +31,7 @@ use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
 use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsResponse};
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
+use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
 use postino_proto::routing::v1::{ProbeProviderResponse, ProviderUser};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::Role;
@@ -131,6 +132,9 @@ impl RoutingClient {
         Stub::preview_resolve(ResolveRequest) -> ResolveResponse;
         /// Whether an account may send from an address.
         Stub::check_sender(CheckSenderRequest) -> CheckSenderResponse;
+        /// The route of a split domain.
+        #[doc(hidden)]
+        Stub::probe_old_server(ProbeOldServerRequest) -> OldServer;
         /// Hosts for a domain.
         Stub::plan(PlanRequest) -> PlanResponse;
         /// The TXT records of a DKIM selector; none if the lookup fails.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use postino_calendar::{Busy, Component, Period, Zone, busy_periods, merge_busy};
 use postino_proto::store::v1::Collection;
+use postino_proto::store::v1::lookup_response::Entry;
 
 use crate::collections::{floating_zone, is_opaque};
 use crate::content::uid_of;
@@ -91,6 +92,13 @@ impl User {
         let owner = Owner::at(self.store(), address)
             .await?
             .ok_or(Error::NotFound)?;
+        // The calendar of a waiting account is still kept on the old server.
+        let main = owner.address().to_ascii_lowercase();
+        if let Some(Entry::Account(entry)) = &self.store().cached_lookup(main).await?.entry
+            && !entry.old_address.is_empty()
+        {
+            return Err(Error::NotFound);
+        }
         let is_colleague = owner.is_colleague_of(self.store(), self.address()).await?;
         let access = match is_colleague {
             true => Access::whole(self.store(), owner.account),

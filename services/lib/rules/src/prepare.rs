@@ -185,7 +185,7 @@ impl Prepared {
         }
         addresses.extend(redirect_of(envelope).map(|it| it.address.as_str()));
         for recipient in &envelope.recipients {
-            addresses.extend(recipient.local.map(|_| recipient.address.as_str()));
+            addresses.extend(recipient.is_hosted().then_some(recipient.address.as_str()));
             addresses.extend(hops(recipient).map(|hop| hop.address.as_str()));
         }
         let domains: BTreeSet<String> = addresses.into_iter().map(domain_of).collect();
@@ -196,7 +196,7 @@ impl Prepared {
         let mut ids = BTreeSet::from([self.sender.account, self.sender.owner]);
         ids.extend(redirect_of(envelope).map(|it| it.account));
         for recipient in &envelope.recipients {
-            ids.extend(recipient.local.map(|it| it.account));
+            ids.extend(recipient.principal());
             ids.extend(hops(recipient).map(|hop| hop.principal));
         }
         ids.into_iter().filter(|id| *id != 0).collect()

@@ -42,6 +42,12 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         &process.config.outbound,
         &process.registry,
     )?;
+    let inbound = process.config.inbound.clone();
+    let routing = routing.with_old_servers(
+        &process.config.outbound,
+        Box::new(move |address| inbound.is_internal(address)),
+        &process.registry,
+    )?;
     let (routing, outbound, groups) = routing.all_servers(process.channels.max_message());
     grpc.add(groups);
     grpc.add(routing);

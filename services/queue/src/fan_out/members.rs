@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
-use postino_proto::mail::v1::{Envelope, LocalTarget, Notify, Recipient, TreatmentKind};
+use postino_proto::mail::v1::{Envelope, Handover, LocalTarget, Notify, Recipient, TreatmentKind};
 use postino_proto::routing::v1::ExpandGroupRequest;
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
 
@@ -42,8 +42,9 @@ pub(crate) struct Members {
 
 /// Keys are stored in `RecipientState::expanded_to`, so their form must not change.
 fn key(target: &Recipient) -> Vec<u8> {
-    match target.local {
-        Some(local) => account_key(local.account),
+    // A waiting account has the same key after its switch.
+    match target.principal() {
+        Some(account) => account_key(account),
         None => [&[1], target.address.to_ascii_lowercase().as_bytes()].concat(),
     }
 }
@@ -59,6 +60,15 @@ fn sender(envelope: &Envelope) -> u64 {
         .as_ref()
         .filter(|_| envelope.script.is_none() || envelope.calendar_origin().is_some());
     origin.map_or(0, |origin| origin.authenticated_account)
+}
+
+/// A script does not send as the colleague whose message it redirects.
+fn handover(envelope: &Envelope) -> Option<Handover> {
+    let mut handover = envelope.handover.clone()?;
+    if envelope.script.is_some() {
+        handover.colleague.clear();
+    }
+    Some(handover)
 }
 
 /// The recipients through which somebody gets the message, in the order in which they claim shared members.
@@ -145,6 +155,7 @@ impl Members {
                     sender,
                     after,
                     author: author.to_owned(),
+                    handover: handover(envelope),
                 };
                 let page = routing.expand_group(request).await?;
                 tally.skipped += page.refused;
@@ -156,7 +167,7 @@ impl Members {
                     }
                     if let Some(nested) = target.group() {
                         open.push((nested, target, &[][..]));
-                    } else if target.local.is_none() && envelope.local_members_only {
+                    } else if !target.is_hosted() && envelope.local_members_only {
                         tally.skipped += 1;
                     } else {
                         tally.is_reached = true;

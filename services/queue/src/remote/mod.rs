@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use postino_client::QueueClient;
 use postino_proto::routing::v1::Route;
+use postino_proto::split;
 use postino_proto::store::v1::Letter;
 use postino_types::{Domain, EmailAddress, QueueId, Reply, ReversePath};
 use tokio::sync::watch;
@@ -116,6 +117,8 @@ pub(crate) struct Parcel {
     pub(crate) prefetched: Option<Prefetched>,
     /// The `Delivered-To` fields of a redirected message, which go above its content.
     pub(crate) redirect_fields: String,
+    /// The fields for the old server of a split domain; empty for any other.
+    split_fields: String,
     options: Arc<SenderOptions>,
 }
 
@@ -132,11 +135,18 @@ impl Parcel {
             let address = envelope.recipient(index)?.parsed_address().ok()?;
             Some((index, address))
         };
-        // A relay domain gets the original sender, even if the message is also forwarded.
+        let mut legs = recipients
+            .iter()
+            .filter_map(|&index| envelope.recipient(index)?.split);
+        if legs.any(|leg| leg.looped) {
+            let status = postino_types::EnhancedStatus::permanent(4, 6);
+            return Err(Reply::new(554, status, split::LOOP));
+        }
+        // A relay domain or an old server gets the original sender, even if the message is also forwarded.
         let mut named = recipients
             .iter()
             .filter_map(|&index| envelope.recipient(index));
-        let reverse_path = match named.any(|recipient| recipient.is_relayed()) {
+        let reverse_path = match named.any(|it| it.is_relayed() || it.is_hosted()) {
             true => envelope.parsed_reverse_path(),
             false => envelope.remote_reverse_path(),
         };
@@ -152,6 +162,7 @@ impl Parcel {
             next_hop: admission::next_hop(letter, recipients),
             prefetched: None,
             redirect_fields: envelope.redirect_fields(),
+            split_fields: envelope.split_fields(recipients, &id.to_string()),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
         })
     }
@@ -243,6 +254,9 @@ impl Remote {
             false => old,
         };
         let route = match parcel.next_hop.as_str() {
+            "" if !parcel.split_fields.is_empty() => {
+                Some(self.routing.reroute(domain, split::OLD_SERVER, tls).await)
+            }
             "" => self.routing.route(domain, sender, tls).await.transpose(),
             next_hop => Some(self.routing.reroute(domain, next_hop, tls).await),
         };

@@ -68,7 +68,9 @@ impl Remote {
         let steps = steps(begin, tenure.clone(), self.terms.ttl / 5);
         // A peer of an older release would ignore the next hop and the sender's options; it refuses
         // the secured call.
-        let is_special = !parcel.next_hop.is_empty() || parcel.options.are_used();
+        let is_special = !parcel.next_hop.is_empty()
+            || !parcel.split_fields.is_empty()
+            || parcel.options.are_used();
         let answer = match is_secured(request.route) || is_special {
             true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
@@ -251,6 +253,7 @@ mod tests {
             next_hop: String::new(),
             prefetched: None,
             redirect_fields: String::new(),
+            split_fields: String::new(),
             options: Default::default(),
         };
         let minute = Duration::from_secs(60);

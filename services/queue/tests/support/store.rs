@@ -105,6 +105,7 @@ impl MemoryStore {
                 paths: Vec::new(),
                 notify: None,
                 held: Vec::new(),
+                split: None,
             }
         };
         let envelope = Envelope {
@@ -560,6 +561,7 @@ impl Routing for MemoryRouting {
             paths: Vec::new(),
             notify: None,
             held: Vec::new(),
+            split: None,
         };
         match address {
             "nobody@example.org" => Ok(Err(Reply::new(

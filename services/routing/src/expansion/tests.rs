@@ -57,6 +57,7 @@ impl Directory {
             let oldest = accounts.min_by_key(|entry| entry.account).cloned();
             return LookupResponse {
                 organisation: String::new(),
+                split: None,
                 stale: false,
                 domain_is_local: true,
                 entry: oldest.map(Entry::Account),
@@ -65,6 +66,7 @@ impl Directory {
         let domain_is_local = address.ends_with("@example.org");
         LookupResponse {
             organisation: String::new(),
+            split: None,
             stale: false,
             domain_is_local,
             entry: self.0.get(address).cloned(),

@@ -3,6 +3,7 @@
 //! refused here and causes no bounce.
 
 mod callout;
+mod old_server;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,6 +19,7 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
 
 use self::callout::Callout;
+pub(crate) use self::old_server::OldServers;
 use crate::config::{RoutingConfig, VerifyRecipients};
 use crate::outbound::OutboundError;
 
@@ -32,7 +34,7 @@ const CACHED: u64 = 100_000;
 
 /// What is known of a recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Finding {
+pub(crate) enum Finding {
     Exists,
     Unknown,
     /// Verification is off.
@@ -71,7 +73,7 @@ impl Finding {
     }
 
     /// The reply that refuses the recipient, if any.
-    fn refusal(self, mode: VerifyRecipients) -> Option<Reply> {
+    pub(crate) fn refusal(self, mode: VerifyRecipients) -> Option<Reply> {
         let defer = |subject, detail, text| {
             Reply::new(451, EnhancedStatus::temporary(subject, detail), text)
         };
@@ -97,6 +99,7 @@ type Cached = Arc<OnceCell<(Finding, Instant)>>;
 pub(crate) struct RelayDomains {
     domains: Vec<DomainPattern>,
     mode: VerifyRecipients,
+    lifetime: fn(Finding) -> Duration,
     callout: Callout,
     turns: Semaphore,
     recipients: Cache<String, Cached>,
@@ -124,21 +127,36 @@ impl RelayDomains {
             return Ok(None);
         }
         let domains = config.relay_domains.iter();
-        let down = Cache::builder(CACHED);
         Ok(Some(Self {
             domains: domains
                 .filter_map(|text| DomainPattern::parse(text))
                 .collect(),
             mode: config.verify_recipients,
+            ..Self::verifier(outbound, hostname, findings, Finding::lifetime)?
+        }))
+    }
+
+    /// Without domains. It requires verification.
+    fn verifier(
+        outbound: &OutboundConfig,
+        hostname: &str,
+        findings: Family<Labels<1>, Counter>,
+        lifetime: fn(Finding) -> Duration,
+    ) -> Result<Self, OutboundError> {
+        let down = Cache::builder(CACHED);
+        Ok(Self {
+            domains: Vec::new(),
+            mode: VerifyRecipients::Required,
+            lifetime,
             callout: Callout {
                 hostname: hostname.to_owned(),
                 tls: ClientTls::with_extra_ca(outbound.ca_file.as_deref(), CALLOUT_TIMEOUT)?,
             },
             turns: Semaphore::new(CONCURRENCY),
             recipients: Cache::new(CACHED),
-            down: down.time_to_live(Finding::Unreachable.lifetime()).build(),
+            down: down.time_to_live(lifetime(Finding::Unreachable)).build(),
             findings,
-        }))
+        })
     }
 
     /// Whether any client may send to this address.
@@ -154,18 +172,30 @@ impl RelayDomains {
         address: &EmailAddress,
         route: impl Future<Output = Result<Route, Reply>>,
     ) -> Option<Reply> {
+        let finding = self.finding(self.cell(address), address, route).await;
+        finding.refusal(self.mode)
+    }
+
+    fn cell(&self, address: &EmailAddress) -> Cached {
         let is_stale = |cell: &Cached| cell.get().is_some_and(|(_, end)| *end <= Instant::now());
-        let cell = self
-            .recipients
-            .get_or_replace(&address.to_string(), Arc::default, is_stale);
+        self.recipients
+            .get_or_replace(&address.to_string(), Arc::default, is_stale)
+    }
+
+    async fn finding(
+        &self,
+        cell: Cached,
+        address: &EmailAddress,
+        route: impl Future<Output = Result<Route, Reply>>,
+    ) -> Finding {
         let found = cell.get_or_init(|| async move {
             let finding = self.find(address, route).await;
-            (finding, Instant::now() + finding.lifetime())
+            (finding, Instant::now() + (self.lifetime)(finding))
         });
         let (finding, _) = *found.await;
         let labels = [("outcome", finding.label())];
         self.findings.get_or_create(&labels).inc();
-        finding.refusal(self.mode)
+        finding
     }
 
     async fn find(

@@ -37,8 +37,13 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             sender,
             after,
             mut author,
+            handover,
         } = request;
-        let principals = self.principals(sender).await?;
+        let handover = handover.unwrap_or_default();
+        let principals = match self.colleague(&handover).await? {
+            Some((principals, _)) => principals,
+            None => self.principals(sender).await?,
+        };
         let read = self
             .directory
             .members(ReadMembersRequest { group, after })
@@ -66,6 +71,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             let mut expansion =
                 Expansion::new(&self.rules, &Recipient::Address(address), Relay::Allowed);
             expansion.set_sender(principals.clone());
+            expansion.handover.clone_from(&handover);
             expansion.answer(found);
             expansion.author.clone_from(&author);
             let (step, findings) = self.finish(expansion, sender).await?;

@@ -63,10 +63,15 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 return Err(no_quorum());
             }
             if is_group {
-                let principals = self.principals(sender).await?;
+                let mut principals = self.principals(sender).await?;
                 if !principals.is_empty() {
                     let own = Box::pin(self.directory.organisation_of(sender)).await?;
                     expansion.set_sender_outside(own.is_some_and(|it| it != found.organisation));
+                } else if let Some((ids, own)) =
+                    Box::pin(self.colleague(&expansion.handover)).await?
+                {
+                    expansion.set_sender_outside(own != found.organisation);
+                    principals = ids;
                 }
                 expansion.set_sender(principals);
             }

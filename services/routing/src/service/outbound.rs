@@ -110,6 +110,19 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         })
     }
 
+    pub(super) async fn route_to(
+        &self,
+        domain: &Domain,
+        hop: &NextHop,
+        tls: TlsOption,
+    ) -> Result<Route, Reply> {
+        let plan = self.traced_plan(domain, Some(hop));
+        match &self.policies {
+            Some(policies) => policies.secure(domain, Some(hop), tls, plan).await,
+            None => Requirement::fixed(TlsLevel::May).apply(domain, plan.await),
+        }
+    }
+
     /// The route to a next hop that an operator chose. Every failure is temporary, so that a mistyped
     /// name bounces nothing.
     async fn reroute(
@@ -124,13 +137,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         };
         let policies = self.policies.as_ref();
         let route = match next_hop.parse::<NextHop>() {
-            Ok(hop) if next_hop.contains(':') => {
-                let plan = self.traced_plan(domain, Some(&hop));
-                match policies {
-                    Some(policies) => policies.secure(domain, Some(&hop), tls, plan).await,
-                    None => Requirement::fixed(TlsLevel::May).apply(domain, plan.await),
-                }
-            }
+            Ok(hop) if next_hop.contains(':') => self.route_to(domain, &hop, tls).await,
             _ => match policies.and_then(|policies| policies.selection.named(next_hop)) {
                 Some(smart) => self.route_via(domain, smart).await,
                 None => return Err(deferred("there is no such smart host")),
@@ -205,6 +212,9 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
             .transpose()
             .map_err(|error| Status::invalid_argument(format!("sender_domain: {error}")))?;
         let route = match request.domain.parse::<Domain>() {
+            Ok(domain) if request.next_hop == postino_proto::split::OLD_SERVER => {
+                Box::pin(self.old_route(&domain, request.tls())).await
+            }
             Ok(domain) if !request.next_hop.is_empty() => {
                 Box::pin(self.reroute(&domain, &request.next_hop, request.tls())).await
             }

@@ -5,7 +5,7 @@ use postino_proto::mail::v1::TlsOption;
 use postino_telemetry::Registry;
 use postino_types::Recipient;
 
-use super::{Findings, RoutingService};
+use super::{Findings, RoutingService, Source};
 use crate::config::RoutingConfig;
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
@@ -31,7 +31,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         recipient: &Recipient,
         relay: Relay,
         sender: u64,
-        author: &str,
+        source: Source<'_>,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let (domains, address) = match (&self.relay_domains, recipient, relay) {
             (Some(domains), Recipient::Address(address), Relay::Denied)
@@ -39,12 +39,13 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             {
                 (domains, address)
             }
-            _ => return self.expand(recipient, relay, sender, author).await,
+            _ => return self.expand(recipient, relay, sender, source).await,
         };
         let (step, found) = self
-            .expand(recipient, Relay::Allowed, sender, author)
+            .expand(recipient, Relay::Allowed, sender, source)
             .await?;
-        if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed())) {
+        if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed() && !t.is_hosted()))
+        {
             let route = self.route(address.domain(), None, TlsOption::Unspecified);
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {
                 return Ok((Step::Refused(reply), Findings::default()));

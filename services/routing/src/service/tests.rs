@@ -36,6 +36,7 @@ impl Directory for Entries {
         };
         Ok(LookupResponse {
             organisation: String::new(),
+            split: None,
             stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,

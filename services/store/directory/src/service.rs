@@ -9,7 +9,7 @@ use postino_store_request::lookup::account_entry;
 use postino_store_request::outside;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{
-    Flow, Rows, domain_limits, groups, last_u64, names, organisations,
+    Flow, Rows, domain_limits, groups, last_u64, names, organisations, split,
 };
 use postino_types::ShardId;
 use tokio::time::Instant;
@@ -123,6 +123,7 @@ fn lookup(
             stale: false,
             domain_is_local: true,
             entry: oldest.map(Entry::Account),
+            split: None,
         });
     }
     let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;
@@ -169,6 +170,7 @@ fn lookup(
         stale: false,
         domain_is_local: true,
         entry,
+        split: split::covering(rows, space, (domain, &alias_of))?,
     })
 }
 

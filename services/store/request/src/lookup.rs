@@ -99,6 +99,7 @@ pub fn account_entry(
         name: profile.name,
         shared: profile.shared,
         room: profile.room,
+        old_address: profile.old_address,
     }))
 }
 

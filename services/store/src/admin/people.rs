@@ -14,4 +14,5 @@ mod outside;
 mod rooms;
 mod scim_addresses;
 pub(super) mod securing;
+mod split;
 pub(super) mod usage;

@@ -69,6 +69,8 @@ impl DirectoryChanges {
         let (mut changed, mut all_changed) = (Vec::new(), false);
         let skip = space.key().as_slice().len();
         let scripts = crate::model::records::name(RecordKind::Sieve.into(), "");
+        let splits = crate::model::split::record_key("");
+        let splits = crate::model::records::name(RecordKind::Cluster.into(), &splits);
         let mut has_principals = false;
         for (key, value) in writes {
             has_principals |= matches!(key.get(skip), Some(&(ACCOUNT | GROUP)));
@@ -106,6 +108,7 @@ impl DirectoryChanges {
                 }
                 // A domain's scripts also say whether its accounts may forward to outside addresses.
                 [RECORD, name @ ..] if name.starts_with(&scripts) => all_changed = true,
+                [RECORD, name @ ..] if name.starts_with(&splits) => all_changed = true,
                 [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
                 _ => {}
             }

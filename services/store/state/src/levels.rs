@@ -114,6 +114,8 @@ pub const SPAM: u32 = 9;
 pub const SPAM_REPORTS: u32 = 10;
 /// The level that brings an account's own sending limit.
 const SENDING_LIMITS: u32 = 10;
+/// The level that brings split delivery.
+const SPLIT_DELIVERY: u32 = 10;
 /// The level that brings renames, groups, external identities and sharing.
 pub const ORGANISATIONS: u32 = 9;
 /// The level that brings the vendors of OpenID providers, and their settings for addresses and SCIM passwords.
@@ -299,6 +301,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ChangeSenders(change) if change.tag_spam.is_some() => SPAM_REPORTS,
         Kind::ChangeSenders(_) => SPAM,
         Kind::SetSendingLimit(_) => SENDING_LIMITS,
+        Kind::SetSplit(_) | Kind::SwitchAccounts(_) => SPLIT_DELIVERY,
         Kind::SetAccountKind(_) => DEPARTURES,
         Kind::ChangeCollections(change) if change.scheduling.iter().any(|it| it.of_removed) => {
             DEPARTURES

@@ -260,6 +260,7 @@ pub(crate) fn envelope(to: &[Option<Account>]) -> Envelope {
         paths: Vec::new(),
         notify: None,
         held: Vec::new(),
+        split: None,
     };
     Envelope {
         reverse_path: "x@example.net".into(),

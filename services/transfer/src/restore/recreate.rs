@@ -94,6 +94,7 @@ pub(super) async fn create(
     keep_former_addresses(&admin, &saved.address).await?;
     is_new(add(&admin, saved).await).map_err(|error| error.or_see(DOMAINS, ADDRESSES))?;
     let mut warnings = vec![NOT_RESTORED.to_owned()];
+    warnings.extend(keep_switch(target, saved).await?);
     warnings.extend(refuse_adoption(&admin, saved).await?);
     if saved.credential.web.iter().any(|web| web.totp.is_some()) {
         warnings.push(NO_TOTP.to_owned());
@@ -117,6 +118,27 @@ pub(super) async fn create(
     }
     warnings.extend(scripts(&admin, saved).await?);
     Ok(warnings)
+}
+
+/// A new account of a split domain waits, but this one may have been switched. Returns a warning if it waits.
+async fn keep_switch(target: &Target, saved: &SavedAccount) -> Result<Option<String>, AdminError> {
+    let Ok(address) = saved.address.parse::<EmailAddress>() else {
+        return Ok(None);
+    };
+    let live = look_up(target, &address).await?;
+    if !matches!(live, Some(Entry::Account(it)) if !it.old_address.is_empty()) {
+        return Ok(None);
+    }
+    if !saved.profile.old_address.is_empty() {
+        let why = "the account's mail goes to the old server, as in the backup; see postino account switch";
+        return Ok(Some(why.to_owned()));
+    }
+    let request = postino_proto::admin::v1::SwitchAccountsRequest {
+        addresses: vec![saved.address.clone()],
+        back: false,
+    };
+    target.admin()?.switch_accounts(request).await?;
+    Ok(None)
 }
 
 /// The account gets a new id, which would end the aliases that its renames left. Setting them makes them

@@ -8,6 +8,7 @@ mod enforcement;
 mod field;
 mod forgery;
 mod metrics;
+mod outsider;
 mod parse;
 mod reported;
 mod signs;
@@ -174,6 +175,7 @@ impl Shared {
         }
         if client.peer != Peer::Internal
             || Reported::read(header, &self.inbound.config).fails_dmarc()
+            || outsider::has_sent(header, &self.inbound.config)
         {
             return Ok(None);
         }

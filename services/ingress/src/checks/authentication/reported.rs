@@ -141,16 +141,20 @@ impl Reported {
 /// Whether a `Received` field records a hop between trusted servers, or within one. The client chooses
 /// its HELO name, so every address in the field must be trusted.
 fn is_inner_hop(field: &Field<'_>, config: &InboundConfig) -> bool {
-    let value = String::from_utf8_lossy(field.raw).to_ascii_lowercase();
+    let addresses = addresses_in(&String::from_utf8_lossy(field.raw).to_ascii_lowercase());
+    let is_trusted = |it: &IpAddr| it.is_loopback() || config.peer_at(*it) != Peer::Other;
+    !addresses.is_empty() && addresses.iter().all(is_trusted)
+}
+
+/// The IP addresses in lower-case text of a `Received` field.
+pub(super) fn addresses_in(value: &str) -> Vec<IpAddr> {
     let words = value.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | ':' | '-'));
     let parse = |word: &str| {
         let word = word.strip_prefix("ipv6:").unwrap_or(word);
         let with_port = || word.parse::<SocketAddr>().ok().map(|it| it.ip());
         word.parse::<IpAddr>().ok().or_else(with_port)
     };
-    let addresses: Vec<IpAddr> = words.filter_map(parse).collect();
-    let is_trusted = |it: &IpAddr| it.is_loopback() || config.peer_at(*it) != Peer::Other;
-    !addresses.is_empty() && addresses.iter().all(is_trusted)
+    words.filter_map(parse).collect()
 }
 
 #[cfg(test)]

@@ -122,6 +122,7 @@ impl Node {
         };
         LookupResponse {
             organisation: String::new(),
+            split: None,
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),

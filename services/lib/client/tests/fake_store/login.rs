@@ -43,6 +43,7 @@ fn account(state: AccountState) -> LookupResponse {
     };
     LookupResponse {
         organisation: String::new(),
+        split: None,
         stale: false,
         domain_is_local: true,
         entry: Some(Entry::Account(entry)),

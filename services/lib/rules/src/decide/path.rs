@@ -162,6 +162,7 @@ impl<'a> Evaluation<'a> {
         }
         ends.push(match to.local {
             Some(local) => hosted(&to.address, local.account, to.group().is_none()),
+            None if to.split.is_some() => hosted(&to.address, to.principal().unwrap_or(0), true),
             None => End::outside(&to.address),
         });
         ends

@@ -42,6 +42,7 @@ impl Members {
         };
         LookupResponse {
             organisation: String::new(),
+            split: None,
             domain_is_local: address.ends_with(".test"),
             entry,
             stale: self.stale,

@@ -38,7 +38,7 @@ handlers! {
     identity: crate::admin::IdentityService = administrators sso;
     ldap: crate::admin::LdapAdmin = directories;
     filter: crate::admin::FilterService = sieve;
-    directory: crate::admin::DirectoryAdmin = quarantine help_desk;
+    directory: crate::admin::DirectoryAdmin = quarantine help_desk split;
     mail: crate::admin::MailAdmin = mailboxes imports;
     spam: crate::admin::SpamAdmin = spam;
     dkim: crate::admin::DkimAdmin = dkim;

@@ -142,6 +142,7 @@ fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<(
     domain_limits::admit(commit, &row.domain, 1)?;
     entries::insert(commit, &address, &row)?;
     targets::holder_restored(commit, id, &row.address)?;
+    super::split::restore(commit, id, &row.domain)?;
     super::external::note(commit, id, |it| it.set_adoption(Adoption::Refused))?;
     super::share_links::follow_domain(commit, id)
 }

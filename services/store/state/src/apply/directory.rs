@@ -128,6 +128,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     domain_limits::forget(commit, &command.domain)?;
     super::organisations::leave(commit, &command.domain)?;
     super::rules::forget(commit, &command.domain)?;
+    super::split::forget(commit, &command.domain)?;
     super::groups::removed::follow_domain(commit, &command.domain, None)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
@@ -181,6 +182,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
     if let Some(profile) = command.profile {
         super::names::change_profile(commit, id, |it| *it = profile)?;
     }
+    super::split::admit(commit, id, &row)?;
     targets::taken(commit, (&row.domain, &row.local_part))?;
     commit
         .rows

@@ -49,6 +49,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     if old.alias_of == to && old.addresses == 0 {
         return Ok(());
     }
+    super::split::check_domain_rename(commit, from)?;
     commit.check_not_renaming(from)?;
     commit.check_not_renaming(to)?;
     if commit

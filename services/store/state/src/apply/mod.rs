@@ -84,6 +84,7 @@ mod shard_status;
 mod share_links;
 mod snooze;
 mod source_uids;
+mod split;
 mod spool;
 mod story;
 mod targets;
@@ -335,6 +336,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::PutGroup(command) => groups::put(commit, &command).map(Answer::Group),
         Kind::RenameGroup(command) => groups::rename(commit, command),
         Kind::SetRules(command) => rules::set(commit, command),
+        Kind::SetSplit(command) => split::set(commit, command),
+        Kind::SwitchAccounts(command) => split::switch(commit, &command),
         Kind::SetOrganisation(command) => organisations::set(commit, command),
         Kind::DeleteGroup(command) => groups::remove(commit, &command),
         Kind::RemoveGroup(command) => groups::removed::remove(commit, &command),

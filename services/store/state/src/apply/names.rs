@@ -110,6 +110,7 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
     vacate(commit, &old, command)?;
     super::past_holders::before_claim(commit, (&command.domain, &command.local_part))?;
     if old.domain != command.domain {
+        super::split::check_account_move(commit, command.account)?;
         domain_limits::admit(commit, &command.domain, 1)?;
     }
     super::organisations::move_account(commit, command.account, &old.domain, &command.domain)?;

@@ -921,6 +921,20 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 c22f08 0801 1204 0800 1003",
         ),
         (
+            Kind::SetSplit(proto::SetSplitCommand {
+                domain: "d".into(),
+                key: bytes("k"),
+            }),
+            "01 b23106 0a0164 12016b",
+        ),
+        (
+            Kind::SwitchAccounts(proto::SwitchAccountsCommand {
+                accounts: vec![1, 2],
+                back: true,
+            }),
+            "01 ba3106 0a020102 1001",
+        ),
+        (
             Kind::WakeEmails(proto::WakeEmailsCommand {
                 account: 1,
                 due_ms: 2,

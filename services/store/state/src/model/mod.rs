@@ -101,6 +101,8 @@ pub mod sieve;
 pub mod snooze;
 #[doc(hidden)]
 pub mod splices;
+#[doc(hidden)]
+pub mod split;
 pub mod spool;
 #[doc(hidden)]
 pub mod targets;

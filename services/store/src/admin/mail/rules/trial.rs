@@ -171,6 +171,7 @@ impl RuleAdmin {
                 authenticated_account,
                 announced: Some(request.size),
                 author: author_of(envelope),
+                handover: None,
             };
             match routing.preview_resolve(question).await?.verdict {
                 Some(Verdict::Targets(found)) => {
@@ -218,6 +219,7 @@ impl RuleAdmin {
                     sender: origin.map_or(0, |it| it.authenticated_account),
                     after,
                     author: author_of(envelope),
+                    handover: None,
                 };
                 let page = routing.preview_group(question).await?;
                 for mut target in page.targets {
@@ -229,7 +231,7 @@ impl RuleAdmin {
                         response.truncated = true;
                         return Ok(members.all);
                     } else if !direct.contains(&key(&target))
-                        && (target.local.is_some() || !envelope.local_members_only)
+                        && (target.is_hosted() || !envelope.local_members_only)
                     {
                         members.add(target);
                     }

@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use postino_proto::admin::v1::CheckAliasResponse;
 use postino_store_db::{DbError, Family, Space};
-use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
+use postino_store_state::model::{Rows, split};
 use postino_types::EmailAddress;
 
 /// The default of `routing.alias_targets`. The store does not know routing's settings.
@@ -52,7 +52,10 @@ pub(super) fn resolve(rows: &impl Rows, space: Space, address: &str) -> Result<T
             }
         }
     }
-    Ok(Taker::Nobody)
+    Ok(match split::covering(rows, space, (domain, &alias_of))? {
+        Some(_) => Taker::Recipient,
+        None => Taker::Nobody,
+    })
 }
 
 /// The addresses behind some targets, in lower case.

@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Space};
 use postino_store_request::names::{self, Folded};
 use postino_store_request::principals;
-use postino_store_state::model::{Rows, directory};
+use postino_store_state::model::{Rows, directory, split};
 use tonic::Status;
 
 /// The command that creates a group.
@@ -104,9 +104,15 @@ fn member(rows: &impl Rows, space: Space, text: &str) -> Result<GroupMember, Sta
     let name = parse(text)?;
     let domain = rows.get(Family::Directory, directory::domain(space, &name.domain));
     match domain.map_err(broken)? {
-        Some(_) => id(rows, space, text).map(inside),
-        None => Ok(outside(name)),
+        Some(_) if !is_at_old_server(rows, space, &name)? => id(rows, space, text).map(inside),
+        _ => Ok(outside(name)),
     }
+}
+
+fn is_at_old_server(rows: &impl Rows, space: Space, name: &Folded) -> Result<bool, Status> {
+    let split = split::find(rows, space, &name.domain).map_err(broken)?;
+    let row = directory::find_address(rows, space, &name.domain, &name.local_part);
+    Ok(split.is_some() && row.map_err(broken)?.is_none())
 }
 
 /// The error quotes the address, which may be one of thousands.

@@ -1,0 +1,136 @@
+//! `postino domain split`.
+
+mod forwarding;
+pub(crate) mod switch;
+
+use clap::{Args, ValueEnum};
+use postino_client::AdminClient;
+use postino_proto::admin::v1::SetSplitRequest;
+use postino_proto::routing::v1::old_server::Verification;
+use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
+use postino_proto::store::v1::{AccountEntry, LookupResponse};
+use postino_types::Domain;
+use serde_json::json;
+
+use crate::target::Target;
+use crate::{AdminError, account_details, details, output, pages};
+
+/// The arguments of `postino domain split`.
+#[derive(Debug, Args)]
+pub struct SplitArgs {
+    /// The hosted domain. It needs an entry in routing.routes.
+    domain: Domain,
+    /// Without this, the command shows the state and checks the old server.
+    state: Option<State>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum State {
+    On,
+    Off,
+}
+
+/// Whether the answer is about a domain that is split itself, and not through a domain alias.
+pub(crate) fn is_on(found: &LookupResponse, domain: &str) -> bool {
+    found.split.as_ref().is_some_and(|it| it.domain == domain)
+}
+
+pub(crate) fn waits(entry: &AccountEntry) -> bool {
+    !entry.old_address.is_empty()
+}
+
+pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), AdminError> {
+    let (admin, domain) = (target.admin()?, arguments.domain.as_str());
+    if let Some(state) = arguments.state {
+        let request = SetSplitRequest {
+            domain: domain.to_owned(),
+            on: state == State::On,
+        };
+        admin.set_split(request).await?;
+    }
+    let found = details::lookup(target, format!("@{domain}")).await?;
+    let on = is_on(&found, domain);
+    let server = old_server(&admin, domain, on).await?;
+    let accounts = pages::accounts(&admin, domain).await?;
+    let waiting = accounts.iter().filter(|it| waits(it)).count();
+    let here = accounts.len() - waiting;
+    let (mut warnings, mut sentence) = (Vec::new(), format!("split delivery is off for {domain}"));
+    if on {
+        warnings = problems(domain, &server, found.entry.is_some());
+        sentence = format!(
+            "split delivery is on for {domain}, to {}\naccounts that wait: {waiting}; that get their mail here: {here}",
+            if server.route.is_empty() {
+                "no route"
+            } else {
+                &server.route
+            }
+        );
+    }
+    output::warnings(&warnings);
+    let result = json!({
+        "domain": domain,
+        "split": on,
+        "route": server.route,
+        "waiting": waiting,
+        "switched": here,
+        "warnings": warnings,
+    });
+    output::done(target.json, &sentence, &result);
+    Ok(())
+}
+
+async fn old_server(
+    admin: &AdminClient,
+    domain: &str,
+    call_out: bool,
+) -> Result<OldServer, AdminError> {
+    let domain = domain.to_owned();
+    let request = ProbeOldServerRequest { domain, call_out };
+    Ok(admin.check_split(request).await?)
+}
+
+fn problems(domain: &str, server: &OldServer, has_catch_all: bool) -> Vec<String> {
+    let mut all = Vec::new();
+    if server.route.is_empty() {
+        all.push(format!(
+            "routing.routes has no entry for {domain}, so mail for the old server is deferred"
+        ));
+    }
+    match server.verification() {
+        Verification::AcceptsAny => all.push(
+            "the old server accepts any address, so mail for unknown ones bounces after it is accepted; \
+             turn on recipient validation there"
+                .to_owned(),
+        ),
+        Verification::Unanswered => all.push(
+            "the old server does not say whether a recipient exists, so mail for addresses without an \
+             account here is deferred"
+                .to_owned(),
+        ),
+        Verification::RefusesUnknown | Verification::Unspecified => {}
+    }
+    if !server.unlisted.is_empty() {
+        all.push(format!(
+            "inbound.internal_servers does not list {}, so colleagues' mail from the old server counts as \
+             outside mail",
+            server.unlisted.join(", ")
+        ));
+    }
+    if has_catch_all {
+        all.push(format!(
+            "the catch-all @{domain} takes the mail of addresses without an account here, so the old \
+             server does not get it"
+        ));
+    }
+    all
+}
+
+/// Says that a new account gets no mail yet. The account exists, so a failed lookup is no error.
+pub(crate) async fn note_new_account(target: &Target, address: &str) {
+    let found = account_details::find(target, address).await;
+    if found.is_ok_and(|entry| waits(&entry)) {
+        output::warnings(&[format!(
+            "{address} waits: its mail goes to the old server until you run postino account switch"
+        )]);
+    }
+}

@@ -1,0 +1,184 @@
+//! `postino account switch`.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
+
+use clap::Args;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::SwitchAccountsRequest;
+use postino_proto::split::MAX_SWITCHED;
+use postino_proto::store::v1::AccountEntry;
+use postino_types::{Domain, EmailAddress};
+use serde_json::json;
+
+use super::forwarding::{Direction, Mailbox, Server};
+use super::{is_on, old_server, waits};
+use crate::target::Target;
+use crate::{AdminError, details, output, pages};
+
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// The arguments of `postino account switch`.
+#[derive(Debug, Args)]
+pub(crate) struct SwitchArgs {
+    /// The accounts' addresses.
+    #[arg(required_unless_present = "file")]
+    addresses: Vec<String>,
+    /// A file with one address per line; "-" is standard input.
+    #[arg(long)]
+    file: Option<PathBuf>,
+    /// Send their mail to the old server again.
+    #[arg(long)]
+    back: bool,
+    /// Print the forwarding, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Print the forwarding for this kind of old server only.
+    #[arg(long = "for", value_name = "SERVER")]
+    server: Option<Server>,
+    /// The domain alias that Exchange forwards to [default: the domain's only one].
+    #[arg(long, value_name = "DOMAIN")]
+    via: Option<Domain>,
+}
+
+pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    let (mut changed, mut unchanged) = (Vec::new(), Vec::new());
+    let (mut mailboxes, mut warnings) = (Vec::new(), Vec::new());
+    for (domain, addresses) in by_domain(&arguments)? {
+        let found = details::lookup(target, format!("@{domain}")).await?;
+        if !is_on(&found, &domain) {
+            let why = format!("split delivery is off for {domain}; nothing was changed");
+            return Err(AdminError::Input(why));
+        }
+        let host = old_server(&admin, &domain, false).await?.hostname;
+        let via = routing_domain(&admin, &domain, arguments.via.as_ref()).await?;
+        if via.is_none() && !arguments.back && arguments.server != Some(Server::Postfix) {
+            let why = format!(
+                "Exchange forwards only to another domain: give {domain} one domain alias, or name one with --via"
+            );
+            if arguments.server == Some(Server::Exchange) {
+                return Err(AdminError::Input(why));
+            }
+            warnings.push(why);
+        }
+        for entry in accounts(&admin, &domain, &addresses).await? {
+            mailboxes.push(Mailbox::new(&entry, &host, via.as_deref()));
+            match waits(&entry) == arguments.back {
+                true => unchanged.push(entry.address),
+                false => changed.push(entry.address),
+            }
+        }
+    }
+    let back = arguments.back;
+    for batch in changed.chunks(MAX_SWITCHED).filter(|_| !arguments.dry_run) {
+        let addresses = batch.to_vec();
+        let request = SwitchAccountsRequest { addresses, back };
+        admin.switch_accounts(request).await?;
+    }
+    output::warnings(&warnings);
+    let (direction, place) = match back {
+        true => (Direction::Back, "back to the old server"),
+        false => (Direction::Over, "to this server"),
+    };
+    let verb = if arguments.dry_run {
+        "would switch"
+    } else {
+        "switched"
+    };
+    // All else is a comment, so that the output for one server can be used as it is.
+    let mut text = format!(
+        "# {verb} {place}: {}; unchanged: {}",
+        changed.len(),
+        unchanged.len()
+    );
+    let mut result = json!({
+        "back": back,
+        "dry_run": arguments.dry_run,
+        "changed": changed,
+        "unchanged": unchanged,
+    });
+    for server in [Server::Exchange, Server::Postfix] {
+        let lines = Vec::from_iter(mailboxes.iter().filter_map(|it| it.line(server, direction)));
+        if arguments.server.is_none_or(|it| it == server) && !lines.is_empty() {
+            text += &format!("\n\n# {}\n{}", server.heading(direction), lines.join("\n"));
+        }
+        result[server.name()] = json!(lines);
+    }
+    match target.json {
+        true => output::done(true, "", &result),
+        false => output::line(&text),
+    }
+    Ok(())
+}
+
+/// The named addresses, folded and each once.
+fn by_domain(arguments: &SwitchArgs) -> Result<BTreeMap<String, Vec<String>>, AdminError> {
+    let mut text = String::new();
+    if let Some(path) = &arguments.file {
+        let read = postino_command::input::text(path, MAX_FILE_BYTES);
+        text = read.map_err(|error| AdminError::Input(format!("{}: {error}", path.display())))?;
+    }
+    let lines = text.lines().map(str::trim);
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let (mut all, mut seen) = (BTreeMap::<String, Vec<String>>::new(), HashSet::new());
+    for text in arguments.addresses.iter().map(String::as_str).chain(lines) {
+        // A spreadsheet may quote its only column.
+        let cell = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let address = cell.unwrap_or(text).parse::<EmailAddress>();
+        let address = address.map_err(|error| {
+            AdminError::Input(format!("{text:.254}: {error}; nothing was changed"))
+        })?;
+        if seen.insert(address.folded()) {
+            let domain = address.domain().to_string();
+            all.entry(domain).or_default().push(address.folded());
+        }
+    }
+    match all.is_empty() {
+        true => Err(AdminError::Input("the file names no account".to_owned())),
+        false => Ok(all),
+    }
+}
+
+async fn accounts(
+    admin: &AdminClient,
+    domain: &str,
+    addresses: &[String],
+) -> Result<Vec<AccountEntry>, AdminError> {
+    let all = pages::accounts(admin, domain).await?.into_iter();
+    let mut all: HashMap<_, _> = all
+        .map(|it| (it.address.to_ascii_lowercase(), it))
+        .collect();
+    let (mut found, mut missing) = (Vec::new(), Vec::new());
+    for address in addresses {
+        match all.remove(address) {
+            Some(entry) => found.push(entry),
+            None => missing.push(address.as_str()),
+        }
+    }
+    if missing.is_empty() {
+        return Ok(found);
+    }
+    let why = format!(
+        "there is no account {}; nothing was changed",
+        missing.join(", ")
+    );
+    Err(AdminError::Input(why))
+}
+
+/// The domain alias by which Exchange reaches the accounts of a domain.
+async fn routing_domain(
+    admin: &AdminClient,
+    domain: &str,
+    named: Option<&Domain>,
+) -> Result<Option<String>, AdminError> {
+    let mut aliases = pages::domain_aliases(admin).await?;
+    aliases.retain(|it| it.target == domain && named.is_none_or(|via| via.as_str() == it.domain));
+    match (&aliases[..], named) {
+        ([only], _) => Ok(Some(only.domain.clone())),
+        (_, Some(via)) => Err(AdminError::Input(format!(
+            "{via} is not a domain alias of {domain}"
+        ))),
+        _ => Ok(None),
+    }
+}

@@ -1,0 +1,80 @@
+//! Targets at the old server of a split domain: waiting accounts, and addresses that nobody has here.
+
+use postino_proto::mail::v1::SplitLeg;
+use postino_proto::store::v1::AccountEntry;
+use postino_types::EmailAddress;
+
+use super::{Expansion, Open, Stage};
+
+impl Expansion<'_> {
+    /// Passes on the mail of an account that waits. If the old server has returned it, it stays here.
+    pub(super) fn pass_waiting(&mut self, open: &Open, entry: &AccountEntry) -> bool {
+        let Some((local, domain)) = entry.old_address.rsplit_once('@') else {
+            return false;
+        };
+        let tag = match open.stage {
+            Stage::WithoutTag => {
+                let base = open.question().rfind('@').unwrap_or(0);
+                open.address.local().as_str().get(base..).unwrap_or("")
+            }
+            _ => "",
+        };
+        let tagged = format!("{local}{tag}@{domain}")
+            .parse::<EmailAddress>()
+            .ok();
+        let tagged = tagged.filter(is_plain);
+        let Some(address) = tagged.or_else(|| entry.old_address.parse().ok()) else {
+            return false;
+        };
+        let leg = self.leg(&address, entry.account).filter(|leg| !leg.looped);
+        leg.map(|leg| self.pass(open, &address, leg)).is_some()
+    }
+
+    /// Passes on the mail of an address that nobody has here.
+    pub(super) fn pass_unknown(&mut self, open: &Open) -> bool {
+        let Some(split) = self.split.as_ref().filter(|_| is_plain(&open.address)) else {
+            return false;
+        };
+        let written = open.address.to_string();
+        let local = written.rsplit_once('@').map_or("", |(local, _)| local);
+        let Ok(address) = format!("{local}@{}", split.domain).parse::<EmailAddress>() else {
+            return false;
+        };
+        let leg = self.leg(&address, 0);
+        leg.map(|leg| self.pass(open, &address, leg)).is_some()
+    }
+
+    /// The old server may add or drop a tag, so tokens have none.
+    fn leg(&self, address: &EmailAddress, account: u64) -> Option<SplitLeg> {
+        let base = address.without_tag();
+        let base = base.as_ref().unwrap_or(address).folded();
+        let token = self.split.as_ref()?.token(&base);
+        Some(SplitLeg {
+            token,
+            account,
+            looped: self.returned == address.folded() || self.handover.names(token),
+        })
+    }
+
+    fn pass(&mut self, open: &Open, address: &EmailAddress, leg: SplitLeg) {
+        let folded = address.folded();
+        if folded != open.address.folded() {
+            self.reach.link(open.address.folded(), folded.clone());
+            self.trail.link(&open.address, address);
+        }
+        let mut known = self.targets.iter();
+        if known.any(|it| it.split.is_some() && it.address.eq_ignore_ascii_case(&folded)) {
+            return;
+        }
+        let place = self.targets.len();
+        self.target(address, None);
+        if let Some(target) = self.targets.get_mut(place) {
+            target.split = Some(leg);
+        }
+    }
+}
+
+/// The old server trusts this one, and could read other addresses as a route to another domain.
+fn is_plain(address: &EmailAddress) -> bool {
+    !address.local().as_str().contains(['%', '!', '@'])
+}
