@@ -10,5 +10,6 @@ mod live;
 mod oauth;
 mod outlook;
 mod roles;
+mod split;
 mod throttled;
 mod uids;

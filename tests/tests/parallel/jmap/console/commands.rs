@@ -62,6 +62,7 @@ account forward list: GET /forwarding
 account forward forbid: PUT /domains/{domain}/outside-forwarding
 account forward allow: PUT /domains/{domain}/outside-forwarding
 account secure: POST /accounts/{address}/secure
+account switch: (a step of a migration, which has no route either)
 account import: POST /accounts/import
 account move: PUT /moves/{address}, DELETE /moves/{address}
 account moves: GET /moves
@@ -84,6 +85,7 @@ domain add: POST /domains
 domain list: GET /domains
 domain show: GET /domains/{domain}
 domain limits: PUT /domains/{domain}/limits
+domain split: (a step of a migration, which needs a route in the settings)
 domain remove: DELETE /domains/{domain}
 domain rename: POST /domains/{domain}/rename
 domain dns: GET /domains/{domain}/dns
