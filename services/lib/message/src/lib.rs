@@ -22,6 +22,8 @@ mod header;
 mod headline;
 mod limits;
 mod message_id;
+#[doc(hidden)]
+pub mod outlook;
 mod range;
 #[doc(hidden)]
 pub mod rewrite;

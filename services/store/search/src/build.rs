@@ -101,7 +101,7 @@ fn add_email(
     };
     let email = Email::from(content);
     let passages = passages(&email);
-    let lengths = passages.iter().map(|passage| passage.range.len());
+    let lengths = passages.iter().map(Passage::text_size);
     if lengths.fold(0, u64::saturating_add) > MAX_MESSAGE_TEXT {
         return Ok(None);
     }

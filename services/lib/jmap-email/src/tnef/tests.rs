@@ -1,6 +1,19 @@
 use super::*;
 use crate::tests::get;
 
+const MAX_FILES: usize = 500;
+const SUBJECT: u16 = 0x8004;
+const FILE_DATA: u16 = 0x800f;
+const FILE_TITLE: u16 = 0x8010;
+const FILE_START: u16 = 0x9002;
+const MESSAGE_PROPERTIES: u16 = 0x9003;
+const FILE_PROPERTIES: u16 = 0x9005;
+const CODE_PAGE: u16 = 0x9007;
+const TAG_RTF: u16 = 0x1009;
+const TAG_HTML: u16 = 0x1013;
+const TAG_DATA: u16 = 0x3701;
+const TAG_LONG_NAME: u16 = 0x3707;
+
 fn stream(attributes: &[(u16, &[u8])]) -> Vec<u8> {
     let mut out = b"\x78\x9f\x3e\x22\x01\x00".to_vec();
     for (id, data) in attributes {
@@ -75,9 +88,29 @@ fn damaged_streams_are_refused_without_a_panic() {
 }
 
 #[test]
-fn rtf_is_decompressed() {
-    // Six bytes of the dictionary, two literals, a reference that overlaps itself, a literal, the end.
-    let data = b"\0\0\0\0\0\0\0\0LZFu\0\0\0\0\x29\x00\x04 a\x0d\x61}\x0d\xb0";
-    assert_eq!(rtf::decompress(data).unwrap(), b"{\\rtf1 aaaa}");
-    assert_eq!(rtf::decompress(&data[..data.len() - 1]), None);
+fn an_rtf_body_is_shown_as_the_body() {
+    let shown = |rtf: &[u8]| {
+        let stored = [b"\0\0\0\0\0\0\0\0MELA\0\0\0\0", rtf].concat();
+        let list = properties(&[(0x102, TAG_RTF, &stored)]);
+        let message = to_message(&stream(&[(MESSAGE_PROPERTIES, &list)])).unwrap();
+        let wanted = ["preview", "htmlBody", "attachments"];
+        let email = get(
+            &message,
+            &wanted,
+            json!({"bodyProperties": ["name", "type"]}),
+        );
+        json!([
+            email["preview"],
+            email["htmlBody"][0]["type"],
+            email["attachments"][0]["name"]
+        ])
+    };
+    assert_eq!(
+        shown(br"{\rtf1\ansi Gr\'fc\'df {\b dich}}"),
+        json!(["Grüß dich", "text/plain", "message.rtf"])
+    );
+    assert_eq!(
+        shown(br"{\rtf1\fromhtml1{\*\htmltag <p>}Hello}"),
+        json!(["Hello", "text/html", null])
+    );
 }

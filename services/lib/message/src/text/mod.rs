@@ -19,6 +19,7 @@ mod scanner;
 mod spacing;
 #[cfg(test)]
 mod tests;
+mod tnef;
 
 pub use accents::remove_accents;
 pub use casemap::{casemap, push_casemap};
@@ -32,4 +33,4 @@ pub use passage::{Passage, PassageReader, Scope, passages};
 pub use scanner::{Needle, PassageScan, Place, TextScanner};
 
 /// Identifies the rules by which text is extracted and casemapped.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;

@@ -1,9 +1,12 @@
 //! The ranges of a message that hold text, and their decoding.
 
 use super::header::{MAX_HEADER, push_header_text};
+use super::tnef::{Shown, TnefText};
 use super::{HtmlText, push_casemap};
 use crate::decode::{Encoding, TextDecoder};
 use crate::{ByteRange, Email};
+
+const TNEF_TYPES: [&str; 2] = ["application/ms-tnef", "application/vnd.ms-tnef"];
 
 /// The search keys that see a passage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +35,7 @@ enum Form<'a> {
         charset: &'a str,
         is_html: bool,
     },
+    Tnef(Encoding, Shown),
 }
 
 /// The passages of a message in the order of their octets, starting with its header. None is empty.
@@ -61,6 +65,16 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
                     is_html: part.content_type == "text/html",
                 },
             });
+        } else if TNEF_TYPES.contains(&part.content_type.as_str()) {
+            let views = [
+                (Scope::Body, Shown::Body),
+                (Scope::Header, Shown::FileNames),
+            ];
+            found.extend(views.map(|(scope, shown)| Passage {
+                range: part.body,
+                scope,
+                form: Form::Tnef(part.transfer_encoding(), shown),
+            }));
         }
     }
     found.retain(|passage| !passage.range.is_empty());
@@ -84,7 +98,21 @@ impl Passage<'_> {
                     visible: String::new(),
                 },
             ),
+            Form::Tnef(encoding, shown) => Reading::Tnef(Box::new(TnefText::new(encoding, shown))),
         })
+    }
+
+    /// An estimate of the octets that are text. Most of a `winmail.dat` is its files' data.
+    #[doc(hidden)]
+    pub fn text_size(&self) -> u64 {
+        match self.form {
+            Form::Tnef(..) => self.range.len() / 16,
+            _ => self.range.len(),
+        }
+    }
+
+    pub(super) fn lists_files(&self) -> bool {
+        matches!(self.form, Form::Tnef(_, Shown::FileNames))
     }
 
     /// Appends the passage's casemapped text, given all octets of the message.
@@ -105,6 +133,7 @@ pub struct PassageReader(Reading);
 enum Reading {
     Header(Vec<u8>),
     Text(Box<TextDecoder>, Display),
+    Tnef(Box<TnefText>),
 }
 
 /// The steps from decoded text to casemapped text, with their buffers.
@@ -133,6 +162,7 @@ impl PassageReader {
     pub fn feed(&mut self, octets: &[u8], out: &mut String) {
         match &mut self.0 {
             Reading::Header(block) => block.extend_from_slice(octets),
+            Reading::Tnef(tnef) => tnef.feed(octets),
             Reading::Text(decoder, display) => {
                 decoder.feed(octets, &mut display.decoded);
                 display.flush(out);
@@ -144,6 +174,7 @@ impl PassageReader {
     pub fn finish(self, out: &mut String) {
         match self.0 {
             Reading::Header(block) => push_header_text(&block, out),
+            Reading::Tnef(tnef) => tnef.finish(out),
             Reading::Text(decoder, mut display) => {
                 decoder.finish(&mut display.decoded);
                 display.flush(out);

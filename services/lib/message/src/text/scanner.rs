@@ -5,7 +5,7 @@ use memchr::memmem::Finder;
 
 use super::spacing::collapse_spacing;
 use super::{
-    Passage, PassageReader, Scope, casemap, push_casemap, push_field_text, remove_accents,
+    Passage, PassageReader, Scope, casemap, push_casemap, push_field_text, remove_accents, tnef,
 };
 use crate::fields;
 
@@ -141,6 +141,7 @@ impl<'a> TextScanner<'a> {
     /// Whether an undecided needle is looked for in this passage.
     pub fn wants_passage(&self, passage: &Passage<'_>) -> bool {
         self.wants(|place| place.sees(passage.scope))
+            || (passage.lists_files() && self.wants_file_names())
     }
 
     /// Whether an undecided needle is looked for in file names.
@@ -169,6 +170,9 @@ impl<'a> TextScanner<'a> {
     pub fn passage(&mut self, passage: &Passage<'_>, start: &[u8]) {
         self.text.clear();
         passage.push_text(start, &mut self.text);
+        if passage.lists_files() {
+            self.listed_files();
+        }
         self.search(|place| place.sees(passage.scope));
     }
 
@@ -178,6 +182,7 @@ impl<'a> TextScanner<'a> {
         PassageScan {
             reader: passage.reader(),
             scope: passage.scope,
+            lists_files: passage.lists_files(),
             scanner: self,
         }
     }
@@ -194,6 +199,15 @@ impl<'a> TextScanner<'a> {
         for found in &mut self.found {
             found.get_or_insert(false);
         }
+    }
+
+    /// Searches the file names that the text lists.
+    fn listed_files(&mut self) {
+        let text = std::mem::take(&mut self.text);
+        for name in tnef::file_names(&text) {
+            self.file_name(name);
+        }
+        self.text = text;
     }
 
     fn wants(&self, is_here: impl Fn(&Place) -> bool) -> bool {
@@ -229,6 +243,7 @@ pub struct PassageScan<'s, 'a> {
     scanner: &'s mut TextScanner<'a>,
     reader: PassageReader,
     scope: Scope,
+    lists_files: bool,
 }
 
 impl PassageScan<'_, '_> {
@@ -242,6 +257,9 @@ impl PassageScan<'_, '_> {
     /// Searches the text that the decoders have held back.
     pub fn finish(self) {
         self.reader.finish(&mut self.scanner.text);
+        if self.lists_files {
+            self.scanner.listed_files();
+        }
         self.scanner.search(|place| place.sees(self.scope));
     }
 }

@@ -129,3 +129,61 @@ fn an_enclosed_message_is_body_text() {
         "content-type: message/rfc822\n"
     );
 }
+
+#[test]
+fn the_body_and_the_file_names_of_winmail_dat_are_searched() {
+    use base64::Engine;
+
+    let length = |data: &[u8]| u32::try_from(data.len()).unwrap().to_le_bytes();
+    let rtf = [
+        &b"\0\0\0\0\0\0\0\0MELA\0\0\0\0"[..],
+        br"{\rtf1 Gr\'fc\'df {\b dich}}",
+    ]
+    .concat();
+    let list = [
+        &b"\x01\0\0\0\x02\x01\x09\x10\x01\0\0\0"[..],
+        &length(&rtf),
+        &rtf,
+    ]
+    .concat();
+    let mut stream = b"\x78\x9f\x3e\x22\x01\x00".to_vec();
+    for (id, data) in [
+        (0x9003_u16, &list[..]),
+        (0x9002, b""),
+        (0x800f, b"file data"),
+        (0x8010, b"Budget.xls\0"),
+        (0x9002, b""),
+        (0x8010, b"Plan.pdf\0"),
+    ] {
+        stream.extend(
+            [
+                &[1][..],
+                &id.to_le_bytes(),
+                &[6, 0],
+                &length(data),
+                data,
+                &[0, 0],
+            ]
+            .concat(),
+        );
+    }
+    let message = format!(
+        "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n{}\r\n",
+        base64::engine::general_purpose::STANDARD.encode(stream)
+    );
+    let message = message.as_bytes();
+    assert_eq!(text(message, Scope::Body), casemap("Grüß dich"));
+    assert!(text(message, Scope::Header).contains(&casemap("name: Budget.xls")));
+
+    let mut structure = Scanner::new(Limits::default());
+    structure.feed(message);
+    let email = keep(structure.finish()).email;
+    let needles = ["plan.pdf", "name", "dich"].map(|it| Needle::new(it, vec![Place::FileName]));
+    let mut scanner: TextScanner<'_> = needles.iter().map(|it| (it, None)).collect();
+    for passage in passages(&email) {
+        if scanner.wants_passage(&passage) {
+            scanner.passage(&passage, message);
+        }
+    }
+    assert_eq!(scanner.found(), [Some(true), None, None]);
+}

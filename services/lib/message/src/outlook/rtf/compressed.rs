@@ -1,6 +1,6 @@
 //! Compressed RTF (MS-OXRTFCP).
 
-use super::properties::Reader;
+use crate::outlook::Reader;
 
 /// The format's initial dictionary.
 const PRESET: &[u8; 207] = b"{\\rtf1\\ansi\\mac\\deff0\\deftab720{\\fonttbl;}{\\f0\\fnil \\froman \\fswiss \
@@ -10,7 +10,7 @@ const WINDOW: usize = 4096;
 const MAX_SIZE: usize = 16 << 20;
 
 /// `None` if the data is malformed, or the document is over 16 MiB.
-pub(super) fn decompress(data: &[u8]) -> Option<Vec<u8>> {
+pub fn decompress(data: &[u8]) -> Option<Vec<u8>> {
     let mut reader = Reader(data);
     let (_sizes, method, _checksum) = (reader.take(8)?, reader.take(4)?, reader.take(4)?);
     match method {

@@ -1,5 +1,7 @@
 //! The property lists of TNEF (MS-OXTNEF section 2.1.3.4).
 
+use crate::outlook::Reader;
+
 const OBJECT: u16 = 0x000d;
 const STRING: u16 = 0x001e;
 const UNICODE: u16 = 0x001f;
@@ -9,9 +11,6 @@ const MULTIPLE: u16 = 0x1000;
 /// Properties from this id on have a name.
 const NAMED: u16 = 0x8000;
 const GUID_SIZE: usize = 16;
-
-/// The bytes that are left. Numbers are little-endian.
-pub(super) struct Reader<'a>(pub(super) &'a [u8]);
 
 /// A property with its last value.
 pub(super) struct Property<'a> {
@@ -28,20 +27,6 @@ pub(super) fn list(data: &[u8]) -> impl Iterator<Item = Property<'_>> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(length)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    pub(super) fn u16(&mut self) -> Option<u16> {
-        Some(u16::from_le_bytes(self.take(2)?.try_into().ok()?))
-    }
-
-    pub(super) fn u32(&mut self) -> Option<u32> {
-        Some(u32::from_le_bytes(self.take(4)?.try_into().ok()?))
-    }
-
     /// A length, that many bytes, and padding to a multiple of four.
     fn counted(&mut self) -> Option<&'a [u8]> {
         let length = self.u32()? as usize;

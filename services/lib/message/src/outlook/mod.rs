@@ -1,0 +1,9 @@
+//! Outlook's formats within messages: TNEF, RTF and Windows code pages.
+
+mod code_page;
+mod reader;
+pub mod rtf;
+pub mod tnef;
+
+pub use code_page::{UTF_16, decode};
+pub use reader::Reader;
