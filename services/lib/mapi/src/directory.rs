@@ -1,14 +1,69 @@
 //! The SMTP addresses of Exchange's X.500 addresses.
 
-use crate::Item;
+use std::collections::HashMap;
+
+use crate::party::{AUTHOR, Party, RECEIVER, RECIPIENT, SENDER, smtp_address};
+use crate::source::View;
+use crate::{Item, mail};
+
+/// Bounds the memory to about 30 MiB.
+const MAX_ENTRIES: usize = 100_000;
 
 /// Maps X.500 addresses (legacyExchangeDN) to SMTP addresses.
 #[derive(Debug, Default)]
-pub struct Directory {}
+pub struct Directory {
+    addresses: HashMap<blake3::Hash, String>,
+    /// From `From` fields, which a mailing list may have rewritten.
+    guesses: HashMap<blake3::Hash, String>,
+    owner: Option<String>,
+}
 
 impl Directory {
     /// Remembers the senders and recipients for which `item` has both addresses.
     pub fn learn(&mut self, item: &Item) {
-        let _ = item;
+        let view = View {
+            properties: &item.properties,
+            code_page: None,
+        };
+        let own = [AUTHOR, SENDER, RECEIVER].map(|role| Party::read(&view, role));
+        let rows = item.recipients.iter();
+        let recipients = rows.map(|row| Party::read(&view.of(row), RECIPIENT));
+        for party in own.into_iter().chain(recipients).flatten() {
+            remember(&mut self.addresses, party.native, party.smtp);
+        }
+        if let Some(author) = Party::read(&view, AUTHOR).filter(|it| it.smtp.is_none()) {
+            remember(
+                &mut self.guesses,
+                author.native,
+                mail::original_author(&view),
+            );
+        }
+    }
+
+    /// Names the mailbox's owner. A meeting has the owner's answer apart from its attendees.
+    pub fn set_owner(&mut self, address: &str) {
+        self.owner = smtp_address(address);
+    }
+
+    pub(crate) fn owner(&self) -> Option<&str> {
+        self.owner.as_deref()
+    }
+
+    pub(crate) fn find(&self, native: &str) -> Option<String> {
+        let key = key(native);
+        self.addresses.get(&key).or(self.guesses.get(&key)).cloned()
+    }
+}
+
+fn key(native: &str) -> blake3::Hash {
+    blake3::hash(native.to_lowercase().as_bytes())
+}
+
+fn remember(map: &mut HashMap<blake3::Hash, String>, native: Option<String>, smtp: Option<String>) {
+    if let (Some(native), Some(smtp)) = (native, smtp)
+        && native.starts_with('/')
+        && map.len() < MAX_ENTRIES
+    {
+        map.entry(key(&native)).or_insert(smtp);
     }
 }

@@ -3,14 +3,29 @@
 //! The same input always gives the same bytes, so that a second import finds its duplicates.
 #![doc(hidden)]
 
+mod attachment;
+mod body;
+mod calendar;
+mod contact;
 mod directory;
 mod item;
+mod keys;
+mod mail;
+mod party;
+mod source;
+#[cfg(test)]
+mod tests;
 
 pub use directory::Directory;
 pub use item::{Attachment, Guid, Item, Key, Properties, Value};
+pub use postino_message::outlook::decode;
+
+use source::Source;
 
 /// How deep attached items may nest. Deeper ones are reported as omitted.
 pub const MAX_DEPTH: usize = 16;
+
+const INTERNAL_CLASSES: [&str; 4] = ["IPC", "IPM.Configuration", "IPM.Microsoft", "IPM.Rule"];
 
 /// What a reader knows beyond one item.
 #[derive(Debug, Default)]
@@ -69,16 +84,36 @@ pub struct Document {
 
 /// Converts an item according to its message class.
 pub fn convert(item: &Item, context: &Context) -> Converted {
-    let _ = (item, context);
+    let source = Source::new(item, context);
+    let mut omissions = Vec::new();
     Converted {
-        object: Object::Unsupported("its class is not supported".to_owned()),
-        title: String::new(),
-        omissions: Vec::new(),
+        object: object(&source, &mut omissions),
+        title: source.title(),
+        omissions,
     }
 }
 
-/// Decodes an 8-bit string, such as a folder's name.
-pub fn decode(bytes: &[u8], code_page: Option<u32>) -> String {
-    let _ = code_page;
-    String::from_utf8_lossy(bytes).into_owned()
+fn object(source: &Source<'_>, omissions: &mut Vec<String>) -> Object {
+    let is = |class| source.is(class);
+    if is("IPM.Appointment") {
+        let event = calendar::event(source, omissions);
+        event.map_or_else(
+            || Object::Unsupported("the appointment has no start".to_owned()),
+            Object::Event,
+        )
+    } else if is("IPM.Task") {
+        Object::Task(calendar::task(source, omissions))
+    } else if is("IPM.Contact") {
+        Object::Card(contact::person(source, omissions))
+    } else if is("IPM.DistList") {
+        Object::Card(contact::group(source, omissions))
+    } else if is("IPM.Activity") {
+        Object::Unsupported("journal entries are not supported".to_owned())
+    } else if INTERNAL_CLASSES.into_iter().any(is) {
+        let class = source.line(keys::CLASS).unwrap_or_default();
+        Object::Unsupported(format!("{class:.80} holds Outlook's own data"))
+    } else {
+        // Outlook, too, shows an unknown class as a message.
+        Object::Mail(mail::convert(source, omissions))
+    }
 }
