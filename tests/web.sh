@@ -2,6 +2,7 @@
 # Tests web mail, the console, JMAP and DAV: the front end's unit tests, then Chromium and other clients against the
 # binary. The binary is $POSTINO_BIN, or the one that tests/run.sh builds.
 # usage: web.sh [ARGUMENT…]      arguments of `playwright test`, such as a file; they skip the unit tests
+#        web.sh --cluster [ARGUMENT…]   the same with three stores and a process for each role, not `postino dev`
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
@@ -9,6 +10,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
+if [ "${1:-}" = --cluster ]; then
+    export POSTINO_STORES=3
+    shift
+fi
 
 deploy/packages.sh browser
 tools=${POSTINO_WEB_TOOLS:-${HOME:-/tmp}/.cache/postino-web}

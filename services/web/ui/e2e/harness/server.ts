@@ -1,14 +1,16 @@
-import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { startDns } from "./dns";
-import { Child, until } from "./process";
+import { addDemoAccounts, Node, PASSWORD, startCluster } from "./nodes";
+import { type Child, until } from "./process";
 import { type Envelope, RemoteServer, sendSmtp } from "./smtp";
 
-export const PASSWORD = "postino-dev";
-const LISTENERS = "smtp submission submissions imap imaps pop3 pop3s managesieve account web http admin".split(" ");
+export { PASSWORD };
+
+/** With $POSTINO_STORES, the servers of all tests are clusters. 0 stands for `postino dev`. */
+const STORES = Number(process.env.POSTINO_STORES ?? 0);
+if (!Number.isInteger(STORES) || STORES < 0) throw new Error("POSTINO_STORES must be a number of stores, such as 3.");
 /** Mail from bank.test fails SPF and DMARC; mail from shop.test passes. Send it with `source: "127.0.0.2"`. */
 const RECORDS = [
   "example.org. MX 10 mail.example.org.",
@@ -31,37 +33,42 @@ export interface Account {
   password: string;
 }
 
-function binary(): string {
-  const path = process.env.POSTINO_BIN;
-  if (!path) throw new Error("Set POSTINO_BIN to the path of the postino binary.");
-  return path;
-}
-
-/** `postino dev` with its own data directory and name server. */
+/** `postino dev` or a cluster, with its own data directory and name server. */
 export class Postino {
   readonly remote = new RemoteServer();
-  /** HOST:PORT by listener. */
-  ports: Record<string, string> = {};
+  readonly nodes: Node[] = [];
   private directory = "";
-  private args: string[] = [];
-  private children: { dns?: Child; postino?: Child } = {};
+  private dns: Child | undefined;
   private accounts = 0;
 
   /** `settings` are SECTION.KEY=VALUE, and `records` further lines of the zone. */
-  static async start(settings: string[] = [], records: string[] = []): Promise<Postino> {
+  static async start(settings: string[] = [], records: string[] = [], stores = STORES): Promise<Postino> {
     const postino = new Postino();
     postino.directory = await mkdtemp(join(tmpdir(), "postino-browser-"));
     const dns = await startDns(postino.directory, [...RECORDS, ...records]);
-    postino.children.dns = dns.child;
+    postino.dns = dns.child;
     // A quota warning would arrive in the inbox at an unpredictable time.
     const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', "quota.warn_at=[]", ...settings];
-    postino.args = [
+    const args = [
       ...["--dns", dns.address, "--hostname", "mail.example.org"],
       ...["--route", `remote.test=${await postino.remote.start()}`],
       ...all.flatMap((setting) => ["--set", setting]),
     ];
-    await postino.resume();
+    try {
+      if (stores > 0) await startCluster(postino.nodes, postino.directory, stores, args);
+      else postino.nodes.push(new Node("dev", join(postino.directory, "data"), args));
+      await postino.startNodes();
+      if (stores > 0) await addDemoAccounts(postino.running("store"));
+    } catch (cause) {
+      await postino.stop();
+      throw new Error(postino.log, { cause });
+    }
     return postino;
+  }
+
+  /** HOST:PORT by listener. `admin` and `http` are those of the first store. */
+  get ports(): Record<string, string> {
+    return Object.assign({}, ...this.nodes.map(({ ports }) => ports).reverse());
   }
 
   get url(): string {
@@ -69,50 +76,52 @@ export class Postino {
   }
 
   get log(): string {
-    return this.children.postino?.output ?? "";
+    return this.nodes.map(({ log }) => log).join("");
   }
 
-  /** The path of the self-signed certificate. */
+  /** The path of the web listener's self-signed certificate. */
   get certificate(): string {
-    return join(this.data, "tls/cert.pem");
+    return join(this.running("access").data, "tls/cert.pem");
   }
 
-  private get data(): string {
-    return join(this.directory, "data");
+  private running(role: string): Node {
+    const found = this.nodes.find((node) => node.isRunning && [role, "dev"].includes(node.role));
+    if (!found) throw new Error(`No ${role} process runs.`);
+    return found;
   }
 
-  /** Starts the process, after `kill` on the same data and ports. */
+  private async startNodes(): Promise<void> {
+    await Promise.all(this.nodes.filter((node) => !node.isRunning).map((node) => node.start()));
+    for (const node of this.nodes) await node.untilReady();
+    await until("the newest feature level", async () => {
+      const { shards } = JSON.parse(await this.command(["cluster", "status", "--json"]));
+      return shards.length > 0 && shards.every((shard: { level: number }) => shard.level >= 10);
+    });
+  }
+
+  /** Starts the killed processes on the same data and ports. */
   async resume(): Promise<void> {
-    const file = join(this.data, "ports.json");
-    await rm(file, { force: true });
-    const listeners = LISTENERS.flatMap((name) => [`--${name}`, this.ports[name] ?? "127.0.0.1:0"]);
-    this.children.postino = new Child(binary(), ["dev", "--data", this.data, ...listeners, ...this.args]);
     try {
-      this.ports = await until("ports.json", async () => JSON.parse(await readFile(file, "utf8")));
-      await until("the newest feature level", async () => {
-        const { shards } = JSON.parse(await this.command(["cluster", "status", "--json"]));
-        return shards.length > 0 && shards.every((shard: { level: number }) => shard.level >= 9);
-      });
+      await this.startNodes();
     } catch (cause) {
       throw new Error(this.log, { cause });
     }
   }
 
+  /** Kills all processes. */
   async kill(): Promise<void> {
-    await this.children.postino?.kill();
+    await Promise.all(this.nodes.map((node) => node.kill()));
   }
 
   async stop(): Promise<void> {
     await this.kill();
-    await this.children.dns?.kill();
+    await this.dns?.kill();
     await rm(this.directory, { recursive: true, force: true });
   }
 
   /** Runs an admin command, and returns its output. */
   async command(args: string[], input = ""): Promise<string> {
-    const running = promisify(execFile)(binary(), [...args, "--data", this.data]);
-    running.child.stdin?.on("error", () => undefined).end(input);
-    return (await running).stdout;
+    return this.running("store").command(args, input);
   }
 
   /** A new, empty account, such as alice3@example.org. */
