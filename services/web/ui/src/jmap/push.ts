@@ -1,6 +1,8 @@
 import { refreshMe } from "../shared/session";
 import { sharedAccounts } from "./accounts";
 import { accountOf, refreshAccounts, session } from "./client";
+import { type News, SharedStream } from "./sharedStream";
+import { openStream } from "./stream";
 
 /** Gets the new state, or undefined after a connection has opened: changes may have been missed. */
 type Listener = (state: string | undefined, changedAccounts?: string[]) => void;
@@ -25,31 +27,14 @@ export const onChange = (type: string, listener: Listener): (() => void) => list
 export const onChangeAnywhere = (type: string, listener: Listener): (() => void) =>
   listen({ type, listener, isForAllAccounts: true });
 
-const PING_SECONDS = 30;
-let source: EventSource | undefined;
-let timer: ReturnType<typeof setTimeout> | undefined;
-let failures = 0;
-
-function reconnectIn(ms: number): void {
-  clearTimeout(timer);
-  timer = setTimeout(startPush, ms);
-}
-
-/** Opens the event stream, and keeps it open. */
-export function startPush(): void {
-  source?.close();
-  const opened = new EventSource(`/jmap/events?types=*&closeafter=no&ping=${PING_SECONDS}`);
-  source = opened;
-  const alive = (): void => reconnectIn(PING_SECONDS * 2500);
-  alive();
-  opened.addEventListener("ping", alive);
-  opened.addEventListener("open", () => {
-    failures = 0;
+function onNews(news: News): void {
+  if (news.kind === "opened") {
     for (const { listener } of listeners) listener(undefined);
-  });
-  opened.addEventListener("state", (event) => {
-    alive();
-    const { changed } = JSON.parse(event.data) as { changed: Record<string, Record<string, string>> };
+  } else if (news.kind === "failed") {
+    // EventSource hides the status. This sets isOffline or isExpired.
+    refreshMe().catch(() => undefined);
+  } else {
+    const { changed } = news;
     const known = [session().ownId, ...sharedAccounts.value.map(({ id }) => id)];
     if (Object.keys(changed).some((id) => !known.includes(id))) void refreshAccounts();
     for (const { type, listener, isForAllAccounts } of listeners) {
@@ -57,13 +42,21 @@ export function startPush(): void {
       const state = states?.[type];
       if (state !== undefined) listener(state, Object.keys(changed));
     }
-  });
-  opened.addEventListener("error", () => {
-    opened.close();
-    // EventSource hides the status. This sets isOffline or isExpired.
-    refreshMe().catch(() => undefined);
-    reconnectIn(Math.min(500 * 2 ** failures++, 15_000) * (1 + Math.random() / 2));
-  });
+  }
 }
 
-addEventListener("online", () => source && startPush());
+let stream: SharedStream | undefined;
+
+/** Follows the server's changes. Call it again after a new login. */
+export function startPush(): void {
+  // The tabs of different users never share a stream.
+  stream ??= new SharedStream(new BroadcastChannel(`postino.push.${session().ownId}`), openStream, onNews);
+  stream.join();
+}
+
+addEventListener("online", () => stream?.join());
+addEventListener("pagehide", () => stream?.leave());
+addEventListener("pageshow", ({ persisted }) => persisted && stream?.join());
+document.addEventListener("freeze", () => stream?.leave());
+document.addEventListener("resume", () => stream?.join());
+document.addEventListener("visibilitychange", () => document.hidden || stream?.check());
