@@ -4,6 +4,7 @@ usage: seed.py DIRECTORY
 """
 
 import hashlib
+import struct
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -82,6 +83,24 @@ DAV_OBJECTS = (
     b"BEGIN:VCARD\nVERSION:2.1\nN;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=C3=\n=A9\nTEL;HOME:1\nEND:VCARD\n",
     b"First Name,E-mail Address,Birthday\nAlice,alice@example.org,1/2/1990\n",
 )
+RTF = (
+    rb"{\rtf1\ansicpg932\deff0{\fonttbl{\f0\fcharset128 G;}}\'93\'fa\uc2\u-10179??\par{\*\shppict{\pict\bin1 }}}}",
+    rb'{\rtf1{\field{\*\fldinst HYPERLINK "a:b"}{\fldrslt c}}}',
+    rb"{\rtf1\fromhtml1{\*\htmltag64 <p>}\htmlrtf a\htmlrtf0 b}",
+    bytes(8) + b"LZFu" + bytes(4) + b"\x29\x00\x04 a\x0d\x61}\x0d\xb0",
+    b"\x78\x9f\x3e\x22\0\0\x01"
+    + struct.pack("<2H2I2H2I", 0x9003, 6, 36, 1, 0x102, 0x1009, 1, 20)
+    + b"....\0\0\0\0MELA....{ab}..",
+)
+# A midnight in 2025, in minutes since 1601.
+DAY = 155_000 * 1440
+# A zone rule, then a weekly pattern with one changed occurrence.
+RECURRENCE = (
+    struct.pack("<3i18H", -60, 0, -60, 0, 0, 10, 0, 5, 3, 0, 0, 0, 0, 0, 3, 0, 5, 2, 0, 0, 0)
+    + struct.pack("<5H13I", 0x3004, 0x3004, 0x200B, 1, 0, 0, 1, 0, 2, 0x2021, 4, 1, 1, DAY, 1, DAY, DAY, DAY + 50400)
+    + struct.pack("<4IH3I3Hc", 0x3006, 0x3009, 540, 600, 1, DAY + 600, DAY + 660, DAY + 540, 1, 2, 1, b"a")
+    + struct.pack("<7I2H2I", 0, 4, 0, 0, 0, 0, 0, 1, 97, 0, 0)
+)
 
 
 def crlf(text: bytes) -> bytes:
@@ -114,6 +133,8 @@ def main(corpus: Path) -> None:
         "mbox": [(separator + message + b"\n") * 2 for message in messages()],
         "mime": [crlf(message) for message in messages()],
         "pop3_command": list(transcripts("lib/pop3/tests/transcripts/*.txt", b"C:")),
+        "recurrence": [RECURRENCE],
+        "rtf": list(RTF),
         "sieve": [SIEVE_REQUIRE + rule + b"\0" + crlf(mail) for rule in SIEVE_RULES for mail in messages()],
         "smtp_command": list(transcripts("lib/smtp/tests/server/*.txt", b"C:")),
         "smtp_data": [crlf(message + b".\nQUIT\n") for message in messages()],

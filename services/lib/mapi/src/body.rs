@@ -20,7 +20,8 @@ impl Body {
             html: html(view),
             illustrated: None,
         };
-        let stored = view.binary(keys::RTF).filter(|it| !it.is_empty());
+        // An empty body may be only the header of 16 bytes.
+        let stored = view.binary(keys::RTF).filter(|it| it.len() > 16);
         let Some(stored) = stored.filter(|_| body.html.is_none()) else {
             return body;
         };
