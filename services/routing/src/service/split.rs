@@ -186,3 +186,6 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         server
     }
 }
+
+#[cfg(test)]
+mod tests;

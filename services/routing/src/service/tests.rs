@@ -73,6 +73,14 @@ fn service() -> RoutingService<Entries, OneHost> {
 }
 
 pub(super) fn service_of<R: Directory>(directory: R, targets: usize) -> RoutingService<R, OneHost> {
+    routed_service(directory, targets, Transports::default())
+}
+
+pub(super) fn routed_service<R: Directory>(
+    directory: R,
+    targets: usize,
+    transports: Transports,
+) -> RoutingService<R, OneHost> {
     let second = Duration::from_secs(1);
     let ttls = Ttls {
         min: second,
@@ -84,7 +92,6 @@ pub(super) fn service_of<R: Directory>(directory: R, targets: usize) -> RoutingS
         addresses: 5,
         port: 25,
     };
-    let transports = Transports::default();
     let planner = Planner::new(OneHost, transports, Ourselves::default(), bounds, ttls, 10);
     let rules = Rules {
         hostname: "mx.example.org".into(),

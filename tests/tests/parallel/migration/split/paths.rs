@@ -161,6 +161,7 @@ async fn loops_end(both: &Move) -> Result<()> {
     old.expect(&format!("MAIL FROM:<{STAYER}>"), 250).await?;
     old.expect("RCPT TO:<u77@split.test>", 550).await?;
     old.expect(&format!("RCPT TO:<{WAITING}>"), 250).await?;
+    old.expect("DATA", 354).await?;
     assert_eq!(old.data(&message(STAYER, "handed")).await?.code, 250);
     both.submit(&["ghost@split.test"], "ghost").await?;
     both.until_quiet().await?;
