@@ -4,7 +4,7 @@
 // Each file also has a .gz and a .br variant.
 import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, join, relative } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
@@ -50,11 +50,20 @@ const oneFirstChunk = (main) => ({
   },
 });
 
+const plainIcons = {
+  name: "plain-icons",
+  setup(bundler) {
+    bundler.onResolve({ filter: /\/createLucideIcon\.mjs$/ }, () => ({ path: resolve("src/shared/createIcon.ts") }));
+  },
+};
+
 // Separate builds, so that the applications share no chunk.
 const metafiles = [];
 for (const name of Object.keys(TITLES)) {
   const entryPoints = { [name]: mainOf(name), icon: ICON };
-  metafiles.push((await build({ ...options, entryPoints, plugins: [oneFirstChunk(mainOf(name))] })).metafile);
+  metafiles.push(
+    (await build({ ...options, entryPoints, plugins: [plainIcons, oneFirstChunk(mainOf(name))] })).metafile,
+  );
 }
 
 const outputs = metafiles.flatMap((metafile) => Object.entries(metafile.outputs));
@@ -92,7 +101,6 @@ await build({
 const preloads = ["/jmap/start", "/api/session"].map(
   (path) => `<link rel="preload" as="fetch" href="${path}" crossorigin>`,
 );
-
 for (const [name, title] of Object.entries(TITLES)) {
   const [, entry] = outputs.find(([, output]) => output.entryPoint === mainOf(name));
   // Web mail's entry point only imports this chunk.

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useLoad } from "../shared/hooks";
+import { type Loaded, useLoad } from "../shared/hooks";
 import { common } from "../shared/messages";
 import { Await } from "../shared/Status";
 
@@ -10,10 +10,13 @@ const PAGES = {
   contacts: async () => (await import("../contacts/Contacts")).Contacts,
 };
 
-/** A page whose script is not part of the first load. */
-export function LazyPage({ name }: { name: keyof typeof PAGES }): JSX.Element {
-  const load = () => PAGES[name]().catch(() => Promise.reject(new Error(common.offline)));
+/** Loads a script that is not part of the first load. */
+export function useScript<T>(load: () => Promise<T>, key = ""): Loaded<T> {
+  const loaded = useLoad(() => load().catch(() => Promise.reject(new Error(common.offline))), key);
   // A browser does not repeat a failed import, and an upgrade renames the file: only a reload helps.
-  const loaded = { ...useLoad(load, name), reload: () => location.reload() };
-  return <Await value={loaded}>{(Page) => <Page />}</Await>;
+  return { ...loaded, reload: () => location.reload() };
+}
+
+export function LazyPage({ name }: { name: keyof typeof PAGES }): JSX.Element {
+  return <Await value={useScript(PAGES[name], name)}>{(Page) => <Page />}</Await>;
 }

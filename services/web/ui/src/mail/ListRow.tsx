@@ -140,7 +140,7 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
           {emails.some(isDraft) && <span class="draft-mark">{t.draft}</span>}
           {emails.some(({ id }) => scheduled.value.has(id)) && <span class="scheduled-mark">{t.scheduled}</span>}
           <SnoozeMark emails={emails} />
-          <time class="row-time" dateTime={email.receivedAt} title={dateTime(email.receivedAt)}>
+          <time class="row-time" dateTime={email.receivedAt} title={isHovered ? dateTime(email.receivedAt) : undefined}>
             {email.size !== undefined && `${sizeText(email.size)} · `}
             {shortTime(email.receivedAt)}
           </time>

@@ -9,19 +9,19 @@ import { Dialog } from "../shared/Dialog";
 import { count } from "../shared/format";
 import { isOffline } from "../shared/http";
 import { route } from "../shared/router";
-import { Empty } from "../shared/Status";
+import { Await, Empty } from "../shared/Status";
 import { isPhone } from "../shared/theme";
 import { SharedBanner } from "../sharing/Accounts";
 import { AreaLinks } from "./AreaLinks";
 import { area, t as areas } from "./areas";
-import { Conversation } from "./Conversation";
 import { Header } from "./Header";
 import { HelpDialog } from "./HelpDialog";
-import { LazyPage } from "./LazyPage";
+import { LazyPage, useScript } from "./LazyPage";
 import { ListPane } from "./ListPane";
 import { MoveDialog } from "./MoveDialog";
 import { findRole, nameOf } from "./mailboxes";
 import { t } from "./messages";
+import { painted } from "./paint";
 import { Sidebar } from "./Sidebar";
 import { onShortcut } from "./shortcuts";
 import { openThread } from "./thread";
@@ -35,7 +35,14 @@ function title(): string {
   return `${unread ? `(${count(unread)}) ` : ""}${page} – ${openShared.value?.address ?? "Postino"}`;
 }
 
+/** The list does not wait for this script. */
+async function loadReader(): Promise<typeof import("./Conversation")> {
+  if (!openThread.peek()) await painted;
+  return import("./Conversation");
+}
+
 function Page(): JSX.Element {
+  const reader = useScript(loadReader);
   if (area.value !== "mail") return <LazyPage name={area.value} />;
   const thread = openThread.value;
   return (
@@ -48,7 +55,12 @@ function Page(): JSX.Element {
       ) : (
         <main class="panes" tabIndex={-1}>
           <ListPane />
-          {thread && <Conversation key={thread.id} thread={thread} />}
+          {thread && reader.data && <reader.data.Conversation key={thread.id} thread={thread} />}
+          {thread && !reader.data && (
+            <div class="conversation">
+              <Await value={reader}>{() => null}</Await>
+            </div>
+          )}
           {!thread && isSplit.value && (
             <div class="conversation">
               <Empty icon={Mail}>{t.noConversation}</Empty>

@@ -33,8 +33,17 @@ export function shortTime(time: Time): string {
   return formatTime(time, { dateStyle: "short" });
 }
 
+let collator: Intl.Collator | undefined;
+
+/** Numbers in names are ordered by value. The first collator of a page is slow to create. */
+export function compareNames(a: string, b: string): number {
+  collator ??= new Intl.Collator(undefined, { numeric: true });
+  return collator.compare(a, b);
+}
+
 export function count(value: number): string {
-  return value.toLocaleString(locale());
+  // These need no separator, and the first number format of a page is slow to create.
+  return Number.isInteger(value) && value < 1000 && value >= 0 ? String(value) : value.toLocaleString(locale());
 }
 
 export function size(bytes: number): string {
