@@ -163,19 +163,16 @@ pub(super) async fn own_expunge(
     hold(selected, &delta.expunged);
     advance(selected, delta);
     tell_expunges(session).await?;
-    settle(session.selected()?);
+    let has_code = session.enabled.qresync && !delta.expunged.is_empty();
+    let selected = session.selected()?;
+    settle(selected);
     // Another session has changed the mailbox just before, perhaps by expunging the same messages.
-    if session.selected()?.view.mod_seq().get() < delta.highest {
-        catch_up(session, Expunges::Tell).await?;
-    }
-    if !session.enabled.qresync || delta.expunged.is_empty() {
-        return Ok(None);
-    }
-    if session.selected()?.complete.get() < delta.highest {
+    let is_behind = selected.view.mod_seq().get() < delta.highest;
+    if is_behind || (has_code && selected.complete.get() < delta.highest) {
         catch_up(session, Expunges::Tell).await?;
     }
     let complete = session.selected()?.complete;
-    Ok(Some(ResponseCode::HighestModSeq(complete)))
+    Ok(has_code.then_some(ResponseCode::HighestModSeq(complete)))
 }
 
 /// Records the session's own change of flags, so that it is not told again.
