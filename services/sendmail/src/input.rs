@@ -1,4 +1,4 @@
-//! Reads the text of a message, in no more memory than the size limit.
+//! Reads the text of a message. Refusing a larger one takes no more memory than the size limit.
 
 use std::io::{BufRead, Read as _};
 
