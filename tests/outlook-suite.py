@@ -20,7 +20,7 @@ import tempfile
 import time
 from collections import Counter
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -67,7 +67,7 @@ def stated(item: Path, name: str) -> str:
 def their_mail(item: Path, folder: str) -> Mail:
     """Reads a message that pffexport wrote. The files of attached messages count as its own."""
     delivered, body = stated(item, "Delivery time").split(".")[0], item / "Message.txt"
-    arrival = datetime.strptime(delivered, "%b %d, %Y %H:%M:%S").replace(tzinfo=timezone.utc) if delivered else None
+    arrival = datetime.strptime(delivered, "%b %d, %Y %H:%M:%S").replace(tzinfo=UTC) if delivered else None
     files = [path for path in item.glob("**/Attachments/*") if path.is_file()]
     return Mail(
         folder,
