@@ -67,28 +67,16 @@ import { Shares } from "./pages/Shares";
 import { Spam } from "./pages/Spam";
 import "./admin.css";
 
-const own = messages(
-  {
-    pages: "Pages",
-    account: "Your account",
-    mail: "Web mail",
-    light: "Light theme",
-    dark: "Dark theme",
-    otherLanguage: "Italiano",
-    refused: (address: string) => `${address} is not an administrator.`,
-    grant: "An operator can grant access with this command:",
-  },
-  {
-    pages: "Pagine",
-    account: "Il tuo account",
-    mail: "Posta",
-    light: "Tema chiaro",
-    dark: "Tema scuro",
-    otherLanguage: "English",
-    refused: (address) => `${address} non è un amministratore.`,
-    grant: "Un operatore può concedere l’accesso con questo comando:",
-  },
-);
+export const own = messages("frame", {
+  pages: "Pages",
+  account: "Your account",
+  mail: "Web mail",
+  light: "Light theme",
+  dark: "Dark theme",
+  otherLanguage: "Italiano",
+  refused: (address: string) => `${address} is not an administrator.`,
+  grant: "An operator can grant access with this command:",
+});
 
 const Groups = lazy(async () => (await import("./pages/Groups")).Groups);
 const Group = lazy(async () => (await import("./pages/Group")).Group);

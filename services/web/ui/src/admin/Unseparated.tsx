@@ -5,17 +5,11 @@ import { Notice } from "../shared/Status";
 import { useGet } from "./api";
 import type { Schemas } from "./types";
 
-const own = messages(
-  {
-    advice: (names: string) =>
-      `These domains have different administrators, but their users can share with each other: ${names}.`,
-    link: "Separate them into organisations.",
-  },
-  {
-    advice: (names) => `Questi domini hanno amministratori diversi, ma i loro utenti possono condividere: ${names}.`,
-    link: "Separali in organizzazioni.",
-  },
-);
+export const own = messages("unseparated", {
+  advice: (names: string) =>
+    `These domains have different administrators, but their users can share with each other: ${names}.`,
+  link: "Separate them into organisations.",
+});
 
 const SHOWN = 5;
 

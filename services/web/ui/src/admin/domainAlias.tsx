@@ -8,24 +8,14 @@ import { Input } from "./Input";
 import { text } from "./messages";
 import type { Domain } from "./types";
 
-const own = messages(
-  {
-    begin: "Make it an alias",
-    hint: (name: string) =>
-      `Another hosted domain. Its addresses also receive mail at ${name}, unless ${name} has the same address.`,
-    end: "End the alias",
-    ending: (name: string, target: string) =>
-      `The addresses of ${target} no longer receive mail at ${name}. The domain stays hosted.`,
-  },
-  {
-    begin: "Rendi un alias",
-    hint: (name) =>
-      `Un altro dominio ospitato. I suoi indirizzi ricevono posta anche su ${name}, se ${name} non ha lo stesso indirizzo.`,
-    end: "Termina l’alias",
-    ending: (name, target) =>
-      `Gli indirizzi di ${target} non riceveranno più posta su ${name}. Il dominio resta ospitato.`,
-  },
-);
+export const own = messages("domainAlias", {
+  begin: "Make it an alias",
+  hint: (name: string) =>
+    `Another hosted domain. Its addresses also receive mail at ${name}, unless ${name} has the same address.`,
+  end: "End the alias",
+  ending: (name: string, target: string) =>
+    `The addresses of ${target} no longer receive mail at ${name}. The domain stays hosted.`,
+});
 
 /** The action that makes a domain an alias of another one, or ends that. */
 export function domainAlias({ name, aliasOf }: Domain, onDone: () => void): MenuItem {

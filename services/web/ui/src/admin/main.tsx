@@ -1,5 +1,6 @@
 import { start } from "../shared/start";
 import { Console } from "./Console";
+import { CATALOGUES } from "./languages";
 import { explainOutage } from "./outage";
 
-start(Console, explainOutage);
+start(Console, CATALOGUES, explainOutage);

@@ -9,40 +9,22 @@ import { url } from "./api";
 import { Checkbox, Input, Select } from "./Input";
 import type { Account, Schemas } from "./types";
 
-const own = messages(
-  {
-    offboard: "Offboard",
-    colleague: "Colleague",
-    hint: "The account becomes a shared mailbox for this colleague, who also takes over its meetings.",
-    cancel: "Cancel the meetings instead",
-    preview: "Preview",
-    planned: "These steps will be taken:",
-    taken: "These steps were taken:",
-    unfinished: (why: string) => `Not finished: ${why}. Offboard the account again.`,
-    convert: "Change type",
-    kind: "Type",
-    user: "Person",
-    shared: "Shared mailbox, without a login",
-    room: "Room, which accepts invitations by itself",
-    effect: "Mail and calendars stay. All logins end, and a new person starts disabled.",
-  },
-  {
-    offboard: "Gestisci l’uscita",
-    colleague: "Collega",
-    hint: "L’account diventa una casella condivisa con questo collega, che ne rileva anche le riunioni.",
-    cancel: "Annulla invece le riunioni",
-    preview: "Anteprima",
-    planned: "Saranno eseguiti questi passi:",
-    taken: "Sono stati eseguiti questi passi:",
-    unfinished: (why) => `Non completato: ${why}. Ripeti l’operazione.`,
-    convert: "Cambia tipo",
-    kind: "Tipo",
-    user: "Persona",
-    shared: "Casella condivisa, senza accesso",
-    room: "Sala, che accetta gli inviti da sola",
-    effect: "Posta e calendari restano. Tutti gli accessi terminano e una nuova persona parte disabilitata.",
-  },
-);
+export const own = messages("offboarding", {
+  offboard: "Offboard",
+  colleague: "Colleague",
+  hint: "The account becomes a shared mailbox for this colleague, who also takes over its meetings.",
+  cancel: "Cancel the meetings instead",
+  preview: "Preview",
+  planned: "These steps will be taken:",
+  taken: "These steps were taken:",
+  unfinished: (why: string) => `Not finished: ${why}. Offboard the account again.`,
+  convert: "Change type",
+  kind: "Type",
+  user: "Person",
+  shared: "Shared mailbox, without a login",
+  room: "Room, which accepts invitations by itself",
+  effect: "Mail and calendars stay. All logins end, and a new person starts disabled.",
+});
 
 function Steps({ heading, report }: { heading: string; report: Schemas["Offboarding"] }): JSX.Element {
   return (

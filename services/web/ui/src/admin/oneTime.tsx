@@ -7,24 +7,14 @@ import { CopyButton } from "./CopyButton";
 import { Checkbox } from "./Input";
 import type { Schemas } from "./types";
 
-const own = messages(
-  {
-    reset: "Reset password",
-    resetting:
-      "The present password stops working, and the account’s sessions end. Make sure that its owner asked for this.",
-    revoke: "Also revoke the app passwords",
-    title: "One-time password",
-    once: "Pass this password to the user now: it cannot be shown again. It is only good for choosing a new one, in web mail or on the password page.",
-  },
-  {
-    reset: "Reimposta la password",
-    resetting:
-      "La password attuale smette di funzionare e le sessioni dell’account terminano. Verifica che lo abbia chiesto il titolare.",
-    revoke: "Revoca anche le password per le app",
-    title: "Password monouso",
-    once: "Comunica ora questa password all’utente: non potrà essere mostrata di nuovo. Serve solo a sceglierne una nuova, nella posta web o nella pagina della password.",
-  },
-);
+export const own = messages("oneTime", {
+  reset: "Reset password",
+  resetting:
+    "The present password stops working, and the account’s sessions end. Make sure that its owner asked for this.",
+  revoke: "Also revoke the app passwords",
+  title: "One-time password",
+  once: "Pass this password to the user now: it cannot be shown again. It is only good for choosing a new one, in web mail or on the password page.",
+});
 
 export function showPassword(address: string, { password }: Schemas["IssuedPassword"]): void {
   show(

@@ -1,16 +1,10 @@
 import { HttpError } from "../shared/http";
 import { messages } from "../shared/i18n";
 
-const own = messages(
-  {
-    stores:
-      "Stores are unreachable, or have no quorum. Run “postino cluster status” on a store: it names those that do not answer.",
-  },
-  {
-    stores:
-      "Gli store sono irraggiungibili o senza quorum. Esegui “postino cluster status” su uno store: indica quelli che non rispondono.",
-  },
-);
+export const own = messages("outage", {
+  stores:
+    "Stores are unreachable, or have no quorum. Run “postino cluster status” on a store: it names those that do not answer.",
+});
 
 /** Throws the error again; Postino's own 503 with the operator's next step. A proxy's 503 has no problem type. */
 export function explainOutage(error: unknown): never {

@@ -7,28 +7,15 @@ import { url } from "./api";
 import { Input } from "./Input";
 import type { Schemas } from "./types";
 
-const own = messages(
-  {
-    rename: "Rename",
-    newAddress: "New address",
-    newDomain: "New domain",
-    account:
-      "Mail, filters and passwords stay. The old address becomes an alias, and the user logs in with the new one.",
-    domain:
-      "All addresses move to the new domain, and users log in with them. The old domain becomes an alias. Publish the new domain’s DNS records afterwards.",
-    continues: "The rename continues in the background.",
-  },
-  {
-    rename: "Rinomina",
-    newAddress: "Nuovo indirizzo",
-    newDomain: "Nuovo dominio",
-    account:
-      "Posta, filtri e password restano. Il vecchio indirizzo diventa un alias e l’utente accede con quello nuovo.",
-    domain:
-      "Tutti gli indirizzi passano al nuovo dominio e gli utenti accedono con quelli. Il vecchio dominio diventa un alias. Poi pubblica i record DNS del nuovo dominio.",
-    continues: "La rinomina continua in background.",
-  },
-);
+export const own = messages("rename", {
+  rename: "Rename",
+  newAddress: "New address",
+  newDomain: "New domain",
+  account: "Mail, filters and passwords stay. The old address becomes an alias, and the user logs in with the new one.",
+  domain:
+    "All addresses move to the new domain, and users log in with them. The old domain becomes an alias. Publish the new domain’s DNS records afterwards.",
+  continues: "The rename continues in the background.",
+});
 
 /** The action that renames an account or a domain, and then opens its page. */
 export function renaming(kind: "account" | "domain", name: string): MenuItem {

@@ -7,20 +7,12 @@ import { url } from "./api";
 import { Select } from "./Input";
 import type { Schemas } from "./types";
 
-const own = messages(
-  {
-    set: "Set time zone",
-    zone: "Time zone",
-    none: "None",
-    hint: "It applies to all-day bookings. Without one, a whole day is compared in the zone of the other booking.",
-  },
-  {
-    set: "Imposta il fuso orario",
-    zone: "Fuso orario",
-    none: "Nessuno",
-    hint: "Vale per le prenotazioni di un giorno intero. Senza fuso, si usa quello dell’altra prenotazione.",
-  },
-);
+export const own = messages("roomZone", {
+  set: "Set time zone",
+  zone: "Time zone",
+  none: "None",
+  hint: "It applies to all-day bookings. Without one, a whole day is compared in the zone of the other booking.",
+});
 
 /** The action that sets a room's time zone. */
 export function zoning(address: string): MenuItem {

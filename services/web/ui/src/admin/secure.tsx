@@ -10,26 +10,15 @@ import type { Schemas } from "./types";
 
 type Report = Schemas["SecuringReport"];
 
-const own = messages(
-  {
-    secure: "Secure the account",
-    planned: "Use this after a stolen password. It takes these steps:",
-    secured: "Account secured",
-    partly: "Account partly secured",
-    repeat: "Some steps failed. Secure the account again.",
-    restore: "To restore the legitimate parts, undo their steps in this order, here or with the commands.",
-    command: "Command",
-  },
-  {
-    secure: "Metti in sicurezza l’account",
-    planned: "Da usare dopo il furto di una password. Esegue questi passaggi:",
-    secured: "Account messo in sicurezza",
-    partly: "Account messo in sicurezza in parte",
-    repeat: "Alcuni passaggi non sono riusciti. Ripeti l’operazione.",
-    restore: "Per ripristinare le parti legittime, annulla i loro passaggi in quest’ordine, qui o con i comandi.",
-    command: "Comando",
-  },
-);
+export const own = messages("secure", {
+  secure: "Secure the account",
+  planned: "Use this after a stolen password. It takes these steps:",
+  secured: "Account secured",
+  partly: "Account partly secured",
+  repeat: "Some steps failed. Secure the account again.",
+  restore: "To restore the legitimate parts, undo their steps in this order, here or with the commands.",
+  command: "Command",
+});
 
 function Steps({ report, isDone }: { report: Report; isDone: boolean }): JSX.Element {
   return (

@@ -10,18 +10,11 @@ import { change, useLive } from "./live";
 import { t as events } from "./messages";
 import { DAY, HOUR } from "./time";
 
-const t = messages(
-  {
-    label: "Default reminder",
-    hint: "For new events and for the meetings that you accept, also on your phone.",
-    none: "None",
-  },
-  {
-    label: "Promemoria predefinito",
-    hint: "Per i nuovi eventi e le riunioni che accetti, anche dal telefono.",
-    none: "Nessuno",
-  },
-);
+export const t = messages("defaultReminder", {
+  label: "Default reminder",
+  hint: "For new events and for the meetings that you accept, also on your phone.",
+  none: "None",
+});
 
 const PRESETS = [0, 5, 10, 15, 30, HOUR, 2 * HOUR, DAY];
 

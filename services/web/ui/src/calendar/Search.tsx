@@ -13,20 +13,12 @@ import { showDay } from "./route";
 import { calendars, colorOf, isShown, opened } from "./state";
 import { userZone } from "./time";
 
-const t = messages(
-  {
-    search: "Search events",
-    results: "Search results",
-    none: "No events match in the calendars that are shown.",
-    more: "Some results are not shown. Add a word to your search.",
-  },
-  {
-    search: "Cerca eventi",
-    results: "Risultati della ricerca",
-    none: "Nessun evento corrisponde nei calendari mostrati.",
-    more: "Alcuni risultati non sono mostrati. Aggiungi una parola alla ricerca.",
-  },
-);
+export const t = messages("eventSearch", {
+  search: "Search events",
+  results: "Search results",
+  none: "No events match in the calendars that are shown.",
+  more: "Some results are not shown. Add a word to your search.",
+});
 
 /** The text whose results are open. */
 export const searched = signal("");

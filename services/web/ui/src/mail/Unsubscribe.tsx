@@ -9,20 +9,12 @@ import { ask, toastError } from "../shared/overlays";
 import { change } from "./changes";
 import { type Summary, withPending } from "./emails";
 
-const t = messages(
-  {
-    list: "This message is from a mailing list.",
-    unsubscribe: "Unsubscribe",
-    question: (host: string) => `${host} will be asked to stop sending you this list's messages.`,
-    done: "You have unsubscribed from this list.",
-  },
-  {
-    list: "Questo messaggio proviene da una mailing list.",
-    unsubscribe: "Annulla iscrizione",
-    question: (host) => `A ${host} verrà chiesto di non inviarti più i messaggi di questa lista.`,
-    done: "Hai annullato l’iscrizione a questa lista.",
-  },
-);
+export const t = messages("unsubscribe", {
+  list: "This message is from a mailing list.",
+  unsubscribe: "Unsubscribe",
+  question: (host: string) => `${host} will be asked to stop sending you this list's messages.`,
+  done: "You have unsubscribed from this list.",
+});
 
 export function Unsubscribe({ email }: { email: Summary }): JSX.Element | null {
   const emailId = email.id;

@@ -12,33 +12,17 @@ export const isOffered = (name: Area): boolean => name === "mail" || offers(ON_D
 
 export const area = computed((): Area => AREAS.find((name) => name === route.value.path[0]) ?? "mail");
 
-export const t = messages(
-  {
-    label: "Applications",
-    mail: "Mail",
-    calendar: "Calendar",
-    contacts: "Contacts",
-    everywhere: "On every page",
-    goCalendar: "Go to Calendar",
-    goContacts: "Go to Contacts",
-    newEvent: "New event",
-    today: "Today",
-    previous: "Previous period",
-    next: "Next period",
-    views: { day: "Day", week: "Week", month: "Month", agenda: "Agenda" },
-  },
-  {
-    label: "Applicazioni",
-    mail: "Posta",
-    calendar: "Calendario",
-    contacts: "Contatti",
-    everywhere: "In ogni pagina",
-    goCalendar: "Vai al calendario",
-    goContacts: "Vai ai contatti",
-    newEvent: "Nuovo evento",
-    today: "Oggi",
-    previous: "Periodo precedente",
-    next: "Periodo successivo",
-    views: { day: "Giorno", week: "Settimana", month: "Mese", agenda: "Agenda" },
-  },
-);
+export const t = messages("areas", {
+  label: "Applications",
+  mail: "Mail",
+  calendar: "Calendar",
+  contacts: "Contacts",
+  everywhere: "On every page",
+  goCalendar: "Go to Calendar",
+  goContacts: "Go to Contacts",
+  newEvent: "New event",
+  today: "Today",
+  previous: "Previous period",
+  next: "Next period",
+  views: { day: "Day", week: "Week", month: "Month", agenda: "Agenda" },
+});

@@ -15,18 +15,11 @@ export const SNOOZED = "Snoozed";
 export const isSnoozed = (mailbox: Mailbox | undefined): boolean =>
   mailbox?.name === SNOOZED && !mailbox.parentId && !mailbox.role;
 
-const names = messages<Record<Role | "snoozed", string>>(
-  { ...ROLES, inbox: "Inbox", snoozed: SNOOZED },
-  {
-    inbox: "In arrivo",
-    drafts: "Bozze",
-    sent: "Inviata",
-    archive: "Archivio",
-    junk: "Indesiderata",
-    trash: "Cestino",
-    snoozed: "Posticipati",
-  },
-);
+export const names = messages<Record<Role | "snoozed", string>>("folders", {
+  ...ROLES,
+  inbox: "Inbox",
+  snoozed: SNOOZED,
+});
 
 export const isRole = (text: string | null | undefined): text is Role => Object.hasOwn(ROLES, text ?? "");
 

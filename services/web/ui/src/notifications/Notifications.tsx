@@ -7,23 +7,13 @@ import { messages } from "../shared/i18n";
 import { Notice } from "../shared/Status";
 import { isOn, isSupported, turnOff, turnOn } from "./subscription";
 
-const t = messages(
-  {
-    title: "Notifications",
-    about: "They also come while Postino is closed, until you log out on this device.",
-    label: "Notify me of new mail and reminders on this device",
-    blocked: "The browser blocks notifications from this site. Allow them in its site settings.",
-    unsupported: "This browser cannot show notifications. On an iPhone or iPad, first add Postino to the Home Screen.",
-  },
-  {
-    title: "Notifiche",
-    about: "Arrivano anche quando Postino è chiuso, finché non esci su questo dispositivo.",
-    label: "Avvisami di nuova posta e promemoria su questo dispositivo",
-    blocked: "Il browser blocca le notifiche di questo sito. Consentile nelle impostazioni del sito.",
-    unsupported:
-      "Questo browser non può mostrare notifiche. Su iPhone o iPad, aggiungi prima Postino alla schermata Home.",
-  },
-);
+export const t = messages("notifications", {
+  title: "Notifications",
+  about: "They also come while Postino is closed, until you log out on this device.",
+  label: "Notify me of new mail and reminders on this device",
+  blocked: "The browser blocks notifications from this site. Allow them in its site settings.",
+  unsupported: "This browser cannot show notifications. On an iPhone or iPad, first add Postino to the Home Screen.",
+});
 
 /** The section of the settings. */
 export function Notifications(): JSX.Element | null {

@@ -3,7 +3,7 @@ import { call, set } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse } from "../jmap/types";
 import { DENSITIES, type Density, densityChoice } from "../mail/density";
-import { type Language, languageChoice } from "../shared/i18n";
+import { LANGUAGE_CHOICES, type Language, languageChoice } from "../shared/i18n";
 import { themeChoice } from "../shared/theme";
 
 /** The account's choices, which apply in every browser. */
@@ -25,7 +25,7 @@ export const UNDO_SECONDS = [0, 5, 10, 20, 30];
 function parse(given: Record<string, unknown>): Preferences {
   const senders = Array.isArray(given.imageSenders) ? given.imageSenders : [];
   return {
-    language: (["auto", "en", "it"] as const).find((value) => value === given.language) ?? null,
+    language: LANGUAGE_CHOICES.find((value) => value === given.language) ?? null,
     theme: (["auto", "light", "dark"] as const).find((value) => value === given.theme) ?? null,
     density: DENSITIES.find((value) => value === given.density) ?? null,
     undoSeconds: UNDO_SECONDS.find((value) => value === given.undoSeconds) ?? 10,

@@ -9,38 +9,21 @@ import { toastError } from "./overlays";
 import { Notice } from "./Status";
 import { logOut, me, refreshMe } from "./session";
 
-const own = messages(
-  {
-    button: (name: string) => `Log in with ${name || "single sign-on"}`,
-    recent: "You need no password for ten minutes after single sign-on. After that, log in again first.",
-    required: "Administrators need single sign-on or two-step login",
-    setUp: "Set up two-step login",
-  },
-  {
-    button: (name) => `Accedi con ${name || "single sign-on"}`,
-    recent: "Per dieci minuti dopo il single sign-on non serve la password. Poi devi prima accedere di nuovo.",
-    required: "Agli amministratori serve il single sign-on o l’accesso in due passaggi",
-    setUp: "Configura l’accesso in due passaggi",
-  },
-);
+export const own = messages("signOn", {
+  button: (name: string) => `Log in with ${name || "single sign-on"}`,
+  recent: "You need no password for ten minutes after single sign-on. After that, log in again first.",
+  required: "Administrators need single sign-on or two-step login",
+  setUp: "Set up two-step login",
+});
 
 /** By the server's names for them. */
-const failures = messages(
-  {
-    refused: "Single sign-on failed. Try again.",
-    "no-account": "You have no active mail account here. Ask your administrator.",
-    "no-provider": "This address has no single sign-on.",
-    "address-required": "Enter your email address first.",
-    "provider-unavailable": "Single sign-on is unavailable. Try again later.",
-  },
-  {
-    refused: "Il single sign-on non è riuscito. Riprova.",
-    "no-account": "Non hai un account di posta attivo qui. Rivolgiti all’amministratore.",
-    "no-provider": "Questo indirizzo non ha il single sign-on.",
-    "address-required": "Inserisci prima il tuo indirizzo email.",
-    "provider-unavailable": "Il single sign-on non è disponibile. Riprova più tardi.",
-  },
-);
+export const failures = messages("signOnFailures", {
+  refused: "Single sign-on failed. Try again.",
+  "no-account": "You have no active mail account here. Ask your administrator.",
+  "no-provider": "This address has no single sign-on.",
+  "address-required": "Enter your email address first.",
+  "provider-unavailable": "Single sign-on is unavailable. Try again later.",
+});
 
 function failureText(name: string | null): string | undefined {
   return Object.entries(failures).find(([key]) => key === name)?.[1];

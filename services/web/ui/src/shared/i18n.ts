@@ -1,18 +1,44 @@
-import { effect, signal } from "@preact/signals";
+// English texts are with their features. Each other language is a catalogue, which loads when it is chosen.
+import { batch, signal } from "@preact/signals";
+import type { ConsoleTexts } from "../admin/languages/texts";
+import type { Texts } from "../languages/texts";
 import { stored } from "./stored";
 
-export type Language = "en" | "it";
+export const LANGUAGE_CHOICES = ["auto", "en", "de", "es", "fr", "it"] as const;
+export type Language = Exclude<(typeof LANGUAGE_CHOICES)[number], "auto">;
+type Name = keyof Texts | keyof ConsoleTexts;
+type Catalogue = Partial<Record<Name, object>>;
+/** The translations that an application has. */
+export type Catalogues<T = Catalogue> = Partial<Record<Language, () => Promise<T>>>;
 
 /** The user's choice; "auto" follows the browser. */
-export const languageChoice = stored<Language | "auto">("language", ["auto", "en", "it"]);
+export const languageChoice = stored<Language | "auto">("language", LANGUAGE_CHOICES);
+/** The language on the screen. It changes once the catalogue has loaded. */
 export const language = signal<Language>("en");
+const catalogue = signal<Catalogue | undefined>(undefined);
 
-effect(() => {
-  const preferred = navigator.languages.map((tag) => tag.slice(0, 2)).find((tag) => tag === "en" || tag === "it");
-  const chosen = languageChoice.value === "auto" ? (preferred ?? "en") : languageChoice.value;
-  language.value = chosen;
-  document.documentElement.lang = chosen;
-});
+function show(shown: Language, texts?: Catalogue): void {
+  batch(() => {
+    language.value = shown;
+    catalogue.value = texts;
+  });
+  document.documentElement.lang = shown;
+}
+
+/** Follows the user's choice. Returns the loading of the first catalogue, which English does not need. */
+export function translate(catalogues: Catalogues): Promise<void> | undefined {
+  const isKnown = (tag: string): tag is Language => tag === "en" || tag in catalogues;
+  let loading: Promise<void> | undefined;
+  languageChoice.subscribe((choice) => {
+    const wanted = [choice, ...navigator.languages.map((tag) => tag.split("-")[0] ?? "")].find(isKnown) ?? "en";
+    const loaded = catalogues[wanted]?.().catch(() => undefined);
+    loading = loaded?.then((texts) => {
+      if (choice === languageChoice.value) show(texts ? wanted : "en", texts);
+    });
+    if (!loading) show("en");
+  });
+  return loading;
+}
 
 /** The locale for Intl: the browser's regional variant of the language, if it has one. */
 export function locale(): string {
@@ -20,7 +46,10 @@ export function locale(): string {
   return navigator.languages.find((tag) => tag.startsWith(`${chosen}-`) && /^[\w-]+$/.test(tag)) ?? chosen;
 }
 
-/** A feature's texts. Each is a string, or a function of its arguments. Reading one subscribes to the language. */
-export function messages<T extends object>(en: T, it: NoInfer<T>): Readonly<T> {
-  return new Proxy(en, { get: (_, key) => Reflect.get(language.value === "it" ? it : en, key) });
+/**
+ * A feature's texts. Each is a string, or a function of its arguments. Reading one subscribes to the language.
+ * List a new name in `languages/texts.ts`.
+ */
+export function messages<T extends object>(name: Name, en: T): Readonly<T> {
+  return new Proxy(en, { get: (_, key) => Reflect.get(catalogue.value?.[name] ?? en, key) });
 }

@@ -6,6 +6,7 @@ import { Button } from "./Button";
 import { Dialog } from "./Dialog";
 import { useLoad } from "./hooks";
 import { isExpired } from "./http";
+import { type Catalogues, translate } from "./i18n";
 import { LoginForm } from "./LoginForm";
 import { Logo } from "./Logo";
 import { common } from "./messages";
@@ -68,8 +69,12 @@ function hideWhileExpired(): (() => void) | undefined {
 }
 
 /** Shows the application once a user is logged in. */
-export function start(application: ComponentType, explain?: Explain): void {
+export function start(application: ComponentType, catalogues: Catalogues, explain?: Explain): void {
   beforeLogout.add(removeCopies);
   effect(hideWhileExpired);
-  render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);
+  const show = (): void =>
+    render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);
+  const loading = translate(catalogues);
+  if (loading) void loading.then(show);
+  else show();
 }

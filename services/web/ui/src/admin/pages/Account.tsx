@@ -21,46 +21,25 @@ import { DeletedMail } from "./DeletedMail";
 import { OwnerShares } from "./Shares";
 import { Vacation } from "./Vacation";
 
-const own = messages(
-  {
-    forwarding: "Forwarding",
-    edit: "Edit forwarding",
-    ifEmpty: "Leave it empty to end forwarding.",
-    keep: "Keep a copy in the mailbox",
-    forwardsTo: "Forwards to",
-    copy: "Own copy",
-    kept: "Kept",
-    notKept: "Not kept",
-    redirects: "Filters redirect to",
-    computed: "A filter computes its address from the message.",
-    addresses: "Other addresses",
-    lists: "Member of",
-    truncated: "Only the first 200 are shown.",
-    noAnswer: "The account’s shard did not answer, so some details are missing.",
-    history: "History",
-    received: "Received mail",
-    sent: "Sent mail",
-  },
-  {
-    forwarding: "Inoltro",
-    edit: "Modifica l’inoltro",
-    ifEmpty: "Lascia vuoto per terminare l’inoltro.",
-    keep: "Conserva una copia nella casella",
-    forwardsTo: "Inoltra a",
-    copy: "Copia propria",
-    kept: "Conservata",
-    notKept: "Non conservata",
-    redirects: "I filtri reindirizzano a",
-    computed: "Un filtro ricava l’indirizzo dal messaggio.",
-    addresses: "Altri indirizzi",
-    lists: "Membro di",
-    truncated: "Sono mostrati solo i primi 200.",
-    noAnswer: "Lo shard dell’account non ha risposto, quindi mancano alcuni dettagli.",
-    history: "Cronologia",
-    received: "Posta ricevuta",
-    sent: "Posta inviata",
-  },
-);
+export const own = messages("accountPage", {
+  forwarding: "Forwarding",
+  edit: "Edit forwarding",
+  ifEmpty: "Leave it empty to end forwarding.",
+  keep: "Keep a copy in the mailbox",
+  forwardsTo: "Forwards to",
+  copy: "Own copy",
+  kept: "Kept",
+  notKept: "Not kept",
+  redirects: "Filters redirect to",
+  computed: "A filter computes its address from the message.",
+  addresses: "Other addresses",
+  lists: "Member of",
+  truncated: "Only the first 200 are shown.",
+  noAnswer: "The account’s shard did not answer, so some details are missing.",
+  history: "History",
+  received: "Received mail",
+  sent: "Sent mail",
+});
 
 const none = (): JSX.Element => <span class="muted">{text.none}</span>;
 

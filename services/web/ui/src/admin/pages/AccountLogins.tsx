@@ -19,46 +19,25 @@ import { Table } from "../Table";
 import type { Schemas } from "../types";
 import { RecentLogins } from "./RecentLogins";
 
-const own = messages(
-  {
-    logins: "Logins",
-    last: "Last login",
-    around: (time: string) => `${time}, or up to an hour later`,
-    never: "None recorded",
-    oneTime: "One-time password, not yet changed",
-    totp: "Two-step login",
-    on: "On (TOTP)",
-    off: "Off",
-    reset: "Reset TOTP",
-    resetting:
-      "The password alone then opens this account, and its web sessions end. Make sure that its owner asked for this.",
-    passwords: "App passwords",
-    none: "This account has no app passwords.",
-    add: "New app password",
-    created: "Created",
-    once: "Copy this password now. It cannot be shown again.",
-    removal: "Mail clients that use this password can no longer log in.",
-  },
-  {
-    logins: "Accessi",
-    last: "Ultimo accesso",
-    around: (time) => `${time}, o fino a un’ora dopo`,
-    never: "Nessuno registrato",
-    oneTime: "Password monouso, non ancora cambiata",
-    totp: "Accesso in due passaggi",
-    on: "Attivo (TOTP)",
-    off: "Non attivo",
-    reset: "Reimposta TOTP",
-    resetting:
-      "La sola password aprirà questo account e le sue sessioni web termineranno. Verifica che lo abbia chiesto il titolare.",
-    passwords: "Password per le app",
-    none: "Questo account non ha password per le app.",
-    add: "Nuova password per le app",
-    created: "Creata",
-    once: "Copia ora questa password. Non potrà essere mostrata di nuovo.",
-    removal: "I client di posta che usano questa password non potranno più accedere.",
-  },
-);
+export const own = messages("accountLoginsPage", {
+  logins: "Logins",
+  last: "Last login",
+  around: (time: string) => `${time}, or up to an hour later`,
+  never: "None recorded",
+  oneTime: "One-time password, not yet changed",
+  totp: "Two-step login",
+  on: "On (TOTP)",
+  off: "Off",
+  reset: "Reset TOTP",
+  resetting:
+    "The password alone then opens this account, and its web sessions end. Make sure that its owner asked for this.",
+  passwords: "App passwords",
+  none: "This account has no app passwords.",
+  add: "New app password",
+  created: "Created",
+  once: "Copy this password now. It cannot be shown again.",
+  removal: "Mail clients that use this password can no longer log in.",
+});
 
 interface Props {
   address: string;

@@ -9,39 +9,21 @@ import { may, url, useGet } from "../api";
 import { Facts } from "../Figures";
 import type { AccountDetails, Schemas } from "../types";
 
-const own = messages(
-  {
-    source: "Source",
-    links: "Linked to",
-    sso: "Single sign-on",
-    local: "Local password",
-    replaces: "Set; it replaces the directory’s",
-    remove: "Use the directory’s password",
-    removing: "The local password is removed, and the account’s sessions end.",
-    adoption: "Adoption",
-    guarded: "LDAP, SCIM and single sign-on link this account only with your consent.",
-    allow: "Allow adoption",
-    allowing: "The next user with this address gets the account and its mail. Make sure that it is the same person.",
-    warning:
-      "This is an LDAP user. A password that you set here replaces the directory’s until you remove it on the account’s page.",
-  },
-  {
-    source: "Origine",
-    links: "Collegato a",
-    sso: "Single sign-on",
-    local: "Password locale",
-    replaces: "Impostata; sostituisce quella della directory",
-    remove: "Usa la password della directory",
-    removing: "La password locale viene rimossa e le sessioni dell’account terminano.",
-    adoption: "Collegamento",
-    guarded: "LDAP, SCIM e single sign-on collegano questo account solo con il tuo consenso.",
-    allow: "Consenti il collegamento",
-    allowing:
-      "Il prossimo utente con questo indirizzo riceve l’account e la sua posta. Verifica che sia la stessa persona.",
-    warning:
-      "È un utente LDAP. Una password impostata qui sostituisce quella della directory finché non la rimuovi dalla pagina dell’account.",
-  },
-);
+export const own = messages("accountSourcePage", {
+  source: "Source",
+  links: "Linked to",
+  sso: "Single sign-on",
+  local: "Local password",
+  replaces: "Set; it replaces the directory’s",
+  remove: "Use the directory’s password",
+  removing: "The local password is removed, and the account’s sessions end.",
+  adoption: "Adoption",
+  guarded: "LDAP, SCIM and single sign-on link this account only with your consent.",
+  allow: "Allow adoption",
+  allowing: "The next user with this address gets the account and its mail. Make sure that it is the same person.",
+  warning:
+    "This is an LDAP user. A password that you set here replaces the directory’s until you remove it on the account’s page.",
+});
 
 const useSource = (address: string) => useGet<Schemas["AccountSource"]>(["accounts", address, "source"]);
 

@@ -15,35 +15,19 @@ import { PagedTable } from "../Table";
 import type { Account, Administrator, Page as Rows } from "../types";
 import { OrganisationAdvice } from "../Unseparated";
 
-const own = messages(
-  {
-    add: "Add administrator",
-    addressHint: "The account must exist.",
-    domainsHint: "Separated by commas. The administrator sees nothing of other domains.",
-    exists: "This account is an administrator already. Edit its grant instead.",
-    global: "All domains and the cluster",
-    role: "Role",
-    roleHint: "The help desk resets passwords, lifts throttles, sets vacation replies and recovers deleted mail.",
-    full: "Full administrator",
-    helpDesk: "Help desk",
-    readOnly: "Read-only",
-    removal: "The account stays, but loses the console and its admin tokens.",
-  },
-  {
-    add: "Aggiungi amministratore",
-    addressHint: "L’account deve esistere.",
-    domainsHint: "Separati da virgole. L’amministratore non vede nulla degli altri domini.",
-    exists: "Questo account è già un amministratore. Puoi modificarne i permessi.",
-    global: "Tutti i domini e il cluster",
-    role: "Ruolo",
-    roleHint:
-      "L’help desk reimposta le password, sblocca gli accessi, imposta le risposte automatiche e recupera la posta eliminata.",
-    full: "Amministratore completo",
-    helpDesk: "Help desk",
-    readOnly: "Sola lettura",
-    removal: "L’account resta, ma perde la console e i suoi token di amministrazione.",
-  },
-);
+export const own = messages("administratorsPage", {
+  add: "Add administrator",
+  addressHint: "The account must exist.",
+  domainsHint: "Separated by commas. The administrator sees nothing of other domains.",
+  exists: "This account is an administrator already. Edit its grant instead.",
+  global: "All domains and the cluster",
+  role: "Role",
+  roleHint: "The help desk resets passwords, lifts throttles, sets vacation replies and recovers deleted mail.",
+  full: "Full administrator",
+  helpDesk: "Help desk",
+  readOnly: "Read-only",
+  removal: "The account stays, but loses the console and its admin tokens.",
+});
 
 const roles = (): Record<string, string> => ({ full: own.full, "help-desk": own.helpDesk, "read-only": own.readOnly });
 

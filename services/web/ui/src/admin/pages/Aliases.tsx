@@ -16,20 +16,12 @@ import { PagedTable } from "../Table";
 import { Targets, TargetsInput } from "../Targets";
 import type { Alias, Page as Rows } from "../types";
 
-const own = messages(
-  {
-    add: "Add alias",
-    addressHint: "@example.org takes all mail for unknown addresses of that domain.",
-    exists: "This alias exists already. Edit it instead.",
-    removal: "Mail for this address no longer reaches its targets.",
-  },
-  {
-    add: "Aggiungi alias",
-    addressHint: "@example.org riceve tutta la posta per gli indirizzi sconosciuti di quel dominio.",
-    exists: "Questo alias esiste già. Puoi modificarlo.",
-    removal: "La posta per questo indirizzo non raggiungerà più le sue destinazioni.",
-  },
-);
+export const own = messages("aliasesPage", {
+  add: "Add alias",
+  addressHint: "@example.org takes all mail for unknown addresses of that domain.",
+  exists: "This alias exists already. Edit it instead.",
+  removal: "Mail for this address no longer reaches its targets.",
+});
 
 /** With its "@". */
 const localPart = (address: string): string => address.slice(0, address.lastIndexOf("@") + 1).toLowerCase();

@@ -20,40 +20,22 @@ import { Page } from "../Page";
 import { removal } from "../remove";
 import { Table } from "../Table";
 
-const own = messages(
-  {
-    about:
-      "Scripts can do all that the console does. A token has your rights, and its actions are audited under your name.",
-    description: "OpenAPI description",
-    tokens: "Your tokens",
-    none: "You have no admin tokens.",
-    add: "New token",
-    name: "Name",
-    days: "Lifetime in days",
-    daysHint: "Leave it empty for no expiry.",
-    password: "Your password",
-    created: "Created",
-    expires: "Expires",
-    once: "Copy this token now. It cannot be shown again.",
-    removal: "Scripts that use this token stop working.",
-  },
-  {
-    about:
-      "Gli script possono fare tutto ciò che fa la console. Un token ha i tuoi diritti e le sue azioni sono registrate a tuo nome.",
-    description: "Descrizione OpenAPI",
-    tokens: "I tuoi token",
-    none: "Non hai token di amministrazione.",
-    add: "Nuovo token",
-    name: "Nome",
-    days: "Durata in giorni",
-    daysHint: "Lascia vuoto per nessuna scadenza.",
-    password: "La tua password",
-    created: "Creato",
-    expires: "Scadenza",
-    once: "Copia ora questo token. Non potrà essere mostrato di nuovo.",
-    removal: "Gli script che usano questo token smetteranno di funzionare.",
-  },
-);
+export const own = messages("apiPage", {
+  about:
+    "Scripts can do all that the console does. A token has your rights, and its actions are audited under your name.",
+  description: "OpenAPI description",
+  tokens: "Your tokens",
+  none: "You have no admin tokens.",
+  add: "New token",
+  name: "Name",
+  days: "Lifetime in days",
+  daysHint: "Leave it empty for no expiry.",
+  password: "Your password",
+  created: "Created",
+  expires: "Expires",
+  once: "Copy this token now. It cannot be shown again.",
+  removal: "Scripts that use this token stop working.",
+});
 
 const TOKENS = "/api/account/tokens";
 

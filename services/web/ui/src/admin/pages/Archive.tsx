@@ -9,28 +9,16 @@ import { State } from "../State";
 import { Table } from "../Table";
 import type { Archive as Status } from "../types";
 
-const own = messages(
-  {
-    archive: "Log archive",
-    reach: "Reaches",
-    base: "Last base backup",
-    restorable: "Restorable times",
-    from: "Restorable from",
-    to: "To",
-    none: "No time can be restored yet.",
-    history: "Backups and base backups",
-  },
-  {
-    archive: "Archivio dei log",
-    reach: "Arriva a",
-    base: "Ultimo backup di base",
-    restorable: "Periodi ripristinabili",
-    from: "Ripristinabile da",
-    to: "A",
-    none: "Nessun momento è ancora ripristinabile.",
-    history: "Backup e backup di base",
-  },
-);
+export const own = messages("archivePage", {
+  archive: "Log archive",
+  reach: "Reaches",
+  base: "Last base backup",
+  restorable: "Restorable times",
+  from: "Restorable from",
+  to: "To",
+  none: "No time can be restored yet.",
+  history: "Backups and base backups",
+});
 
 /** With seconds, since a restore takes them. */
 function moment(time?: number | null): string {

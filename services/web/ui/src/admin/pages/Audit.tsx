@@ -9,10 +9,7 @@ import { PagedTable } from "../Table";
 import type { AuditRecord } from "../types";
 import { exactTime } from "./Messages";
 
-const own = messages(
-  { contains: "Administrator, action or address", by: "By", action: "Action" },
-  { contains: "Amministratore, azione o indirizzo", by: "Da", action: "Azione" },
-);
+export const own = messages("auditPage", { contains: "Administrator, action or address", by: "By", action: "Action" });
 
 export function Audit(): JSX.Element {
   const list = usePaged<AuditRecord>(["audit"], { q: filters().q });

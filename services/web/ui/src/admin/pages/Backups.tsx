@@ -9,20 +9,12 @@ import { PagedTable } from "../Table";
 import type { Backup } from "../types";
 import { Archive } from "./Archive";
 
-const own = messages(
-  {
-    started: "Started",
-    finished: "Finished",
-    by: "By",
-    none: "No backup has been recorded. Make one with postino backup, or enable the chart's backup job.",
-  },
-  {
-    started: "Inizio",
-    finished: "Fine",
-    by: "Da",
-    none: "Nessun backup registrato. Creane uno con postino backup, oppure abilita il job di backup del chart.",
-  },
-);
+export const own = messages("backupsPage", {
+  started: "Started",
+  finished: "Finished",
+  by: "By",
+  none: "No backup has been recorded. Make one with postino backup, or enable the chart's backup job.",
+});
 
 export function Backups(): JSX.Element {
   const list = useRefresh(usePaged<Backup>(["backups"]), 30);

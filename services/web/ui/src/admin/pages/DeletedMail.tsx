@@ -16,45 +16,24 @@ import { text } from "../messages";
 import { Table } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    title: "Deleted mail",
-    anyTime: "Any time",
-    lastHour: "Last hour",
-    lastDeleted: "Last deleted",
-    nothing: "There is no mail to recover.",
-    kept: (period: string) => `Deleted mail stays recoverable for up to ${period}, outside the quota.`,
-    off: "Recovery is off, so deleted mail is not kept.",
-    recover: "Recover",
-    recoverFolder: "Recover with subfolders",
-    selected: (messages: string) => `Messages to recover: ${messages}.`,
-    into: "Into folder",
-    intoHint: "Leave it empty to return each message to its folder.",
-    recovered: (messages: string) => `Messages recovered: ${messages}.`,
-    overQuota: (messages: string) => `Messages that exceed the quota: ${messages}. Raise it, and recover them again.`,
-    purge: "Purge all",
-    purging: "All of the account’s recoverable mail is erased, whenever it was deleted. This cannot be undone.",
-  },
-  {
-    title: "Posta eliminata",
-    anyTime: "Qualsiasi data",
-    lastHour: "Ultima ora",
-    lastDeleted: "Ultima eliminazione",
-    nothing: "Non c’è posta da recuperare.",
-    kept: (period) => `La posta eliminata resta recuperabile fino a ${period}, senza contare nella quota.`,
-    off: "Il recupero è disattivato, quindi la posta eliminata non viene conservata.",
-    recover: "Recupera",
-    recoverFolder: "Recupera con le sottocartelle",
-    selected: (messages) => `Messaggi da recuperare: ${messages}.`,
-    into: "Nella cartella",
-    intoHint: "Lascia vuoto per riportare ogni messaggio nella sua cartella.",
-    recovered: (messages) => `Messaggi recuperati: ${messages}.`,
-    overQuota: (messages) => `Messaggi che superano la quota: ${messages}. Aumentala e ripeti il recupero.`,
-    purge: "Cancella tutto",
-    purging:
-      "Tutta la posta recuperabile dell’account sarà cancellata, qualunque sia la data di eliminazione. L’operazione non può essere annullata.",
-  },
-);
+export const own = messages("deletedMailPage", {
+  title: "Deleted mail",
+  anyTime: "Any time",
+  lastHour: "Last hour",
+  lastDeleted: "Last deleted",
+  nothing: "There is no mail to recover.",
+  kept: (period: string) => `Deleted mail stays recoverable for up to ${period}, outside the quota.`,
+  off: "Recovery is off, so deleted mail is not kept.",
+  recover: "Recover",
+  recoverFolder: "Recover with subfolders",
+  selected: (messages: string) => `Messages to recover: ${messages}.`,
+  into: "Into folder",
+  intoHint: "Leave it empty to return each message to its folder.",
+  recovered: (messages: string) => `Messages recovered: ${messages}.`,
+  overQuota: (messages: string) => `Messages that exceed the quota: ${messages}. Raise it, and recover them again.`,
+  purge: "Purge all",
+  purging: "All of the account’s recoverable mail is erased, whenever it was deleted. This cannot be undone.",
+});
 
 interface Deleted {
   /** The account's route for deleted mail. */

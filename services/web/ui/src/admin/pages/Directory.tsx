@@ -18,28 +18,16 @@ import type { Schemas } from "../types";
 import { type DirectoryEntry, editDirectory, SCHEMAS, stateOf, words } from "./directoryForm";
 import { SyncReport } from "./SyncReport";
 
-const own = messages(
-  {
-    name: (domain: string) => `the directory of ${domain}`,
-    dryRun: "Dry run",
-    sync: "Sync now",
-    force: "Sync anyway",
-    forcing: "This sync has no limit on the accounts that it disables and the groups that it removes.",
-    first: "Check the changes with a dry run. Scheduled syncs start after the first sync.",
-    dryResult: "Dry run: nothing was changed",
-    result: "Last sync",
-  },
-  {
-    name: (domain) => `la directory di ${domain}`,
-    dryRun: "Simulazione",
-    sync: "Sincronizza ora",
-    force: "Sincronizza comunque",
-    forcing: "Questa sincronizzazione non ha limiti sugli account che disabilita e sui gruppi che rimuove.",
-    first: "Controlla le modifiche con una simulazione. Le sincronizzazioni periodiche iniziano dopo la prima.",
-    dryResult: "Simulazione: nulla è stato modificato",
-    result: "Ultima sincronizzazione",
-  },
-);
+export const own = messages("directoryPage", {
+  name: (domain: string) => `the directory of ${domain}`,
+  dryRun: "Dry run",
+  sync: "Sync now",
+  force: "Sync anyway",
+  forcing: "This sync has no limit on the accounts that it disables and the groups that it removes.",
+  first: "Check the changes with a dry run. Scheduled syncs start after the first sync.",
+  dryResult: "Dry run: nothing was changed",
+  result: "Last sync",
+});
 
 type Sync = Schemas["DirectorySync"];
 

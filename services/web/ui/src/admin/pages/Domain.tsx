@@ -22,40 +22,22 @@ import type { DomainDetails as Details, Zone } from "../types";
 import { DomainLimits } from "./DomainLimits";
 import { Retention } from "./Retention";
 
-const own = messages(
-  {
-    records: "DNS records",
-    check: "Check now",
-    checking: "Checking…",
-    zone: "Copy as zone file",
-    record: "Record",
-    value: "Value",
-    found: "In DNS:",
-    keys: "DKIM keys",
-    noKeys: "This domain has no key, so its mail is not signed.",
-    newKey: "New key",
-    newKeyHint: "A key that replaces another one signs once its DNS record is published.",
-    selector: "Selector",
-    algorithm: "Algorithm",
-    removal: "The key signs no more mail. Keep its DNS record until the mail that it has signed is delivered.",
-  },
-  {
-    records: "Record DNS",
-    check: "Verifica ora",
-    checking: "Verifica…",
-    zone: "Copia come file di zona",
-    record: "Record",
-    value: "Valore",
-    found: "Nel DNS:",
-    keys: "Chiavi DKIM",
-    noKeys: "Questo dominio non ha chiavi, quindi la sua posta non è firmata.",
-    newKey: "Nuova chiave",
-    newKeyHint: "Una chiave che ne sostituisce un’altra firma dopo la pubblicazione del suo record DNS.",
-    selector: "Selettore",
-    algorithm: "Algoritmo",
-    removal: "La chiave non firmerà più. Mantieni il suo record DNS finché la posta già firmata non è consegnata.",
-  },
-);
+export const own = messages("domainPage", {
+  records: "DNS records",
+  check: "Check now",
+  checking: "Checking…",
+  zone: "Copy as zone file",
+  record: "Record",
+  value: "Value",
+  found: "In DNS:",
+  keys: "DKIM keys",
+  noKeys: "This domain has no key, so its mail is not signed.",
+  newKey: "New key",
+  newKeyHint: "A key that replaces another one signs once its DNS record is published.",
+  selector: "Selector",
+  algorithm: "Algorithm",
+  removal: "The key signs no more mail. Keep its DNS record until the mail that it has signed is delivered.",
+});
 
 /** Shows the records at once, and their state when DNS has answered. */
 function Records({ name }: { name: string }): JSX.Element {

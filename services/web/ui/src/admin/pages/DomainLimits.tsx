@@ -12,34 +12,19 @@ import { Input } from "../Input";
 import { text } from "../messages";
 import type { DomainDetails } from "../types";
 
-const own = messages(
-  {
-    title: "Limits",
-    change: "Change limits",
-    none: "This domain has no limits.",
-    full: "This domain has reached its storage limit, so its new mail is deferred.",
-    quota: "Maximum quota per account",
-    storage: "Total storage",
-    recipients: "Remote recipients per day",
-    inGib: (label: string) => `${label} in GiB`,
-    of: (used: string, limit: string) => `${used} of ${limit}`,
-    noLimit: "Leave it empty for no limit.",
-    lowered: "Higher quotas are lowered to it.",
-  },
-  {
-    title: "Limiti",
-    change: "Modifica i limiti",
-    none: "Questo dominio non ha limiti.",
-    full: "Questo dominio ha raggiunto il limite di spazio, quindi la sua nuova posta viene rinviata.",
-    quota: "Quota massima per account",
-    storage: "Spazio totale",
-    recipients: "Destinatari esterni al giorno",
-    inGib: (label: string) => `${label} in GiB`,
-    of: (used: string, limit: string) => `${used} su ${limit}`,
-    noLimit: "Lascia vuoto per nessun limite.",
-    lowered: "Le quote più alte vengono ridotte a questo valore.",
-  },
-);
+export const own = messages("domainLimitsPage", {
+  title: "Limits",
+  change: "Change limits",
+  none: "This domain has no limits.",
+  full: "This domain has reached its storage limit, so its new mail is deferred.",
+  quota: "Maximum quota per account",
+  storage: "Total storage",
+  recipients: "Remote recipients per day",
+  inGib: (label: string) => `${label} in GiB`,
+  of: (used: string, limit: string) => `${used} of ${limit}`,
+  noLimit: "Leave it empty for no limit.",
+  lowered: "Higher quotas are lowered to it.",
+});
 
 const GIB = 2 ** 30;
 

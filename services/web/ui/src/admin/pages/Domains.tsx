@@ -18,16 +18,10 @@ import { PagedTable } from "../Table";
 import type { Domain } from "../types";
 import { OrganisationAdvice } from "../Unseparated";
 
-const own = messages(
-  {
-    add: "Add domain",
-    removal: "Mail for this domain will be refused, and its DKIM keys are deleted.",
-  },
-  {
-    add: "Aggiungi dominio",
-    removal: "La posta per questo dominio sarà rifiutata e le sue chiavi DKIM saranno eliminate.",
-  },
-);
+export const own = messages("domainsPage", {
+  add: "Add domain",
+  removal: "Mail for this domain will be refused, and its DKIM keys are deleted.",
+});
 
 function add(): void {
   ask({

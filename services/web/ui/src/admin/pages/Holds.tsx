@@ -16,29 +16,16 @@ import { Page } from "../Page";
 import { PagedTable } from "../Table";
 import type { Account, Schemas } from "../types";
 
-const own = messages(
-  {
-    about:
-      "A hold keeps all mail that an account receives, sends or deletes, and prevents the account’s removal. The user is not told.",
-    add: "Add hold",
-    exists: "This account is on hold already. Edit its reason instead.",
-    contains: "Address or reason",
-    reason: "Reason",
-    lift: "Lift the hold",
-    lifting: "Kept mail beyond the recovery period or its size limit is erased. This cannot be undone.",
-  },
-  {
-    about:
-      "Un blocco conserva tutta la posta che un account riceve, invia o elimina, e impedisce la rimozione dell’account. L’utente non viene avvisato.",
-    add: "Aggiungi blocco",
-    exists: "Questo account ha già un blocco. Puoi modificarne il motivo.",
-    contains: "Indirizzo o motivo",
-    reason: "Motivo",
-    lift: "Revoca il blocco",
-    lifting:
-      "La posta conservata oltre il periodo di recupero o il suo limite di spazio sarà cancellata. L’operazione non può essere annullata.",
-  },
-);
+export const own = messages("holdsPage", {
+  about:
+    "A hold keeps all mail that an account receives, sends or deletes, and prevents the account’s removal. The user is not told.",
+  add: "Add hold",
+  exists: "This account is on hold already. Edit its reason instead.",
+  contains: "Address or reason",
+  reason: "Reason",
+  lift: "Lift the hold",
+  lifting: "Kept mail beyond the recovery period or its size limit is erased. This cannot be undone.",
+});
 
 type Hold = Schemas["Hold"];
 

@@ -16,42 +16,23 @@ import { Page } from "../Page";
 import type { Schemas } from "../types";
 import { ImportReport, type Report } from "./ImportReport";
 
-const own = messages(
-  {
-    file: "File",
-    fileHint: "CSV, a Dovecot passwd-file or postfix-accounts.cf, up to 1 MiB. Existing accounts stay as they are.",
-    tooLarge: "The file is larger than 1 MiB. Split it, or use postino account import.",
-    domain: "Domain of names without one",
-    defaultScheme: "Scheme of passwords without a prefix",
-    columns: "Columns",
-    columnsHint: "If a heading is not recognised: Login=address; 3=password",
-    generatePasswords: "Generate missing passwords",
-    preview: "Preview",
-    ready: (accounts: string) => `Accounts to add: ${accounts}. Nothing has been changed yet.`,
-    added: (accounts: string) => `Accounts added: ${accounts}.`,
-    run: "Import",
-    resume: "Continue",
-    download: "Download passwords",
-    once: "The generated passwords cannot be shown again after you leave this page.",
-  },
-  {
-    file: "File",
-    fileHint: "CSV, un passwd-file di Dovecot o postfix-accounts.cf, fino a 1 MiB. Gli account esistenti non cambiano.",
-    tooLarge: "Il file supera 1 MiB. Dividilo, oppure usa postino account import.",
-    domain: "Dominio dei nomi che non ne hanno",
-    defaultScheme: "Schema delle password senza prefisso",
-    columns: "Colonne",
-    columnsHint: "Se un’intestazione non è riconosciuta: Login=address; 3=password",
-    generatePasswords: "Genera le password mancanti",
-    preview: "Anteprima",
-    ready: (accounts) => `Account da aggiungere: ${accounts}. Non è stato ancora modificato nulla.`,
-    added: (accounts) => `Account aggiunti: ${accounts}.`,
-    run: "Importa",
-    resume: "Continua",
-    download: "Scarica le password",
-    once: "Le password generate non potranno essere mostrate dopo aver lasciato questa pagina.",
-  },
-);
+export const own = messages("importPage", {
+  file: "File",
+  fileHint: "CSV, a Dovecot passwd-file or postfix-accounts.cf, up to 1 MiB. Existing accounts stay as they are.",
+  tooLarge: "The file is larger than 1 MiB. Split it, or use postino account import.",
+  domain: "Domain of names without one",
+  defaultScheme: "Scheme of passwords without a prefix",
+  columns: "Columns",
+  columnsHint: "If a heading is not recognised: Login=address; 3=password",
+  generatePasswords: "Generate missing passwords",
+  preview: "Preview",
+  ready: (accounts: string) => `Accounts to add: ${accounts}. Nothing has been changed yet.`,
+  added: (accounts: string) => `Accounts added: ${accounts}.`,
+  run: "Import",
+  resume: "Continue",
+  download: "Download passwords",
+  once: "The generated passwords cannot be shown again after you leave this page.",
+});
 
 type Job = Schemas["AccountImport"];
 

@@ -9,38 +9,21 @@ import { State } from "../State";
 import { type Column, Table } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    skipped: "Skipped rows",
-    warnings: "Warnings",
-    line: "Line",
-    reason: "Reason",
-    remedy: (option: string) => `See the option “${option}”.`,
-    password: "Password",
-    plain: "From the file",
-    hash: "Hash from the file",
-    generated: "Generated",
-    quota: "Quota",
-    usual: "Default",
-    unlimited: "No limit",
-    messageLimit: (limit: string) => `${limit} messages`,
-  },
-  {
-    skipped: "Righe saltate",
-    warnings: "Avvisi",
-    line: "Riga",
-    reason: "Motivo",
-    remedy: (option) => `Vedi l’opzione “${option}”.`,
-    password: "Password",
-    plain: "Dal file",
-    hash: "Hash dal file",
-    generated: "Generata",
-    quota: "Quota",
-    usual: "Predefinita",
-    unlimited: "Nessun limite",
-    messageLimit: (limit) => `${limit} messaggi`,
-  },
-);
+export const own = messages("importReportPage", {
+  skipped: "Skipped rows",
+  warnings: "Warnings",
+  line: "Line",
+  reason: "Reason",
+  remedy: (option: string) => `See the option “${option}”.`,
+  password: "Password",
+  plain: "From the file",
+  hash: "Hash from the file",
+  generated: "Generated",
+  quota: "Quota",
+  usual: "Default",
+  unlimited: "No limit",
+  messageLimit: (limit: string) => `${limit} messages`,
+});
 
 export type Report = Schemas["ImportReport"];
 type Note = Schemas["ImportNote"];

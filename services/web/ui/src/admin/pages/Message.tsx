@@ -11,38 +11,21 @@ import { State } from "../State";
 import type { Timeline, TrackingEvent } from "../types";
 import { exactTime } from "./Messages";
 
-const own = messages(
-  {
-    title: "Message",
-    queueId: "Queue id",
-    timeline: "Timeline",
-    jaeger: "Open the trace in Jaeger",
-    traceId: "Trace id",
-    client: "Client",
-    user: "User",
-    checks: "Sender checks",
-    rules: "Rules",
-    remote: "Remote server",
-    mailbox: "Mailbox",
-    reason: "Reply",
-    truncated: "This message has more events than are shown.",
-  },
-  {
-    title: "Messaggio",
-    queueId: "ID di coda",
-    timeline: "Cronologia",
-    jaeger: "Apri la traccia in Jaeger",
-    traceId: "ID della traccia",
-    client: "Client",
-    user: "Utente",
-    checks: "Verifiche del mittente",
-    rules: "Regole",
-    remote: "Server remoto",
-    mailbox: "Cartella",
-    reason: "Risposta",
-    truncated: "Questo messaggio ha più eventi di quelli mostrati.",
-  },
-);
+export const own = messages("messagePage", {
+  title: "Message",
+  queueId: "Queue id",
+  timeline: "Timeline",
+  jaeger: "Open the trace in Jaeger",
+  traceId: "Trace id",
+  client: "Client",
+  user: "User",
+  checks: "Sender checks",
+  rules: "Rules",
+  remote: "Remote server",
+  mailbox: "Mailbox",
+  reason: "Reply",
+  truncated: "This message has more events than are shown.",
+});
 
 function Step({ event }: { event: TrackingEvent }): JSX.Element {
   return (

@@ -11,28 +11,16 @@ import { State } from "../State";
 import { type Column, PagedTable } from "../Table";
 import type { Timeline } from "../types";
 
-const own = messages(
-  {
-    from: "From (address or part)",
-    to: "To (address or part)",
-    client: "Client IP address",
-    queueId: "Queue id",
-    partial: "No exact match. These addresses contain your text.",
-    unfinished: "Nothing found in the latest messages. “Show more” searches older ones.",
-    others: (count: number) => ` and ${count} more`,
-    unavailable: (shards: string) => `Some events are missing. Shards that do not answer: ${shards}.`,
-  },
-  {
-    from: "Da (indirizzo o parte)",
-    to: "A (indirizzo o parte)",
-    client: "Indirizzo IP del client",
-    queueId: "ID di coda",
-    partial: "Nessuna corrispondenza esatta. Questi indirizzi contengono il testo cercato.",
-    unfinished: "Nessun risultato nei messaggi più recenti. “Mostra altri” cerca in quelli precedenti.",
-    others: (count) => ` e altri ${count}`,
-    unavailable: (shards) => `Mancano alcuni eventi. Shard che non rispondono: ${shards}.`,
-  },
-);
+export const own = messages("messagesPage", {
+  from: "From (address or part)",
+  to: "To (address or part)",
+  client: "Client IP address",
+  queueId: "Queue id",
+  partial: "No exact match. These addresses contain your text.",
+  unfinished: "Nothing found in the latest messages. “Show more” searches older ones.",
+  others: (count: number) => ` and ${count} more`,
+  unavailable: (shards: string) => `Some events are missing. Shards that do not answer: ${shards}.`,
+});
 
 const DAYS = [30, 7, 1] as const;
 

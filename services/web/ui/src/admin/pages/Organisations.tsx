@@ -16,52 +16,28 @@ import { PagedTable, Table } from "../Table";
 import type { Schemas } from "../types";
 import { Unseparated } from "../Unseparated";
 
-const own = messages(
-  {
-    about:
-      "Only mail crosses from an organisation to the domains outside it. Its own domains share one address book, busy times and rooms.",
-    add: "Add organisation",
-    addDomains: "Add domains",
-    domainsHint: "Separated by commas. Their shares with other domains are suspended at once.",
-    takeOut: "Take a domain out",
-    empty: "There are no organisations, so all domains can share with each other.",
-    removal: "Its domains can then share with all domains that are in no organisation.",
-    crossings: "Crossings",
-    noCrossings: "No share, group member or alias crosses a boundary.",
-    kind: "Kind",
-    from: "From",
-    to: "To",
-    alias: "Alias",
-    member: "Group member",
-    share: "Share",
-    allowed: "Allowed",
-    mailOnly: "Mail only",
-    end: "End",
-    ending: (from: string, to: string) => `${to} loses what it has from ${from}.`,
-  },
-  {
-    about:
-      "Tra un’organizzazione e gli altri domini passa solo la posta. I suoi domini condividono rubrica, disponibilità e sale.",
-    add: "Aggiungi organizzazione",
-    addDomains: "Aggiungi domini",
-    domainsHint: "Separati da virgole. Le loro condivisioni con altri domini vengono sospese subito.",
-    takeOut: "Togli un dominio",
-    empty: "Non ci sono organizzazioni, quindi tutti i domini possono condividere tra loro.",
-    removal: "I suoi domini potranno condividere con tutti i domini senza organizzazione.",
-    crossings: "Collegamenti esterni",
-    noCrossings: "Nessuna condivisione, membro di gruppo o alias supera un confine.",
-    kind: "Tipo",
-    from: "Da",
-    to: "A",
-    alias: "Alias",
-    member: "Membro di un gruppo",
-    share: "Condivisione",
-    allowed: "Consentita",
-    mailOnly: "Solo posta",
-    end: "Termina",
-    ending: (from, to) => `${to} perde ciò che riceve da ${from}.`,
-  },
-);
+export const own = messages("organisationsPage", {
+  about:
+    "Only mail crosses from an organisation to the domains outside it. Its own domains share one address book, busy times and rooms.",
+  add: "Add organisation",
+  addDomains: "Add domains",
+  domainsHint: "Separated by commas. Their shares with other domains are suspended at once.",
+  takeOut: "Take a domain out",
+  empty: "There are no organisations, so all domains can share with each other.",
+  removal: "Its domains can then share with all domains that are in no organisation.",
+  crossings: "Crossings",
+  noCrossings: "No share, group member or alias crosses a boundary.",
+  kind: "Kind",
+  from: "From",
+  to: "To",
+  alias: "Alias",
+  member: "Group member",
+  share: "Share",
+  allowed: "Allowed",
+  mailOnly: "Mail only",
+  end: "End",
+  ending: (from: string, to: string) => `${to} loses what it has from ${from}.`,
+});
 
 type Organisation = Schemas["Organisation"];
 type Crossing = Schemas["Crossing"];

@@ -14,28 +14,16 @@ import { Table } from "../Table";
 import type { Cluster, Flow, Queue, Page as Rows, Timeline } from "../types";
 import { timelineColumns, UnavailableShards } from "./Messages";
 
-const own = messages(
-  {
-    flow: "Mail flow",
-    received: "Received",
-    delivered: "Delivered",
-    deferred: "Deferred",
-    bounced: "Bounced",
-    refused: "Refused",
-    queued: "In the queue",
-    latest: "Latest messages",
-  },
-  {
-    flow: "Flusso di posta",
-    received: "Ricevuti",
-    delivered: "Consegnati",
-    deferred: "Rinviati",
-    bounced: "Respinti",
-    refused: "Rifiutati",
-    queued: "In coda",
-    latest: "Ultimi messaggi",
-  },
-);
+export const own = messages("overviewPage", {
+  flow: "Mail flow",
+  received: "Received",
+  delivered: "Delivered",
+  deferred: "Deferred",
+  bounced: "Bounced",
+  refused: "Refused",
+  queued: "In the queue",
+  latest: "Latest messages",
+});
 
 const DAYS = [1, 7, 30] as const;
 const OUTCOMES = ["delivered", "deferred", "bounced", "refused"] as const;

@@ -12,45 +12,24 @@ import { text } from "../messages";
 import { Table } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    title: "Recent attempts",
-    none: "No attempts are known. The list starts anew when the account’s shard changes its leader.",
-    protocol: "Protocol",
-    client: "Client address",
-    attempts: "Attempts",
-    accepted: "Accepted",
-    wrongPassword: "Wrong password",
-    wrongCode: "Wrong code",
-    throttled: "Throttled",
-    disabled: "Account disabled",
-    waits: (time: string) => `Must wait ${time}`,
-    accountWaits: (time: string) => `After many wrong passwords, new clients must wait ${time}.`,
-    codeWaits: (time: string) => `After wrong codes, the next one must wait ${time}. Recovery codes still work.`,
-    lift: "Lift the throttle",
-    lifting: "The client may log in to this account again. Choose only an address that is the user’s.",
-    all: "All throttled clients",
-  },
-  {
-    title: "Tentativi recenti",
-    none: "Nessun tentativo noto. L’elenco ricomincia quando lo shard dell’account cambia leader.",
-    protocol: "Protocollo",
-    client: "Indirizzo del client",
-    attempts: "Tentativi",
-    accepted: "Accettato",
-    wrongPassword: "Password errata",
-    wrongCode: "Codice errato",
-    throttled: "Bloccato",
-    disabled: "Account disabilitato",
-    waits: (time) => `Deve attendere ${time}`,
-    accountWaits: (time) => `Dopo molte password errate, i nuovi client devono attendere ${time}.`,
-    codeWaits: (time) =>
-      `Dopo codici errati, il prossimo deve attendere ${time}. I codici di recupero funzionano ancora.`,
-    lift: "Sblocca l’accesso",
-    lifting: "Il client potrà accedere di nuovo a questo account. Scegli solo un indirizzo dell’utente.",
-    all: "Tutti i client bloccati",
-  },
-);
+export const own = messages("recentLoginsPage", {
+  title: "Recent attempts",
+  none: "No attempts are known. The list starts anew when the account’s shard changes its leader.",
+  protocol: "Protocol",
+  client: "Client address",
+  attempts: "Attempts",
+  accepted: "Accepted",
+  wrongPassword: "Wrong password",
+  wrongCode: "Wrong code",
+  throttled: "Throttled",
+  disabled: "Account disabled",
+  waits: (time: string) => `Must wait ${time}`,
+  accountWaits: (time: string) => `After many wrong passwords, new clients must wait ${time}.`,
+  codeWaits: (time: string) => `After wrong codes, the next one must wait ${time}. Recovery codes still work.`,
+  lift: "Lift the throttle",
+  lifting: "The client may log in to this account again. Choose only an address that is the user’s.",
+  all: "All throttled clients",
+});
 
 type Login = Schemas["RecentLogin"];
 

@@ -15,35 +15,19 @@ import { Page } from "../Page";
 import { PagedTable } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    removal: (period: string) =>
-      `The account will no longer log in or receive mail. You can restore it with its mail for ${period}.`,
-    purgeNow: "Erase it now. This cannot be undone.",
-    purging: "The account and all its mail are erased. This cannot be undone.",
-    uncertain: "The account and all its mail are removed. You may not be able to restore them.",
-    removed: "Removed",
-    expires: "Restorable until",
-    restore: "Restore",
-    restoring:
-      "The account returns with its mail, passwords, filters and forwarding, but without sessions, API tokens and administrator rights.",
-    formerDomain: "Its domain was removed too. A domain of that name may now have another owner.",
-  },
-  {
-    removal: (period) =>
-      `L’account non potrà più accedere né ricevere posta. Puoi ripristinarlo con la sua posta per ${period}.`,
-    purgeNow: "Cancellalo subito. L’operazione non può essere annullata.",
-    purging: "L’account e tutta la sua posta saranno cancellati. L’operazione non può essere annullata.",
-    uncertain: "L’account e tutta la sua posta saranno rimossi. Il ripristino potrebbe non essere possibile.",
-    removed: "Rimosso",
-    expires: "Ripristinabile fino al",
-    restore: "Ripristina",
-    restoring:
-      "L’account torna con posta, password, filtri e inoltro, ma senza sessioni, token API e permessi di amministratore.",
-    formerDomain:
-      "È stato rimosso anche il suo dominio. Un dominio con quel nome potrebbe ora avere un altro titolare.",
-  },
-);
+export const own = messages("removedAccountsPage", {
+  removal: (period: string) =>
+    `The account will no longer log in or receive mail. You can restore it with its mail for ${period}.`,
+  purgeNow: "Erase it now. This cannot be undone.",
+  purging: "The account and all its mail are erased. This cannot be undone.",
+  uncertain: "The account and all its mail are removed. You may not be able to restore them.",
+  removed: "Removed",
+  expires: "Restorable until",
+  restore: "Restore",
+  restoring:
+    "The account returns with its mail, passwords, filters and forwarding, but without sessions, API tokens and administrator rights.",
+  formerDomain: "Its domain was removed too. A domain of that name may now have another owner.",
+});
 
 type Removed = Schemas["RemovedAccount"];
 

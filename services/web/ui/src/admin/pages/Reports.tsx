@@ -10,34 +10,19 @@ import { Page } from "../Page";
 import { type Column, Table } from "../Table";
 import type { DmarcSummary, ReportSummary, Results, TlsSummary } from "../types";
 
-const own = messages(
-  {
-    dmarc: "DMARC: messages from your domains",
-    tls: "TLS: sessions to your domains",
-    none: "No reports have arrived in this period. Other servers send them once the domain's DNS records are published.",
-    passed: "Passed",
-    failed: "Failed",
-    source: "Sending IP address",
-    reporter: "Reporter",
-    failure: "Failure",
-    host: "Receiving host",
-    sessions: "Sessions",
-    truncated: "Not all reports are counted. Choose a shorter period or one domain.",
-  },
-  {
-    dmarc: "DMARC: messaggi dai tuoi domini",
-    tls: "TLS: sessioni verso i tuoi domini",
-    none: "Nessun rapporto in questo periodo. Gli altri server li inviano dopo la pubblicazione dei record DNS del dominio.",
-    passed: "Superati",
-    failed: "Falliti",
-    source: "Indirizzo IP mittente",
-    reporter: "Autore del rapporto",
-    failure: "Errore",
-    host: "Host ricevente",
-    sessions: "Sessioni",
-    truncated: "Non tutti i rapporti sono conteggiati. Scegli un periodo più breve o un solo dominio.",
-  },
-);
+export const own = messages("reportsPage", {
+  dmarc: "DMARC: messages from your domains",
+  tls: "TLS: sessions to your domains",
+  none: "No reports have arrived in this period. Other servers send them once the domain's DNS records are published.",
+  passed: "Passed",
+  failed: "Failed",
+  source: "Sending IP address",
+  reporter: "Reporter",
+  failure: "Failure",
+  host: "Receiving host",
+  sessions: "Sessions",
+  truncated: "Not all reports are counted. Choose a shorter period or one domain.",
+});
 
 const DAYS = [30, 7, 90] as const;
 const RESULTS = ["passed", "failed"] as const;

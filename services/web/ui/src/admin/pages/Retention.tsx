@@ -17,43 +17,30 @@ import { removal } from "../remove";
 import { Table } from "../Table";
 import type { Page, Schemas } from "../types";
 
-const own = messages(
-  {
-    title: "Retention rules",
-    noRules: "This domain has no rules, so mail stays until its users delete it.",
-    add: "Add rule",
-    age: "Delete after",
-    days: "Days in the folder",
-    daysHint: "Older mail is deleted in every account of the domain.",
-    preview: "Preview",
-    rule: (folder: string, age: string) => `${folder}: delete after ${age}`,
-    nothing: "This rule would delete nothing now.",
-    expired: (messages: string, bytes: string) => `Messages that this rule would delete now: ${messages} (${bytes}).`,
-    others: (accounts: string) => `Other accounts: ${accounts}.`,
-    save: "Save the rule",
-    removal: "Mail stays in this folder until its users delete it.",
-  },
-  {
-    title: "Regole di conservazione",
-    noRules: "Questo dominio non ha regole, quindi la posta resta finché gli utenti non la eliminano.",
-    add: "Aggiungi regola",
-    age: "Elimina dopo",
-    days: "Giorni nella cartella",
-    daysHint: "La posta più vecchia viene eliminata in ogni account del dominio.",
-    preview: "Anteprima",
-    rule: (folder, age) => `${folder}: elimina dopo ${age}`,
-    nothing: "Ora questa regola non eliminerebbe nulla.",
-    expired: (messages, bytes) => `Messaggi che questa regola eliminerebbe ora: ${messages} (${bytes}).`,
-    others: (accounts) => `Altri account: ${accounts}.`,
-    save: "Salva la regola",
-    removal: "La posta resterà in questa cartella finché gli utenti non la eliminano.",
-  },
-);
+export const own = messages("retentionPage", {
+  title: "Retention rules",
+  noRules: "This domain has no rules, so mail stays until its users delete it.",
+  add: "Add rule",
+  age: "Delete after",
+  days: "Days in the folder",
+  daysHint: "Older mail is deleted in every account of the domain.",
+  preview: "Preview",
+  rule: (folder: string, age: string) => `${folder}: delete after ${age}`,
+  nothing: "This rule would delete nothing now.",
+  expired: (messages: string, bytes: string) => `Messages that this rule would delete now: ${messages} (${bytes}).`,
+  others: (accounts: string) => `Other accounts: ${accounts}.`,
+  save: "Save the rule",
+  removal: "Mail stays in this folder until its users delete it.",
+});
 
-const folders = messages<Record<string, string>>(
-  { trash: "Trash", junk: "Junk", drafts: "Drafts", sent: "Sent", archive: "Archive", inbox: "Inbox" },
-  { trash: "Cestino", junk: "Indesiderata", drafts: "Bozze", sent: "Inviata", archive: "Archivio", inbox: "In arrivo" },
-);
+export const folders = messages<Record<string, string>>("retentionFolders", {
+  trash: "Trash",
+  junk: "Junk",
+  drafts: "Drafts",
+  sent: "Sent",
+  archive: "Archive",
+  inbox: "Inbox",
+});
 const folder = (role: string): string => folders[role] ?? role;
 
 /** The accounts that a preview names. */

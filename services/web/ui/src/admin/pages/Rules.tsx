@@ -20,39 +20,21 @@ import type { Domain, Page as Listing, Schemas } from "../types";
 import { editRule, own as form } from "./ruleForm";
 import { ACTIONS, CONDITIONS, isSet, type Part, partsOf, partText } from "./ruleParts";
 
-const own = messages(
-  {
-    about: "Rules apply in this order: the global ones, then those of each domain that sends or receives the message.",
-    scope: "Scope",
-    global: "Global: all domains",
-    position: "Position",
-    allMail: "All mail",
-    effect: "Effect",
-    empty: "This scope has no rules.",
-    up: "Move up",
-    down: "Move down",
-    enable: "Enable",
-    disable: "Disable",
-    removal: "The rule no longer applies to new mail.",
-    gone: (address: string) => `Removed: ${address}`,
-  },
-  {
-    about:
-      "Le regole valgono in quest’ordine: quelle globali, poi quelle di ogni dominio che invia o riceve il messaggio.",
-    scope: "Ambito",
-    global: "Globale: tutti i domini",
-    position: "Posizione",
-    allMail: "Tutta la posta",
-    effect: "Effetto",
-    empty: "Questo ambito non ha regole.",
-    up: "Sposta su",
-    down: "Sposta giù",
-    enable: "Abilita",
-    disable: "Disabilita",
-    removal: "La regola non varrà più per la nuova posta.",
-    gone: (address) => `Rimosso: ${address}`,
-  },
-);
+export const own = messages("rulesPage", {
+  about: "Rules apply in this order: the global ones, then those of each domain that sends or receives the message.",
+  scope: "Scope",
+  global: "Global: all domains",
+  position: "Position",
+  allMail: "All mail",
+  effect: "Effect",
+  empty: "This scope has no rules.",
+  up: "Move up",
+  down: "Move down",
+  enable: "Enable",
+  disable: "Disable",
+  removal: "The rule no longer applies to new mail.",
+  gone: (address: string) => `Removed: ${address}`,
+});
 
 type Rule = Schemas["MailRule"] & { position: number };
 

@@ -16,48 +16,26 @@ import type { Column } from "../Table";
 import { PagedTable } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    add: "Add share",
-    owner: "Mailbox",
-    unshared: "Nothing is shared.",
-    grantee: "Shared with",
-    granteeHint: "An account, a group, or “anyone” for the mailbox’s domain.",
-    folderHint: "Such as INBOX or Projects/2026. Leave it empty for all folders.",
-    invitations: "Invitations in the Inbox can show the details of private events.",
-    all: "All folders",
-    calendar: (name: string) => `Calendar ${name}`,
-    addressBook: (name: string) => `Address book ${name}`,
-    access: "Access",
-    read: "Read",
-    write: "Read and change",
-    full: "Manage and share",
-    sending: "Sending",
-    sendAs: "Send as",
-    onBehalf: "Send on behalf",
-    removal: (name: string) => `This share of ${name} ends at once, also in open sessions.`,
-  },
-  {
-    add: "Aggiungi condivisione",
-    owner: "Casella",
-    unshared: "Nessuna condivisione.",
-    grantee: "Condivisa con",
-    granteeHint: "Un account, un gruppo, oppure “anyone” per il dominio della casella.",
-    folderHint: "Ad esempio INBOX o Progetti/2026. Lascia vuoto per tutte le cartelle.",
-    invitations: "Gli inviti nella Posta in arrivo possono mostrare i dettagli degli eventi privati.",
-    all: "Tutte le cartelle",
-    calendar: (name) => `Calendario ${name}`,
-    addressBook: (name) => `Rubrica ${name}`,
-    access: "Accesso",
-    read: "Lettura",
-    write: "Lettura e modifica",
-    full: "Gestione e condivisione",
-    sending: "Invio",
-    sendAs: "Invio a nome della casella",
-    onBehalf: "Invio per conto della casella",
-    removal: (name) => `Questa condivisione di ${name} termina subito, anche nelle sessioni aperte.`,
-  },
-);
+export const own = messages("sharesPage", {
+  add: "Add share",
+  owner: "Mailbox",
+  unshared: "Nothing is shared.",
+  grantee: "Shared with",
+  granteeHint: "An account, a group, or “anyone” for the mailbox’s domain.",
+  folderHint: "Such as INBOX or Projects/2026. Leave it empty for all folders.",
+  invitations: "Invitations in the Inbox can show the details of private events.",
+  all: "All folders",
+  calendar: (name: string) => `Calendar ${name}`,
+  addressBook: (name: string) => `Address book ${name}`,
+  access: "Access",
+  read: "Read",
+  write: "Read and change",
+  full: "Manage and share",
+  sending: "Sending",
+  sendAs: "Send as",
+  onBehalf: "Send on behalf",
+  removal: (name: string) => `This share of ${name} ends at once, also in open sessions.`,
+});
 
 type Share = Schemas["Share"];
 type Grant = Pick<Share, "rights" | "sendAs" | "sendOnBehalf">;

@@ -14,28 +14,16 @@ import { UnavailableShards } from "./Messages";
 import { flowQuery, flowTime } from "./Overview";
 import { SpamChecks } from "./SpamChecks";
 
-const own = messages(
-  {
-    rates: "Junk rate",
-    deliveries: "Deliveries to mailboxes",
-    junk: "To Junk",
-    other: "To other folders",
-    corrections: "Users’ corrections in the last 30 days",
-    byDay: "Corrections by day",
-    intoJunk: "Moved into Junk",
-    outOfJunk: "Moved out of Junk",
-  },
-  {
-    rates: "Quota di spam",
-    deliveries: "Consegne nelle caselle",
-    junk: "In Indesiderata",
-    other: "In altre cartelle",
-    corrections: "Correzioni degli utenti negli ultimi 30 giorni",
-    byDay: "Correzioni per giorno",
-    intoJunk: "Spostati in Indesiderata",
-    outOfJunk: "Tolti da Indesiderata",
-  },
-);
+export const own = messages("spamPage", {
+  rates: "Junk rate",
+  deliveries: "Deliveries to mailboxes",
+  junk: "To Junk",
+  other: "To other folders",
+  corrections: "Users’ corrections in the last 30 days",
+  byDay: "Corrections by day",
+  intoJunk: "Moved into Junk",
+  outOfJunk: "Moved out of Junk",
+});
 
 const DAYS = [7, 1, 30] as const;
 

@@ -10,62 +10,32 @@ import { text } from "../messages";
 import { State } from "../State";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    protection: "Protection",
-    filter: "Built-in filter",
-    unavailable: "The filter can be turned on when the upgrade of the cluster is complete.",
-    disabled: "Spam reaches the inbox unless another check stops it.",
-    learning: (needed: string) =>
-      `Only failed authentication, reverse DNS and HELO checks count so far. To classify content, the filter needs ${needed} samples of spam and ${needed} of wanted mail.`,
-    active: "The filter classifies incoming mail, and delivers spam to Junk. It refuses nothing.",
-    enable: "Turn the filter on",
-    disable: "Turn the filter off",
-    enabling: "In all domains, mail that the filter classifies as spam goes to Junk.",
-    disabling: "In all domains, spam reaches the inbox unless another check stops it. The filter keeps its samples.",
-    samples: "Samples",
-    sampleCounts: (spam: string, ham: string) => `Spam: ${spam}. Wanted mail: ${ham}.`,
-    trained: "Last trained",
-    blockLists: "DNS block lists",
-    on: "On",
-    off: "Off",
-    milters: "Milters",
-    howToTrain: "How to train the filter",
-    training:
-      "The filter learns when users move mail into or out of Junk. An operator can also train it with existing mail:",
-    howToBlock: "How to add block lists",
-    blocking:
-      "An operator adds the list’s DNS zone to the settings, and restarts the ingress processes. Check the list’s terms of use. Many lists refuse public resolvers, so set routing.dns to your own.",
-  },
-  {
-    protection: "Protezione",
-    filter: "Filtro integrato",
-    unavailable: "Il filtro potrà essere attivato al termine dell’aggiornamento del cluster.",
-    disabled: "Lo spam raggiunge la posta in arrivo, a meno che un altro controllo non lo fermi.",
-    learning: (needed) =>
-      `Per ora contano solo i controlli falliti di autenticazione, DNS inverso e HELO. Per classificare il contenuto servono ${needed} esempi di spam e ${needed} di posta desiderata.`,
-    active:
-      "Il filtro classifica la posta in ingresso e consegna lo spam nella cartella Indesiderata. Non rifiuta nulla.",
-    enable: "Attiva il filtro",
-    disable: "Disattiva il filtro",
-    enabling: "In tutti i domini, la posta che il filtro classifica come spam andrà nella cartella Indesiderata.",
-    disabling:
-      "In tutti i domini, lo spam raggiungerà la posta in arrivo, a meno che un altro controllo non lo fermi. Il filtro conserva i suoi esempi.",
-    samples: "Esempi",
-    sampleCounts: (spam, ham) => `Spam: ${spam}. Posta desiderata: ${ham}.`,
-    trained: "Ultimo addestramento",
-    blockLists: "Liste di blocco DNS",
-    on: "Attivo",
-    off: "Non attivo",
-    milters: "Milter",
-    howToTrain: "Come addestrare il filtro",
-    training:
-      "Il filtro impara quando gli utenti spostano la posta dentro o fuori dalla cartella Indesiderata. Un operatore può anche addestrarlo con la posta esistente:",
-    howToBlock: "Come aggiungere liste di blocco",
-    blocking:
-      "Un operatore aggiunge la zona DNS della lista alle impostazioni e riavvia i processi ingress. Verifica le condizioni d’uso della lista. Molte liste rifiutano i resolver pubblici, quindi indica il tuo in routing.dns.",
-  },
-);
+export const own = messages("spamChecksPage", {
+  protection: "Protection",
+  filter: "Built-in filter",
+  unavailable: "The filter can be turned on when the upgrade of the cluster is complete.",
+  disabled: "Spam reaches the inbox unless another check stops it.",
+  learning: (needed: string) =>
+    `Only failed authentication, reverse DNS and HELO checks count so far. To classify content, the filter needs ${needed} samples of spam and ${needed} of wanted mail.`,
+  active: "The filter classifies incoming mail, and delivers spam to Junk. It refuses nothing.",
+  enable: "Turn the filter on",
+  disable: "Turn the filter off",
+  enabling: "In all domains, mail that the filter classifies as spam goes to Junk.",
+  disabling: "In all domains, spam reaches the inbox unless another check stops it. The filter keeps its samples.",
+  samples: "Samples",
+  sampleCounts: (spam: string, ham: string) => `Spam: ${spam}. Wanted mail: ${ham}.`,
+  trained: "Last trained",
+  blockLists: "DNS block lists",
+  on: "On",
+  off: "Off",
+  milters: "Milters",
+  howToTrain: "How to train the filter",
+  training:
+    "The filter learns when users move mail into or out of Junk. An operator can also train it with existing mail:",
+  howToBlock: "How to add block lists",
+  blocking:
+    "An operator adds the list’s DNS zone to the settings, and restarts the ingress processes. Check the list’s terms of use. Many lists refuse public resolvers, so set routing.dns to your own.",
+});
 
 function Switch({ isOn, onDone }: { isOn: boolean; onDone: () => void }): JSX.Element {
   const label = isOn ? own.disable : own.enable;

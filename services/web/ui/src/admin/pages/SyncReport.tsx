@@ -7,63 +7,33 @@ import { text } from "../messages";
 import { Table } from "../Table";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    users: "Users found",
-    groups: "Groups found",
-    changes: "Changes",
-    change: "Change",
-    detail: "Detail",
-    unchanged: "No changes.",
-    skipped: "Skipped",
-    truncated: "Only the first 200 of each kind are shown.",
-  },
-  {
-    users: "Utenti trovati",
-    groups: "Gruppi trovati",
-    changes: "Modifiche",
-    change: "Modifica",
-    detail: "Dettaglio",
-    unchanged: "Nessuna modifica.",
-    skipped: "Ignorati",
-    truncated: "Sono mostrati solo i primi 200 di ogni tipo.",
-  },
-);
+export const own = messages("syncReportPage", {
+  users: "Users found",
+  groups: "Groups found",
+  changes: "Changes",
+  change: "Change",
+  detail: "Detail",
+  unchanged: "No changes.",
+  skipped: "Skipped",
+  truncated: "Only the first 200 of each kind are shown.",
+});
 
-const actions: Record<string, string> = messages(
-  {
-    create: "Create account",
-    adopt: "Link account",
-    rename: "Rename account",
-    update: "Update account",
-    password: "End sessions after a new password",
-    disable: "Disable account",
-    enable: "Enable account",
-    "create-group": "Create group",
-    "adopt-group": "Link group",
-    "rename-group": "Rename group",
-    "update-group": "Update group",
-    "remove-group": "Remove group",
-    "add-member": "Add member",
-    "remove-member": "Remove member",
-  },
-  {
-    create: "Crea account",
-    adopt: "Collega account",
-    rename: "Rinomina account",
-    update: "Aggiorna account",
-    password: "Termina le sessioni dopo una nuova password",
-    disable: "Disabilita account",
-    enable: "Abilita account",
-    "create-group": "Crea gruppo",
-    "adopt-group": "Collega gruppo",
-    "rename-group": "Rinomina gruppo",
-    "update-group": "Aggiorna gruppo",
-    "remove-group": "Rimuovi gruppo",
-    "add-member": "Aggiungi membro",
-    "remove-member": "Rimuovi membro",
-  },
-);
+export const actions: Record<string, string> = messages("syncReportActions", {
+  create: "Create account",
+  adopt: "Link account",
+  rename: "Rename account",
+  update: "Update account",
+  password: "End sessions after a new password",
+  disable: "Disable account",
+  enable: "Enable account",
+  "create-group": "Create group",
+  "adopt-group": "Link group",
+  "rename-group": "Rename group",
+  "update-group": "Update group",
+  "remove-group": "Remove group",
+  "add-member": "Add member",
+  "remove-member": "Remove member",
+});
 
 export function SyncReport({ report }: { report: Schemas["SyncReport"] }): JSX.Element {
   const { error, stopped, changes, problems, problemCount } = report;

@@ -14,32 +14,18 @@ import { Checkbox, Input } from "../Input";
 import { text } from "../messages";
 import type { Schemas } from "../types";
 
-const own = messages(
-  {
-    title: "Vacation reply",
-    edit: "Edit vacation reply",
-    about: "The user sees the same reply in web mail. The audit log records the change.",
-    enable: "Send a vacation reply",
-    on: "On",
-    off: "Off",
-    from: "Starts",
-    until: "Ends",
-    subject: "Subject",
-    message: "Message",
-  },
-  {
-    title: "Risposta automatica",
-    edit: "Modifica la risposta automatica",
-    about: "L’utente vede la stessa risposta nella posta web. Il registro di audit annota la modifica.",
-    enable: "Invia una risposta automatica",
-    on: "Attiva",
-    off: "Non attiva",
-    from: "Inizio",
-    until: "Fine",
-    subject: "Oggetto",
-    message: "Messaggio",
-  },
-);
+export const own = messages("vacationPage", {
+  title: "Vacation reply",
+  edit: "Edit vacation reply",
+  about: "The user sees the same reply in web mail. The audit log records the change.",
+  enable: "Send a vacation reply",
+  on: "On",
+  off: "Off",
+  from: "Starts",
+  until: "Ends",
+  subject: "Subject",
+  message: "Message",
+});
 
 type Reply = Schemas["Vacation"];
 

@@ -12,42 +12,23 @@ import { text } from "../messages";
 import { removal } from "../remove";
 import type { Schemas } from "../types";
 
-export const own = messages(
-  {
-    add: "Add group",
-    members: "Members",
-    membersHint: "Accounts, groups and outside addresses, separated by commas.",
-    addMembers: "Add members",
-    senders: "Accepts mail from",
-    named: "Named senders",
-    namedHint: "Accounts and groups, separated by commas.",
-    anyone: "Anyone",
-    internal: "Authenticated users",
-    removal: "Mail for this address will be refused, and the members lose what is shared with the group.",
-    leaving: "The member no longer gets the group’s mail, or what is shared with the group.",
-    kind: "Type",
-    account: "Account",
-    group: "Group",
-    outside: "Outside address",
-  },
-  {
-    add: "Aggiungi gruppo",
-    members: "Membri",
-    membersHint: "Account, gruppi e indirizzi esterni, separati da virgole.",
-    addMembers: "Aggiungi membri",
-    senders: "Accetta posta da",
-    named: "Mittenti indicati",
-    namedHint: "Account e gruppi, separati da virgole.",
-    anyone: "Chiunque",
-    internal: "Utenti autenticati",
-    removal: "La posta per questo indirizzo sarà rifiutata e i membri perderanno ciò che è condiviso con il gruppo.",
-    leaving: "Il membro non riceverà più la posta del gruppo né ciò che è condiviso con il gruppo.",
-    kind: "Tipo",
-    account: "Account",
-    group: "Gruppo",
-    outside: "Indirizzo esterno",
-  },
-);
+export const own = messages("groupForm", {
+  add: "Add group",
+  members: "Members",
+  membersHint: "Accounts, groups and outside addresses, separated by commas.",
+  addMembers: "Add members",
+  senders: "Accepts mail from",
+  named: "Named senders",
+  namedHint: "Accounts and groups, separated by commas.",
+  anyone: "Anyone",
+  internal: "Authenticated users",
+  removal: "Mail for this address will be refused, and the members lose what is shared with the group.",
+  leaving: "The member no longer gets the group’s mail, or what is shared with the group.",
+  kind: "Type",
+  account: "Account",
+  group: "Group",
+  outside: "Outside address",
+});
 
 export type GroupEntry = Schemas["Group"];
 

@@ -1,0 +1,148 @@
+import type { ConsoleTexts } from "../texts";
+
+export const aliasesPage: ConsoleTexts["aliasesPage"] = {
+  add: "Aggiungi alias",
+  addressHint: "@example.org riceve tutta la posta per gli indirizzi sconosciuti di quel dominio.",
+  exists: "Questo alias esiste già. Puoi modificarlo.",
+  removal: "La posta per questo indirizzo non raggiungerà più le sue destinazioni.",
+};
+
+export const directoryPage: ConsoleTexts["directoryPage"] = {
+  name: (domain) => `la directory di ${domain}`,
+  dryRun: "Simulazione",
+  sync: "Sincronizza ora",
+  force: "Sincronizza comunque",
+  forcing: "Questa sincronizzazione non ha limiti sugli account che disabilita e sui gruppi che rimuove.",
+  first: "Controlla le modifiche con una simulazione. Le sincronizzazioni periodiche iniziano dopo la prima.",
+  dryResult: "Simulazione: nulla è stato modificato",
+  result: "Ultima sincronizzazione",
+};
+
+export const importPage: ConsoleTexts["importPage"] = {
+  file: "File",
+  fileHint: "CSV, un passwd-file di Dovecot o postfix-accounts.cf, fino a 1 MiB. Gli account esistenti non cambiano.",
+  tooLarge: "Il file supera 1 MiB. Dividilo, oppure usa postino account import.",
+  domain: "Dominio dei nomi che non ne hanno",
+  defaultScheme: "Schema delle password senza prefisso",
+  columns: "Colonne",
+  columnsHint: "Se un’intestazione non è riconosciuta: Login=address; 3=password",
+  generatePasswords: "Genera le password mancanti",
+  preview: "Anteprima",
+  ready: (accounts) => `Account da aggiungere: ${accounts}. Non è stato ancora modificato nulla.`,
+  added: (accounts) => `Account aggiunti: ${accounts}.`,
+  run: "Importa",
+  resume: "Continua",
+  download: "Scarica le password",
+  once: "Le password generate non potranno essere mostrate dopo aver lasciato questa pagina.",
+};
+
+export const importReportPage: ConsoleTexts["importReportPage"] = {
+  skipped: "Righe saltate",
+  warnings: "Avvisi",
+  line: "Riga",
+  reason: "Motivo",
+  remedy: (option) => `Vedi l’opzione “${option}”.`,
+  password: "Password",
+  plain: "Dal file",
+  hash: "Hash dal file",
+  generated: "Generata",
+  quota: "Quota",
+  usual: "Predefinita",
+  unlimited: "Nessun limite",
+  messageLimit: (limit) => `${limit} messaggi`,
+};
+
+export const sharesPage: ConsoleTexts["sharesPage"] = {
+  add: "Aggiungi condivisione",
+  owner: "Casella",
+  unshared: "Nessuna condivisione.",
+  grantee: "Condivisa con",
+  granteeHint: "Un account, un gruppo, oppure “anyone” per il dominio della casella.",
+  folderHint: "Ad esempio INBOX o Progetti/2026. Lascia vuoto per tutte le cartelle.",
+  invitations: "Gli inviti nella Posta in arrivo possono mostrare i dettagli degli eventi privati.",
+  all: "Tutte le cartelle",
+  calendar: (name) => `Calendario ${name}`,
+  addressBook: (name) => `Rubrica ${name}`,
+  access: "Accesso",
+  read: "Lettura",
+  write: "Lettura e modifica",
+  full: "Gestione e condivisione",
+  sending: "Invio",
+  sendAs: "Invio a nome della casella",
+  onBehalf: "Invio per conto della casella",
+  removal: (name) => `Questa condivisione di ${name} termina subito, anche nelle sessioni aperte.`,
+};
+
+export const syncReportPage: ConsoleTexts["syncReportPage"] = {
+  users: "Utenti trovati",
+  groups: "Gruppi trovati",
+  changes: "Modifiche",
+  change: "Modifica",
+  detail: "Dettaglio",
+  unchanged: "Nessuna modifica.",
+  skipped: "Ignorati",
+  truncated: "Sono mostrati solo i primi 200 di ogni tipo.",
+};
+
+export const syncReportActions: ConsoleTexts["syncReportActions"] = {
+  create: "Crea account",
+  adopt: "Collega account",
+  rename: "Rinomina account",
+  update: "Aggiorna account",
+  password: "Termina le sessioni dopo una nuova password",
+  disable: "Disabilita account",
+  enable: "Abilita account",
+  "create-group": "Crea gruppo",
+  "adopt-group": "Collega gruppo",
+  "rename-group": "Rinomina gruppo",
+  "update-group": "Aggiorna gruppo",
+  "remove-group": "Rimuovi gruppo",
+  "add-member": "Aggiungi membro",
+  "remove-member": "Rimuovi membro",
+};
+
+export const directoryForm: ConsoleTexts["directoryForm"] = {
+  add: "Aggiungi directory",
+  about: "Postino copia account, alias e gruppi di un dominio da LDAP o Active Directory, e lì verifica le password.",
+  urls: "Server",
+  urlsHint: "ldaps://HOST, oppure ldap://HOST per StartTLS. Più server sono provati in ordine.",
+  bindDn: "DN di bind",
+  passwordHint: "Lascia vuoto per mantenerla, salvo se cambi i server, TLS o il DN di bind.",
+  baseDn: "DN di base",
+  baseHint: "Lascia vuoto per il valore predefinito del server.",
+  advanced: "Avanzate",
+  defaults: "I campi vuoti assumono il valore predefinito.",
+  schema: "Schema",
+  detect: "Rileva",
+  ca: "Certificati CA (PEM)",
+  plaintext: "Invia le password senza TLS",
+  userFilter: "Filtro degli utenti",
+  groupFilter: "Filtro dei gruppi",
+  disabledFilter: "Filtro degli utenti disabilitati",
+  idAttribute: "Attributo dell’ID",
+  mailAttribute: "Attributo dell’indirizzo",
+  aliasAttribute: "Attributo degli alias",
+  nameAttribute: "Attributo del nome",
+  intervalSeconds: "Secondi tra le sincronizzazioni",
+  maxDisabledPercent: "Percentuale di utenti che possono sparire in una sincronizzazione",
+  lastSuccess: "Ultima sincronizzazione riuscita",
+  removal: "Gli account e la loro posta restano, ma le password della directory smettono di funzionare.",
+};
+
+export const groupForm: ConsoleTexts["groupForm"] = {
+  add: "Aggiungi gruppo",
+  members: "Membri",
+  membersHint: "Account, gruppi e indirizzi esterni, separati da virgole.",
+  addMembers: "Aggiungi membri",
+  senders: "Accetta posta da",
+  named: "Mittenti indicati",
+  namedHint: "Account e gruppi, separati da virgole.",
+  anyone: "Chiunque",
+  internal: "Utenti autenticati",
+  removal: "La posta per questo indirizzo sarà rifiutata e i membri perderanno ciò che è condiviso con il gruppo.",
+  leaving: "Il membro non riceverà più la posta del gruppo né ciò che è condiviso con il gruppo.",
+  kind: "Tipo",
+  account: "Account",
+  group: "Gruppo",
+  outside: "Indirizzo esterno",
+};

@@ -1,0 +1,117 @@
+import type { ConsoleTexts } from "../texts";
+
+export const messagePage: ConsoleTexts["messagePage"] = {
+  title: "Messaggio",
+  queueId: "ID di coda",
+  timeline: "Cronologia",
+  jaeger: "Apri la traccia in Jaeger",
+  traceId: "ID della traccia",
+  client: "Client",
+  user: "Utente",
+  checks: "Verifiche del mittente",
+  rules: "Regole",
+  remote: "Server remoto",
+  mailbox: "Cartella",
+  reason: "Risposta",
+  truncated: "Questo messaggio ha più eventi di quelli mostrati.",
+};
+
+export const messagesPage: ConsoleTexts["messagesPage"] = {
+  from: "Da (indirizzo o parte)",
+  to: "A (indirizzo o parte)",
+  client: "Indirizzo IP del client",
+  queueId: "ID di coda",
+  partial: "Nessuna corrispondenza esatta. Questi indirizzi contengono il testo cercato.",
+  unfinished: "Nessun risultato nei messaggi più recenti. “Mostra altri” cerca in quelli precedenti.",
+  others: (count) => ` e altri ${count}`,
+  unavailable: (shards) => `Mancano alcuni eventi. Shard che non rispondono: ${shards}.`,
+};
+
+export const quarantinePage: ConsoleTexts["quarantinePage"] = {
+  about: "Gli utenti non vedono questa posta. Il registro di audit annota ogni messaggio che apri.",
+  empty: "Nessun messaggio in quarantena.",
+  accepted: "Accettato",
+  subject: "Oggetto",
+  noSubject: "(senza oggetto)",
+  recipient: "Destinatario",
+  rule: "Regola",
+  cause: "Causa",
+  expires: "Scadenza",
+  never: "Mai",
+  global: "Solo un amministratore globale può rilasciarlo.",
+  release: "Rilascia",
+  delete: "Elimina",
+  releasing: (to) => `Il messaggio sarà consegnato a ${to}.`,
+  deleting: (to) =>
+    `Il messaggio non arriverà a ${to}. Un mittente interno riceve una notifica di mancato recapito. L’operazione non può essere annullata.`,
+  changed: (count) => `Destinatari modificati: ${count}.`,
+  held: (count) => `Conservati per un blocco legale: ${count}.`,
+  forbidden: (count) => `Lasciati a un amministratore globale: ${count}.`,
+  attachments: "Allegati",
+  type: "Tipo",
+  body: "Testo",
+  header: "Intestazione",
+  truncated: "Questa anteprima è incompleta.",
+};
+
+export const queuePage: ConsoleTexts["queuePage"] = {
+  destinations: "Destinazioni",
+  destination: "Destinazione",
+  held: "Trattenuti",
+  oldest: "Più vecchio",
+  under: (age) => `meno di ${age}`,
+  over: (age) => `oltre ${age}`,
+  accepted: "Accettato",
+  reply: "L’ultima risposta contiene",
+  retry: "Riprova ora",
+  hold: "Trattieni",
+  release: "Rilascia",
+  empty: "La coda è vuota.",
+  incomplete: "Uno shard non ha risposto, quindi mancano alcuni messaggi.",
+  attempts: (attempts) => `Tentativi: ${attempts}.`,
+  removeMail: (name) => `Rimuovere la posta in coda di ${name}?`,
+  removal: "I destinatari in attesa non la riceveranno. L’operazione non può essere annullata.",
+  hidden: "Vengono rimossi anche i destinatari di questo messaggio che la ricerca nasconde.",
+  bounce: "Invia una notifica di mancato recapito a ogni mittente",
+  changed: (count) => `Messaggi modificati: ${count}.`,
+};
+
+export const spamPage: ConsoleTexts["spamPage"] = {
+  rates: "Quota di spam",
+  deliveries: "Consegne nelle caselle",
+  junk: "In Indesiderata",
+  other: "In altre cartelle",
+  corrections: "Correzioni degli utenti negli ultimi 30 giorni",
+  byDay: "Correzioni per giorno",
+  intoJunk: "Spostati in Indesiderata",
+  outOfJunk: "Tolti da Indesiderata",
+};
+
+export const spamChecksPage: ConsoleTexts["spamChecksPage"] = {
+  protection: "Protezione",
+  filter: "Filtro integrato",
+  unavailable: "Il filtro potrà essere attivato al termine dell’aggiornamento del cluster.",
+  disabled: "Lo spam raggiunge la posta in arrivo, a meno che un altro controllo non lo fermi.",
+  learning: (needed) =>
+    `Per ora contano solo i controlli falliti di autenticazione, DNS inverso e HELO. Per classificare il contenuto servono ${needed} esempi di spam e ${needed} di posta desiderata.`,
+  active:
+    "Il filtro classifica la posta in ingresso e consegna lo spam nella cartella Indesiderata. Non rifiuta nulla.",
+  enable: "Attiva il filtro",
+  disable: "Disattiva il filtro",
+  enabling: "In tutti i domini, la posta che il filtro classifica come spam andrà nella cartella Indesiderata.",
+  disabling:
+    "In tutti i domini, lo spam raggiungerà la posta in arrivo, a meno che un altro controllo non lo fermi. Il filtro conserva i suoi esempi.",
+  samples: "Esempi",
+  sampleCounts: (spam, ham) => `Spam: ${spam}. Posta desiderata: ${ham}.`,
+  trained: "Ultimo addestramento",
+  blockLists: "Liste di blocco DNS",
+  on: "Attivo",
+  off: "Non attivo",
+  milters: "Milter",
+  howToTrain: "Come addestrare il filtro",
+  training:
+    "Il filtro impara quando gli utenti spostano la posta dentro o fuori dalla cartella Indesiderata. Un operatore può anche addestrarlo con la posta esistente:",
+  howToBlock: "Come aggiungere liste di blocco",
+  blocking:
+    "Un operatore aggiunge la zona DNS della lista alle impostazioni e riavvia i processi ingress. Verifica le condizioni d’uso della lista. Molte liste rifiutano i resolver pubblici, quindi indica il tuo in routing.dns.",
+};

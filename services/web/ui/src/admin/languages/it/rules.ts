@@ -1,0 +1,75 @@
+import type { ConsoleTexts } from "../texts";
+
+export const rulesPage: ConsoleTexts["rulesPage"] = {
+  about:
+    "Le regole valgono in quest’ordine: quelle globali, poi quelle di ogni dominio che invia o riceve il messaggio.",
+  scope: "Ambito",
+  global: "Globale: tutti i domini",
+  position: "Posizione",
+  allMail: "Tutta la posta",
+  effect: "Effetto",
+  empty: "Questo ambito non ha regole.",
+  up: "Sposta su",
+  down: "Sposta giù",
+  enable: "Abilita",
+  disable: "Disabilita",
+  removal: "La regola non varrà più per la nuova posta.",
+  gone: (address) => `Rimosso: ${address}`,
+};
+
+export const ruleForm: ConsoleTexts["ruleForm"] = {
+  add: "Aggiungi regola",
+  preset: "Parti da",
+  conditions: "Condizioni",
+  actions: "Azioni",
+  addCondition: "Aggiungi una condizione",
+  addAction: "Aggiungi un’azione",
+  drop: (part) => `Rimuovi: ${part}`,
+  addresses: "Indirizzi, domini o modelli con *, separati da virgole.",
+  principals: "Account o gruppi ospitati, separati da virgole.",
+  fields: "Uno per riga, come “Nome: testo”.",
+  attachments: "Estensioni o modelli con *, separati da virgole.",
+  reason: "Il motivo, che il mittente leggerà.",
+  days: "Giorni prima che il messaggio sia eliminato.",
+  placeholders: "{name} e {address} indicano nome e indirizzo del mittente.",
+  empty: "Una regola vuota",
+  journal: "Copia in un archivio",
+  footer: "Un piè di pagina",
+  external: "Contrassegna i mittenti esterni",
+  "no-programs": "Blocca tipi di allegato",
+  "no-forwarding": "Vieta l’inoltro all’esterno",
+  "internal-only": "Limita un gruppo alla posta interna",
+};
+
+export const rulePartsLabels: ConsoleTexts["rulePartsLabels"] = {
+  directions: "Direzione",
+  senders: "Mittente",
+  exceptSenders: "Tranne il mittente",
+  recipients: "Destinatario",
+  exceptRecipients: "Tranne il destinatario",
+  members: "Account o gruppo",
+  exceptMembers: "Tranne l’account o il gruppo",
+  headers: "Campo di intestazione",
+  attachments: "Allegato",
+  largerThan: "Più grande di",
+  forwarded: "Inoltrato",
+  spam: "Spam",
+  reject: "Rifiuta",
+  quarantine: "Quarantena",
+  copy: "Archivia in",
+  setHeaders: "Imposta un campo di intestazione",
+  tag: "Contrassegna l’oggetto",
+  footer: "Piè di pagina",
+  footerHtml: "Piè di pagina HTML",
+  stop: "Salta le regole successive",
+};
+
+export const rulePartsWords: ConsoleTexts["rulePartsWords"] = {
+  incoming: "In entrata",
+  internal: "Interna",
+  outgoing: "In uscita",
+  yes: "Sì",
+  no: "No",
+  hidden: "un indirizzo di un altro dominio",
+  days: (days) => (days === 1 ? "1 giorno" : `${days} giorni`),
+};

@@ -1,0 +1,46 @@
+import type { Texts } from "../texts";
+
+export const signOn: Texts["signOn"] = {
+  button: (name) => `Accedi con ${name || "single sign-on"}`,
+  recent: "Per dieci minuti dopo il single sign-on non serve la password. Poi devi prima accedere di nuovo.",
+  required: "Agli amministratori serve il single sign-on o l’accesso in due passaggi",
+  setUp: "Configura l’accesso in due passaggi",
+};
+
+export const signOnFailures: Texts["signOnFailures"] = {
+  refused: "Il single sign-on non è riuscito. Riprova.",
+  "no-account": "Non hai un account di posta attivo qui. Rivolgiti all’amministratore.",
+  "no-provider": "Questo indirizzo non ha il single sign-on.",
+  "address-required": "Inserisci prima il tuo indirizzo email.",
+  "provider-unavailable": "Il single sign-on non è disponibile. Riprova più tardi.",
+};
+
+export const common: Texts["common"] = {
+  cancel: "Annulla",
+  close: "Chiudi",
+  save: "Salva",
+  saved: "Salvato.",
+  retry: "Riprova",
+  undo: "Annulla",
+  copy: "Copia",
+  copied: "Copiato.",
+  loading: "Caricamento…",
+  offline: "Il server non è raggiungibile. Controlla la connessione.",
+  unavailable: "Il server non è al momento disponibile. Riprova più tardi.",
+  logIn: "Accedi",
+  logOut: "Esci",
+  logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
+  notLoggedOut: "La sessione è ancora attiva.",
+  address: "Indirizzo email",
+  password: "Password",
+  oneTime: "Questa password vale una sola volta. Scegline una tua.",
+  newPassword: "Nuova password",
+  newPasswordAgain: "Ripeti la nuova password",
+  passwordsDiffer: "Le due nuove password sono diverse.",
+  code: "Codice di verifica",
+  codeHint: "Inserisci il codice dell’app di autenticazione o un codice di recupero.",
+  wrongCredentials: "L’indirizzo o la password non sono corretti.",
+  wrongCode: "Il codice non è corretto o è già stato usato.",
+  throttled: "Troppi tentativi non riusciti. Riprova più tardi.",
+  expired: "La sessione è terminata. Accedi di nuovo per continuare.",
+};
