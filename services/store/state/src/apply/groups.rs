@@ -165,6 +165,9 @@ fn set_address(
 fn release_address(commit: &mut Commit<'_>, group: &GroupEntry) -> Outcome<()> {
     let key = directory::address(commit.space(), &group.domain, &group.local_part);
     commit.rows.delete(Family::Directory, key);
+    if !group.without_address {
+        super::past_holders::note_alias(commit, (&group.domain, &group.local_part), group.id, 0)?;
+    }
     commit.count_address(&group.domain, |count| count.saturating_sub(1))
 }
 

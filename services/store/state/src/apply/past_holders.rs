@@ -26,7 +26,7 @@ pub(super) fn note(commit: &mut Commit<'_>, name: (&str, &str), principal: u64) 
     Ok(())
 }
 
-/// Notes that an alias has led to `principal` until now. See [`PastHolder::of_mail`].
+/// Notes that an alias or a group's address has led to `principal` until now. See [`PastHolder::of_mail`].
 pub(super) fn note_alias(
     commit: &mut Commit<'_>,
     name: (&str, &str),
