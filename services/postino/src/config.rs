@@ -169,6 +169,7 @@ impl Config {
         self.quota.check()?;
         self.balancer.check()?;
         self.store_client.check()?;
+        self.directory.check()?;
         self.routing.check()?;
         self.routing_client.check()?;
         self.queue.check()?;

@@ -105,6 +105,27 @@ impl From<CallError> for NotNow {
     }
 }
 
+/// The address with a `+tag` by which routing has resolved a subaddress that has another delimiter.
+fn plus_form(folded: &str, recipients: &[Recipient]) -> Option<EmailAddress> {
+    let hops = recipients
+        .iter()
+        .flat_map(|it| &it.paths)
+        .flat_map(|it| &it.hops);
+    let targets = recipients.iter().map(|it| &it.address);
+    let mut passed = hops.map(|it| &it.address).chain(targets);
+    let is_form = |it: &&String| {
+        it.to_ascii_lowercase()
+            .split_once('+')
+            .is_some_and(|(name, rest)| {
+                let delimiter = folded
+                    .strip_prefix(name)
+                    .and_then(|it| it.strip_suffix(rest));
+                delimiter.is_some_and(|it| it.len() == 1 && it != "+")
+            })
+    };
+    passed.find(is_form)?.parse().ok()
+}
+
 impl Notifier {
     /// Whether the sender's address led to an account at `accepted_ms` and now leads only to others. A DSN
     /// returns the message, which a later holder of the address must not read.
@@ -122,8 +143,9 @@ impl Notifier {
             return Ok(false);
         }
         let mut holder = self.store.past_holder(&address, accepted_ms).await?;
+        let plus_form = plus_form(&address, recipients);
         if holder.is_none()
-            && let Some(plain) = sender.without_tag()
+            && let Some(plain) = plus_form.as_ref().unwrap_or(sender).without_tag()
         {
             holder = self.store.past_holder(&plain.folded(), accepted_ms).await?;
         }
@@ -482,6 +504,23 @@ fn header_of(octets: Bytes) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_subaddress_is_known_by_its_plus_form() {
+        for (target, is_form) in [
+            ("Bob+shop@a.test", true),
+            ("bob+other@a.test", false),
+            ("bob+shop@b.test", false),
+            ("bob-shop@a.test", false),
+        ] {
+            let recipient = Recipient {
+                address: target.to_owned(),
+                ..Recipient::default()
+            };
+            let found = plus_form("bob-shop@a.test", &[recipient]);
+            assert_eq!(found.is_some(), is_form, "{target}");
+        }
+    }
 
     #[test]
     fn our_own_words_are_told_without_a_code() {

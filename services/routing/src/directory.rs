@@ -10,6 +10,7 @@ use postino_proto::store::v1::{
     Account, CheckRoomRequest, LookUpSenderRequest, LookupResponse, ReadMembersRequest,
     ReadMembersResponse,
 };
+use postino_types::EmailAddress;
 use tokio::time::timeout;
 
 /// How long a client waits at most for what its recipient's shard says of a quota.
@@ -45,6 +46,15 @@ pub trait Directory: Send + Sync + 'static {
                 None => Ok(Vec::new()),
             }
         }
+    }
+
+    /// The form with a `+tag` of a subaddress that has another delimiter. By default there is none.
+    #[doc(hidden)]
+    fn plus_form(
+        &self,
+        _address: &EmailAddress,
+    ) -> impl Future<Output = Result<Option<EmailAddress>, DirectoryUnavailable>> + Send {
+        std::future::ready(Ok(None))
     }
 
     /// The groups that contain an account, directly or by nesting. By default there are none.
@@ -113,6 +123,14 @@ impl Directory for DirectoryCache {
             Ok(found) => Ok(found.into_iter().map(Arc::unwrap_or_clone).collect()),
             Err(error) => Err(DirectoryUnavailable(error.to_string())),
         }
+    }
+
+    async fn plus_form(
+        &self,
+        address: &EmailAddress,
+    ) -> Result<Option<EmailAddress>, DirectoryUnavailable> {
+        let found = self.store().plus_form(address).await;
+        found.map_err(|error| DirectoryUnavailable(error.to_string()))
     }
 
     async fn groups_of(&self, account: u64) -> Result<Vec<u64>, DirectoryUnavailable> {

@@ -8,6 +8,7 @@
 mod group;
 mod reach;
 mod split;
+pub(crate) mod subaddress;
 mod trail;
 
 use std::collections::{HashMap, HashSet, VecDeque};

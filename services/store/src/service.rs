@@ -42,6 +42,7 @@ pub(crate) struct Services {
     pub(crate) mailbox: MailboxService,
     pub(crate) collections: CollectionService,
     pub(crate) admin: AdminServices,
+    pub(crate) everywhere: postino_client::StoreClient,
     pub(crate) uploads: Uploads,
     pub(crate) work: Work,
     pub(crate) jobs: Jobs,
@@ -110,7 +111,7 @@ impl Services {
         let admin = AdminServices::new(AdminParts {
             config: config.clone(),
             shards: shards.clone(),
-            everywhere,
+            everywhere: everywhere.clone(),
             work: work.clone(),
             placement: placement.clone(),
             placer: placer.clone(),
@@ -149,6 +150,7 @@ impl Services {
             mailbox,
             collections,
             admin,
+            everywhere,
             uploads,
             work,
         }

@@ -317,6 +317,14 @@ impl Store {
         self.services.identity.use_routing(routing);
     }
 
+    /// Sets `directory.recipient_delimiters`, for Sieve and invitations.
+    #[doc(hidden)]
+    pub fn set_recipient_delimiters(&self, delimiters: &str) {
+        self.services
+            .everywhere
+            .set_recipient_delimiters(delimiters);
+    }
+
     /// Sets how the shards that this node leads confirm their reads.
     pub fn configure_reads(&self, config: &ReadsConfig) {
         self.shards().configure_reads(config);

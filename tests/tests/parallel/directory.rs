@@ -1,5 +1,7 @@
 //! Alias members, dead targets, usage and quota warnings, on three stores with mutual TLS.
 
+mod subaddresses;
+
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use postino_tests::imap::{Imap, inbox};
@@ -17,6 +19,7 @@ const TEAM: &str = "team@example.org";
 async fn start() -> Result<Cluster> {
     let builder = Cluster::builder().tls().set("store.shards", 2);
     let builder = builder.set("store.census_interval", "200ms");
+    let builder = builder.set("directory.recipient_delimiters", "+-");
     let cluster = builder.start().await?;
     until_status(&cluster, "store-1", "the newest level", |status| {
         let shards = list(status, "shards");
@@ -132,7 +135,7 @@ async fn alias_changes_lose_no_member_and_name_dead_targets() -> Result<()> {
         told.contains("cron@example.org has no working target"),
         "{told}"
     );
-    Ok(())
+    subaddresses::a_hyphen_gives_nobody_anothers_mail(&cluster).await
 }
 
 /// The subjects of the warnings in INBOX, once it has `count` messages.

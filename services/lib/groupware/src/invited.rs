@@ -5,9 +5,9 @@ use postino_calendar::Component;
 use postino_client::StoreClient;
 use postino_itip::{Method, continuity, identity};
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_types::EmailAddress;
 
 use crate::outgoing::Outgoing;
+use crate::owner::untagged;
 use crate::{Error, MAX_ATTENDEES, Owner};
 
 impl Owner {
@@ -22,16 +22,21 @@ impl Owner {
             return Ok(None);
         }
         let organizer = identity::organizer(calendar);
-        let mut near: Vec<_> = attendees
+        let near: Vec<_> = attendees
             .into_iter()
             .filter(|it| self.has_domain_of(it) && Some(it) != organizer.as_ref())
             .take(MAX_ATTENDEES)
             .collect();
-        if self.is_reached_by(store, &near).await? {
-            // A catch-all does not explain this invitation.
-            near.retain(|it| untagged(it).is_some_and(|it| own.contains(&it)));
-        }
+        let is_reached = self.is_reached_by(store, &near).await?;
         for address in near {
+            // A catch-all does not explain this invitation.
+            if is_reached
+                && !untagged(store, &address)
+                    .await?
+                    .is_some_and(|it| own.contains(&it))
+            {
+                continue;
+            }
             if self.stands_behind(store, &address).await? {
                 return Ok(Some(address));
             }
@@ -52,7 +57,7 @@ impl Owner {
         if !self.has_domain_of(address) || is_listed(store, address.to_owned()).await? {
             return Ok(false);
         }
-        if let Some(plain) = untagged(address) {
+        if let Some(plain) = untagged(store, address).await? {
             if own.contains(&plain) {
                 return Ok(true);
             }
@@ -89,9 +94,4 @@ impl Outgoing {
 
 async fn is_listed(store: &StoreClient, address: String) -> Result<bool, Error> {
     Ok(store.cached_lookup(address).await?.entry.is_some())
-}
-
-fn untagged(address: &str) -> Option<String> {
-    let address = address.parse::<EmailAddress>().ok()?;
-    address.without_tag().map(|it| it.folded())
 }

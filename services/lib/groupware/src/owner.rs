@@ -118,13 +118,16 @@ impl Owner {
         addresses: &[String],
     ) -> Result<bool, Error> {
         let own = self.own();
-        let untagged = |it: &String| it.parse::<EmailAddress>().ok()?.without_tag();
-        if addresses.iter().any(|it| {
-            self.lists.contains(it) || untagged(it).is_some_and(|it| own.contains(&it.folded()))
-        }) {
+        if addresses.iter().any(|it| self.lists.contains(it)) {
             return Ok(true);
         }
-        for found in store.cached_lookups(addresses).await? {
+        for (address, found) in addresses.iter().zip(store.cached_lookups(addresses).await?) {
+            if untagged(store, address)
+                .await?
+                .is_some_and(|it| own.contains(&it))
+            {
+                return Ok(true);
+            }
             if let Some(Entry::Group(group)) = &found.entry
                 && store
                     .cached_groups_of(self.account.account)
@@ -136,6 +139,15 @@ impl Owner {
         }
         Ok(false)
     }
+}
+
+/// A subaddress without its tag, folded.
+pub(crate) async fn untagged(store: &StoreClient, address: &str) -> Result<Option<String>, Error> {
+    let Ok(address) = address.parse::<EmailAddress>() else {
+        return Ok(None);
+    };
+    let address = store.with_plus_tag(&address).await?;
+    Ok(address.without_tag().map(|it| it.folded()))
 }
 
 pub(crate) async fn principal_at(store: &StoreClient, address: &str) -> Result<Option<u64>, Error> {

@@ -16,7 +16,7 @@ use postino_proto::store::v1::{
 use postino_types::EmailAddress;
 
 use crate::outgoing::Outgoing;
-use crate::owner::principal_at;
+use crate::owner::{principal_at, untagged};
 use crate::{Error, Home, MAX_ATTENDEES, Owner, compute};
 
 /// Aliases that are followed from one address.
@@ -178,11 +178,6 @@ fn fold(address: &str) -> Option<String> {
     address.parse::<EmailAddress>().ok().map(|it| it.folded())
 }
 
-fn untagged(address: &str) -> Option<String> {
-    let address = address.parse::<EmailAddress>().ok()?;
-    address.without_tag().map(|it| it.folded())
-}
-
 /// The addresses in a meeting; none if it has no organiser.
 fn named(calendar: &Component) -> Vec<String> {
     let authors = identity::authors(calendar).into_iter();
@@ -196,7 +191,10 @@ fn named(calendar: &Component) -> Vec<String> {
 
 /// The one account or group that an address leads to.
 async fn holder(store: &StoreClient, address: &str) -> Result<Option<u64>, Error> {
-    match (principal_at(store, address).await?, untagged(address)) {
+    match (
+        principal_at(store, address).await?,
+        untagged(store, address).await?,
+    ) {
         (None, Some(plain)) => principal_at(store, &plain).await,
         (found, _) => Ok(found),
     }
@@ -250,7 +248,7 @@ async fn holder_at(store: &StoreClient, address: &str, time_ms: u64) -> Result<O
                 Some(Entry::Group(it)) => return Ok(Some(it.id)),
                 Some(Entry::Alias(it)) if it.targets.len() == 1 => fold(&it.targets[0]),
                 Some(Entry::Alias(_)) => None,
-                None => untagged(&address),
+                None => untagged(store, &address).await?,
             },
         };
         match next {

@@ -208,6 +208,7 @@ async fn account_of(store: &StoreClient, address: &str) -> Result<u64, CallError
     let Ok(address) = address.parse::<EmailAddress>() else {
         return Ok(0);
     };
+    let address = store.with_plus_tag(&address).await?;
     let mut candidates = vec![address.folded()];
     candidates.extend(address.without_tag().map(|it| it.folded()));
     for found in store.cached_lookups(&candidates).await? {

@@ -95,6 +95,13 @@ pub trait Account {
         None
     }
 
+    /// The form with a `+detail` of a recipient whose detail follows another delimiter. Such a delimiter also
+    /// occurs in names, so it cannot be among [`Environment::separators`].
+    #[doc(hidden)]
+    fn plus_form(&self, _address: &str) -> Option<&str> {
+        None
+    }
+
     /// The script that an `include` names.
     fn script(&self, _location: Location, _name: &str) -> Option<&Script> {
         None

@@ -89,7 +89,10 @@ impl Vacation {
         if is_system_address(message.sender) {
             return Err(Suppressed::SystemSender);
         }
-        let base = |address: &str| base_address(address, environment.separators);
+        let base = |address: &str| {
+            let address = environment.account.plus_form(address).unwrap_or(address);
+            base_address(address, environment.separators)
+        };
         let own: std::collections::HashSet<String> = (environment.addresses.iter().copied())
             .chain(self.addresses.iter().map(String::as_str))
             .chain([message.recipient])

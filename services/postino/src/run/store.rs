@@ -48,6 +48,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     options.archive = process.config.archive.clone();
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.configure_reads(&process.config.store_reads);
+    store.set_recipient_delimiters(&process.config.directory.recipient_delimiters);
     store.use_routing(process.routing.clone());
     store.balance_with(process.config.balancer.clone());
     store

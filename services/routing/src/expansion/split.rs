@@ -45,7 +45,7 @@ impl Expansion<'_> {
     }
 
     /// The old server may add or drop a tag, so tokens have none.
-    fn leg(&self, address: &EmailAddress, account: u64) -> Option<SplitLeg> {
+    pub(super) fn leg(&self, address: &EmailAddress, account: u64) -> Option<SplitLeg> {
         let base = address.without_tag();
         let base = base.as_ref().unwrap_or(address).folded();
         let token = self.split.as_ref()?.token(&base);

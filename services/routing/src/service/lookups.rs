@@ -14,7 +14,7 @@ use super::blocks::Blocks;
 use super::{Findings, RoutingService};
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
-use crate::expansion::{Expansion, Step};
+use crate::expansion::{Expansion, Step, subaddress};
 
 /// Mailboxes that are confirmed at once.
 const CONFIRMATIONS: usize = 32;
@@ -61,6 +61,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             let is_group = matches!(found.entry, Some(Entry::Group(_)));
             if found.stale && is_unknown(&found) && (is_group || !expansion.is_at_tag()) {
                 return Err(no_quorum());
+            }
+            if let Some(address) = expansion.possible_subaddress(&found) {
+                let form = self.directory.plus_form(&address).await?;
+                found.entry = form.as_ref().map(subaddress::alias_of);
             }
             if is_group {
                 let mut principals = self.principals(sender).await?;

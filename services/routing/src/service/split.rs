@@ -88,8 +88,15 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             return Ok(expanded);
         };
         let finding = Box::pin(self.find_at_old_server(recipient, &address, source)).await;
+        let is_ours = match (&finding, recipient) {
+            _ if leg.account != 0 => true,
+            (Finding::Unknown, Recipient::Address(named)) if named.local() == address.local() => {
+                self.directory.plus_form(named).await?.is_some()
+            }
+            _ => false,
+        };
         let refusal = match finding {
-            Finding::Unknown if leg.account != 0 => {
+            Finding::Unknown if is_ours => {
                 let folded = address.folded();
                 let returned = folded.as_str();
                 let source = Source { returned, ..source };

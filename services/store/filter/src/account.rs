@@ -123,6 +123,10 @@ impl postino_sieve::Account for Facts<'_, '_> {
         found.is_some_and(|expires_ms| expires_ms > self.delivery.now_ms)
     }
 
+    fn plus_form(&self, address: &str) -> Option<&str> {
+        self.delivery.plus_forms.get(address)
+    }
+
     fn script(&self, location: Location, name: &str) -> Option<&Script> {
         let compiled = match location {
             Location::Personal => self.scripts,

@@ -25,6 +25,7 @@ use super::confinement::Questions;
 use super::content::Content;
 use super::evaluate::{Delivery, Evaluated, Job, Pace, moving};
 use super::listing::is_junk;
+use super::subaddress::PlusForms;
 
 impl FilterService {
     /// Applies sender lists and scripts to an acceptance, and returns the recipients that get a report.
@@ -306,6 +307,7 @@ impl FilterService {
             envelope,
             content,
             jobs,
+            plus_forms: PlusForms::default(),
             global: None,
             library: Arc::clone(&self.sieve),
             is_spoofed,
@@ -329,6 +331,8 @@ impl FilterService {
             .global((&self.shards, &self.everywhere), shard)
             .await;
         delivery.global = global.map_err(|status| Status::unavailable(status.message()))?;
+        let forms = PlusForms::read(&self.everywhere, &delivery.envelope, &delivery.jobs).await;
+        delivery.plus_forms = forms.map_err(|error| Status::unavailable(error.to_string()))?;
         let delivery = Arc::new(delivery);
         let span = |job: &Job| {
             tracing::info_span!(

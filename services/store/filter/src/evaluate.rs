@@ -21,6 +21,7 @@ use super::content::Content;
 use super::edits::Edits;
 use super::library::{AFTER, BEFORE, Compiled, Library};
 use super::plan::Planner;
+use super::subaddress::PlusForms;
 
 /// Steps of a script on an async thread. One that needs more runs again on a blocking thread.
 const QUICK_STEPS: u64 = 100_000;
@@ -59,6 +60,7 @@ pub(super) struct Delivery {
     pub(super) envelope: Envelope,
     pub(super) content: Content,
     pub(super) jobs: Vec<Job>,
+    pub(super) plus_forms: PlusForms,
     /// The scripts of `include :global`.
     pub(super) global: Option<Arc<Compiled>>,
     pub(super) library: Arc<Library>,
@@ -154,7 +156,8 @@ impl Delivery {
         let (top, original) = (self.top(job), self.content.header(snapshot, space)?);
         let shown = self.content.shown(&original);
         let header = [&top[..], &shown[..]].concat();
-        let named = self.envelope.recipient(job.recipient).map(envelope_to);
+        let named = self.envelope.recipient(job.recipient);
+        let named = named.map(|it| self.plus_forms.envelope_to(it));
         let message = Message {
             header: &header,
             whole: None,
@@ -232,16 +235,6 @@ impl Delivery {
     fn top(&self, job: &Job) -> Vec<u8> {
         let path = format!("Return-Path: <{}>\r\n", self.envelope.reverse_path);
         [path.as_bytes(), &job.fields[..]].concat()
-    }
-}
-
-/// The envelope recipient that scripts see: the address in RCPT, unless an alias led to an address
-/// with a tag. The tag is there to be filtered on (RFC 5233).
-fn envelope_to(recipient: &postino_proto::mail::v1::Recipient) -> &str {
-    let target = recipient.address.parse::<postino_types::EmailAddress>();
-    match target.is_ok_and(|target| target.without_tag().is_some()) {
-        true => &recipient.address,
-        false => &recipient.original,
     }
 }
 
@@ -363,6 +356,7 @@ mod tests {
             envelope: Envelope::default(),
             content: Content::new(None, None, 0, Bytes::new()).unwrap(),
             jobs: vec![job()],
+            plus_forms: PlusForms::default(),
             global: None,
             library: Arc::default(),
             is_spoofed: false,

@@ -21,6 +21,7 @@ pub(super) async fn has_changed_hands(
     if !store.cached_lookup(domain).await?.domain_is_local {
         return Ok(false);
     }
+    let address = store.plus_form(&address).await?.unwrap_or(address);
     let mut past = past_holder(store, &address, since_ms).await?;
     if past.is_none()
         && let Some(plain) = address.without_tag()

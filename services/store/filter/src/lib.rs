@@ -23,6 +23,7 @@ mod plan;
 mod redirects;
 mod reported;
 mod senders;
+mod subaddress;
 mod submission;
 mod tagging;
 

@@ -35,7 +35,10 @@ pub(crate) async fn shared(call: &Call, mut arguments: Arguments) -> Outcome {
 }
 
 async fn reaches_others(call: &Call, address: &str) -> Result<bool, MethodError> {
-    let mut waiting = Vec::from_iter(address.parse::<EmailAddress>().ok());
+    let Ok(address) = address.parse::<EmailAddress>() else {
+        return Ok(false);
+    };
+    let mut waiting = vec![call.store().with_plus_tag(&address).await.map_err(failed)?];
     let mut seen = HashSet::new();
     while let Some(next) = waiting.pop() {
         let address = next.folded();

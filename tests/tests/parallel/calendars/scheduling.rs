@@ -90,6 +90,7 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
             format!(r#"["far.test={0}","plain.test={0}"]"#, far.address()),
         )
         .set("web.console", true)
+        .set("directory.recipient_delimiters", "+-")
         .set("ingress.authentication.exempt", "192.0.2.0/24");
     let site = Site::start_with(builder).await?;
     for command in [

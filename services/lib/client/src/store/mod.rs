@@ -136,7 +136,7 @@ impl StoreClient {
         Self::with_directory(config, &DirectoryConfig::default(), channels)
     }
 
-    /// The same, with settings for outages of the directory.
+    /// The same, with the settings of `[directory]`.
     pub fn with_directory(
         config: StoreClientConfig,
         directory: &DirectoryConfig,

@@ -148,6 +148,14 @@ impl Run<'_, '_> {
         self.budget.spend_each(address.len(), 2)?;
         let separators = self.environment.separators;
         let is_separator = |character| separators.contains(character);
+        let address = match part {
+            AddressPart::User | AddressPart::Detail => self
+                .environment
+                .account
+                .plus_form(address)
+                .unwrap_or(address),
+            _ => address,
+        };
         let value = match (part, address.rsplit_once('@')) {
             (AddressPart::All, _) => Some(address),
             (_, None) => None,

@@ -220,6 +220,7 @@ impl Scheduler {
     ) -> Result<(), Failure> {
         let mut own = vec![owner.address.clone()];
         for Checked { sender, .. } in messages {
+            let sender = &self.everywhere.with_plus_tag(sender).await?;
             if !is_among(sender, &own) {
                 let request = ListSendersRequest {
                     account: owner.account,

@@ -83,6 +83,7 @@ pub(super) async fn aliases_and_groups_answer(site: &Site) -> Result<()> {
         ("group", STAFF, BOB),
         ("list", TEAM, BOB),
         ("tag", "bob+a@example.org", "bob+a@example.org"),
+        ("hyphen", "bob-a@example.org", "bob-a@example.org"),
         ("caught", "any@shop.test", "any@shop.test"),
     ] {
         alice

@@ -24,6 +24,8 @@ use crate::migration::dovecot::{Dovecot, hash};
 const OUTSIDER: &str = "ann@outside.test";
 /// Has a mailbox on the old server only.
 const STAYER: &str = "stayer@split.test";
+/// Is on the old server only, and looks like a subaddress of u1.
+const NAMESAKE: &str = "u1-lee@split.test";
 /// A group on the new server.
 const ALL: &str = "all@split.test";
 
@@ -62,7 +64,7 @@ impl Move {
             .map(|it| format!("{},{PASSWORD}\n", user(it)))
             .collect();
         fs::write(format!("{dir}/logins.csv"), logins)?;
-        let known = "/^(u[0-9]+|stayer|all|ghost)(\\+.*)?@split\\.test$/ x\n";
+        let known = "/^(u[0-9]+|u1-lee|stayer|all|ghost)(\\+.*)?@split\\.test$/ x\n";
         fs::write(format!("{dir}/known"), known)?;
         fs::write(format!("{dir}/main.cf"), "compatibility_level = 3.7\n")?;
         let settings = format!(
@@ -71,9 +73,10 @@ impl Move {
         );
         let builder = Cluster::builder()
             .tls()
+            .set("directory.recipient_delimiters", "+-")
             .set("routing.routes", format!("split.test={old}"))
             .set("inbound.internal_servers", format!("{host}/32"));
-        let users = format!("{users}{STAYER}:{hash}\n");
+        let users = format!("{users}{STAYER}:{hash}\n{NAMESAKE}:{hash}\n");
         let (dovecot, site) =
             tokio::try_join!(Dovecot::start(&users, &settings), Site::start_with(builder))?;
         write_transports(&dir, site.cluster.smtp()?, "").await?;

@@ -8,7 +8,7 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD};
 use serde_json::Value;
 
-use super::{ALL, Move, OUTSIDER, STAYER, message, subjects};
+use super::{ALL, Move, NAMESAKE, OUTSIDER, STAYER, message, subjects};
 
 const WAITING: &str = "u0@split.test";
 const MOVED: &str = "u1@split.test";
@@ -101,7 +101,11 @@ async fn set_up(both: &Move) -> Result<()> {
 }
 
 async fn mail_reaches_the_old_server(both: &Move) -> Result<()> {
+    both.send(&[NAMESAKE], "namesake").await?;
+    let has_it = async || (both.there(NAMESAKE).await.ok()?.len() == 1).then_some(());
+    until("the message at the old server", seconds(60), has_it).await?;
     for (recipient, code) in [
+        ("u1-shop@split.test", 250),
         ("nobody@split.test", 550),
         ("stayer%far.test@split.test", 550),
         (ALL, 550),

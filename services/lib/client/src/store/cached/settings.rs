@@ -1,9 +1,9 @@
-//! Settings for outages of the directory.
+//! Settings for reading the directory.
 
-use postino_config::Duration;
+use postino_config::{Duration, SettingError};
 use serde::{Deserialize, Serialize};
 
-/// Section `[directory]`: mail and logins while shard 0 has no quorum.
+/// Section `[directory]`: subaddresses, and mail and logins while shard 0 has no quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -11,12 +11,60 @@ pub struct DirectoryConfig {
     /// While shard 0 has no quorum, known accounts are served from a replica that was current at most
     /// this long ago; 0s: never.
     pub stale_limit: Duration,
+    /// The characters that separate a name from its tag in a hosted address: "+" and any of "-", "_", "."
+    /// and "=". With "+-", mail for bob-shop reaches bob. Give every role the same value.
+    pub recipient_delimiters: String,
 }
 
 impl Default for DirectoryConfig {
     fn default() -> Self {
         Self {
             stale_limit: Duration::secs(3600),
+            recipient_delimiters: "+".to_owned(),
+        }
+    }
+}
+
+impl DirectoryConfig {
+    /// Checks every setting; to be called before anything starts.
+    pub fn check(&self) -> Result<(), SettingError> {
+        let delimiters = &self.recipient_delimiters;
+        let rules = [
+            (
+                delimiters.chars().all(|it| "+-_.=".contains(it)),
+                "recipient_delimiters takes only the characters + - _ . = without spaces, such as \"+-\"",
+            ),
+            (
+                delimiters.contains('+'),
+                "recipient_delimiters must include +, which is always a delimiter",
+            ),
+        ];
+        postino_config::check("directory", &rules)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delimiters_are_checked() {
+        let check = |delimiters: &str| {
+            let config = DirectoryConfig {
+                recipient_delimiters: delimiters.to_owned(),
+                ..DirectoryConfig::default()
+            };
+            config.check().map_err(|error| error.to_string())
+        };
+        for good in ["+", "-+", "+-_.="] {
+            assert_eq!(check(good), Ok(()));
+        }
+        for bad in ["", "-", "+ -", "+,-", "+a", "+@", "+–"] {
+            let error = check(bad).unwrap_err();
+            assert!(
+                error.starts_with("directory.recipient_delimiters "),
+                "{error}"
+            );
         }
     }
 }
