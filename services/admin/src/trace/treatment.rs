@@ -13,7 +13,9 @@ pub(super) fn origin(child: &Envelope) -> String {
             "journal report of the rule {}, made from {parent}",
             rule.full_name()
         ),
-        None => format!("made from {parent} by a rule, or by a release from the quarantine"),
+        None => format!(
+            "made from {parent} by a rule, by a release from the quarantine, or at its scheduled time"
+        ),
     }
 }
 

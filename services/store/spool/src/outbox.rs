@@ -16,7 +16,8 @@ use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
 use postino_store_request::{convert, senders};
 use postino_store_state::levels;
-use postino_types::ShardId;
+use postino_store_state::model::spool::LONGEST_DELAY_MS;
+use postino_types::{QueueId, ShardId};
 use tonic::{Request, Response, Status};
 
 use super::{SpoolService, letter};
@@ -110,10 +111,13 @@ impl Outbox for SpoolService {
 
 impl SpoolService {
     /// Refuses a release time after which the message could not be delivered locally.
-    pub(crate) fn check_release(&self, shard: ShardId, envelope: &Envelope) -> Result<(), Status> {
+    pub(crate) fn check_release(&self, id: &QueueId, envelope: &Envelope) -> Result<(), Status> {
+        if envelope.release_ms.saturating_sub(id.unix_millis()) > LONGEST_DELAY_MS {
+            return Err(Status::out_of_range("the release time is too far ahead"));
+        }
         if envelope.has_long_delay() {
             let why = "a delay of more than 7 days waits for the shard's feature level to rise";
-            return match self.shards.level(shard) >= levels::LONG_DELAYS {
+            return match self.shards.level(id.shard()) >= levels::LONG_DELAYS {
                 true => Ok(()),
                 false => Err(Status::out_of_range(why)),
             };

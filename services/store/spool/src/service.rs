@@ -534,7 +534,7 @@ fn letter_command(
         let why = "mail flow rules wait for the shard's feature level to rise";
         return Err(Status::unavailable(why));
     }
-    context.check_release(id.shard(), &envelope)?;
+    context.check_release(id, &envelope)?;
     let mut local = Vec::new();
     let mut any_local = false;
     let destination = envelope.destinations(email.as_ref());

@@ -60,7 +60,9 @@ pub(crate) fn story(
     id: &QueueId,
 ) -> Result<FindMarksResponse, DbError> {
     let mut known = FindMarksResponse::default();
-    for (_, row) in rows.page(Family::Spool, &spool::story_of(space, id), usize::MAX)? {
+    let page = |id: &QueueId| rows.page(Family::Spool, &spool::story_of(space, id), usize::MAX);
+    let (own, late) = (page(id)?, page(&spool::late_story_id(id))?);
+    for (_, row) in own.into_iter().chain(late) {
         let row: StoryRow = decode(row)?;
         if !row.envelope.is_empty() {
             known.envelope = Some(Envelope::decode(row.envelope).map_err(DbError::corrupt)?);

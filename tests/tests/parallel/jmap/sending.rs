@@ -1,5 +1,7 @@
 //! Identities, submissions and preferences.
 
+mod long_delay;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result};

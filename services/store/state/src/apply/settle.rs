@@ -155,6 +155,7 @@ pub(super) fn close_or_plan(
     if states.iter().any(RecipientState::is_quarantined) {
         super::quarantine::index(commit, id)?;
     }
+    let story_id = story::id_of(commit, id, &states);
     let pending = states
         .iter()
         .filter(|state| state.status() == RecipientStatus::Pending);
@@ -165,7 +166,7 @@ pub(super) fn close_or_plan(
             let new = ProgressRow {
                 due_ms,
                 pending,
-                story: story::keep(commit, id, old.story, &told),
+                story: story::keep(commit, &story_id, old.story, &told),
                 restored: old.restored,
             };
             put_progress(commit, id, Some(old), new);
@@ -175,7 +176,7 @@ pub(super) fn close_or_plan(
                 Some(letter) => story::last(told, letter),
                 None => told,
             };
-            story::keep(commit, id, old.story, &told);
+            story::keep(commit, &story_id, old.story, &told);
         }
     }
     Ok(())

@@ -5,12 +5,13 @@
 //! Replicas must cut alike: another limit is another feature level.
 
 use postino_proto::store::v1::{AcceptCommand, AttemptEnd, RecipientState, RecipientStatus};
-use postino_store_db::Family;
+use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
 use super::commit::Commit;
 use crate::levels;
 use crate::model::spool::{self, LetterRow, StoryRow};
+use crate::model::{Rows, last_u32};
 
 /// So many rows a letter has, and then only those that say how it ended for somebody, or that its
 /// sender was told. One that is put off for five days by the usual schedule has fewer.
@@ -20,6 +21,29 @@ const REPLIES: usize = 8 << 10;
 /// Octets of an envelope, without which nobody knows who the recipients were. One with a thousand
 /// recipients usually has half as many.
 const ENVELOPE: usize = 128 << 10;
+/// After a longer delay, too little of the history's time would be left.
+const SHORT_DELAY_MS: u64 = (7 * 24 + 1) * 3_600_000;
+
+/// The id under which a message with these recipients has its history.
+pub(super) fn id_of(commit: &Commit<'_>, id: &QueueId, states: &[RecipientState]) -> QueueId {
+    let release_ms = states.first().map_or(0, |state| state.release_ms);
+    let is_long = release_ms.saturating_sub(id.unix_millis()) > SHORT_DELAY_MS;
+    match is_long && commit.shard.level() >= levels::LONG_DELAYS {
+        true => spool::late_story_id(id),
+        false => *id,
+    }
+}
+
+/// The number of rows in the history of a message.
+pub(super) fn length(
+    commit: &Commit<'_>,
+    id: &QueueId,
+    states: &[RecipientState],
+) -> Result<u32, DbError> {
+    let rows = spool::story_of(commit.space(), &id_of(commit, id, states)).reverse();
+    let last = commit.rows.head(Family::Spool, &rows)?;
+    last.map_or(Ok(0), |(key, _)| last_u32(&key).map(|last| last + 1))
+}
 
 /// What a command recorded that moved these recipients.
 pub(super) fn told(

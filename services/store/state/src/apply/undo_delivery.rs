@@ -130,13 +130,11 @@ pub(super) fn revert(commit: &mut Commit<'_>, key: &[u8]) -> Outcome<()> {
         commit.put(Family::Spool, key, state);
     }
     states.retain(|state| state.status() == RecipientStatus::Pending);
-    let story = spool::story_of(space, &id).reverse();
-    let story = commit.rows.head(Family::Spool, &story)?;
     let due = states.iter().map(|state| state.next_attempt_ms).min();
     let progress = ProgressRow {
         due_ms: due.unwrap_or(due_ms),
         pending: u32::try_from(states.len()).unwrap_or(u32::MAX),
-        story: story.map_or(Ok(0), |(key, _)| last_u32(&key).map(|last| last + 1))?,
+        story: super::story::length(commit, &id, &states)?,
         restored: old.as_ref().map_or(row.restored, |old| old.restored),
     };
     put_progress(commit, &id, old.as_ref(), progress);

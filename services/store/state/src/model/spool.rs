@@ -467,6 +467,19 @@ pub fn story_of(space: Space, id: &QueueId) -> Range {
     Range::prefix(story_key(space, id))
 }
 
+/// The longest time from a queue id to the release of its message. Another value needs a feature level.
+#[doc(hidden)]
+pub const LONGEST_DELAY_MS: u64 = 31 * 86_400_000;
+
+/// The id under which a message with a long delay has its history. A history expires by the time in its id,
+/// and this one is never before the release.
+#[doc(hidden)]
+pub fn late_story_id(id: &QueueId) -> QueueId {
+    let late_ms = id.unix_millis().saturating_add(LONGEST_DELAY_MS);
+    let late = id.derive(id.shard(), late_ms, &["history".to_owned()]);
+    late.unwrap_or(*id)
+}
+
 fn story_key(space: Space, id: &QueueId) -> Key {
     space.key().u8(STORY).bytes(id.to_string().as_bytes())
 }

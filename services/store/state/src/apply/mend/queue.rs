@@ -10,7 +10,7 @@ use prost::Message as _;
 use super::{Findings, Shard};
 use crate::apply::spool::put_progress;
 use crate::model::spool::{self, LetterRow, ProgressRow};
-use crate::model::{Flow, Rows, decode, last_u32, quarantine, records, tracking};
+use crate::model::{Flow, Rows, decode, quarantine, records, tracking};
 
 pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     drop_tracking(shard, findings)?;
@@ -89,15 +89,16 @@ fn drop_orphans(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     Ok(())
 }
 
-/// Writes the progress of each message. A recipient without a state is pending again, and quarantined if
-/// its envelope says so.
+/// Writes the progress of each message. A recipient without a state is pending again, and quarantined or
+/// scheduled if its envelope says so.
 fn schedule(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     let (space, letters) = (shard.space, shard.tagged(spool::LETTER));
     shard.each(Family::Spool, &letters, &mut |commit, key, value| {
         let (id, letter): (_, LetterRow) = (spool::parse_id(&key)?, decode(value)?);
         let (mut due, mut is_reset) = (Vec::new(), false);
-        let envelope = Envelope::decode(letter.envelope.clone());
-        let quarantined = envelope.map(|it| it.quarantined()).unwrap_or_default();
+        let envelope = Envelope::decode(letter.envelope.clone()).unwrap_or_default();
+        let (quarantined, release_ms) = (envelope.quarantined(), envelope.release_ms);
+        let due_ms = commit.now_ms().max(release_ms);
         for recipient in 0..letter.recipients {
             let key = spool::recipient(space, &id, recipient);
             let known: Option<RecipientState> = commit.rows.row(Family::Spool, key.clone())?;
@@ -106,10 +107,13 @@ fn schedule(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
                 let mut state = RecipientState {
                     recipient,
                     status: RecipientStatus::Pending.into(),
-                    next_attempt_ms: commit.now_ms(),
+                    next_attempt_ms: due_ms,
+                    release_ms,
+                    scheduled: release_ms > commit.now_ms(),
+                    paused_ms: release_ms.saturating_sub(id.unix_millis()),
                     ..RecipientState::default()
                 };
-                crate::apply::quarantine::start(&mut state, &quarantined, commit.now_ms());
+                crate::apply::quarantine::start(&mut state, &quarantined, due_ms);
                 state
             });
             commit.put(Family::Spool, key, &state);
@@ -117,12 +121,11 @@ fn schedule(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
                 due.push(state.next_attempt_ms);
             }
         }
-        let story = spool::story_of(space, &id).reverse();
-        let story = commit.rows.head(Family::Spool, &story)?;
+        let states = spool::recipient_states(&commit.rows, space, &id)?;
         let progress = ProgressRow {
             due_ms: due.iter().copied().min().unwrap_or(0),
             pending: u32::try_from(due.len()).unwrap_or(u32::MAX),
-            story: story.map_or(Ok(0), |(key, _)| last_u32(&key).map(|last| last + 1))?,
+            story: crate::apply::story::length(commit, &id, &states)?,
             restored: false,
         };
         put_progress(commit, &id, None, progress);

@@ -91,3 +91,40 @@ fn a_release_after_a_cancel_finds_no_message() {
     assert_eq!(row.ends[0].recipients, [0, 1]);
     assert_eq!(row.ends[0].reply, CANCELED_BY_SENDER);
 }
+
+const DAY_MS: u64 = 86_400_000;
+
+fn reap(before_ms: u64) -> Kind {
+    Kind::Reap(ReapCommand {
+        accepted_before_ms: before_ms,
+        filed_before_ms: before_ms,
+        limit: 100,
+        ..ReapCommand::default()
+    })
+}
+
+#[test]
+fn the_history_of_a_long_delay_outlasts_the_release_and_then_expires() {
+    let mut bench = Bench::new();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
+    let release_ms = START_MS + 30 * DAY_MS;
+    let accept = Kind::Accept(AcceptCommand {
+        release_ms,
+        ..accept_command(1, &[], 2)
+    });
+    bench.apply_with_body(accept, 100);
+    bench.now_ms = release_ms;
+    bench.done(reap(release_ms - 14 * DAY_MS));
+    assert!(states(&bench, 1).iter().all(|it| it.scheduled));
+    bench.done(end(true));
+    let history = spool::story_of(bench.space, &spool::late_story_id(&id(1)));
+    bench.now_ms = release_ms + 14 * DAY_MS;
+    bench.done(reap(release_ms));
+    let row = Rows::head(&bench.db, Family::Spool, &history).unwrap();
+    let row: StoryRow = decode(row.unwrap().1).unwrap();
+    assert_eq!(row.ends[0].reply, CANCELED_BY_SENDER);
+    bench.now_ms += 2 * DAY_MS;
+    bench.done(reap(release_ms + 2 * DAY_MS));
+    let left = Rows::head(&bench.db, Family::Spool, &spool::stories(bench.space));
+    assert!(left.unwrap().is_none());
+}
