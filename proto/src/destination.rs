@@ -24,10 +24,11 @@ impl Envelope {
         let index = usize::try_from(recipient).ok();
         let target = index.and_then(|index| self.recipients.get(index));
         if target.is_some_and(|target| self.is_sent_copy(target)) {
+            let login = self.origin.as_ref().map(|it| &it.authenticated_address);
             return Some(Destination {
                 special_use: SpecialUse::Sent.into(),
-                fields: self.sent_by_field(),
                 sent_copy: true,
+                sent_by: login.cloned().unwrap_or_default(),
                 ..Destination::default()
             });
         }
@@ -42,17 +43,6 @@ impl Envelope {
             ..Destination::default()
         };
         (destination != Destination::default()).then_some(destination)
-    }
-
-    /// Names the delegate to the other users of the owner's mailbox. Only the sent copy has this field.
-    fn sent_by_field(&self) -> Bytes {
-        let logins = self.origin.iter();
-        let login = logins.flat_map(|origin| origin.authenticated_address.chars());
-        let address: String = login.filter(|c| !c.is_control()).collect();
-        match address.is_empty() {
-            true => Bytes::new(),
-            false => format!("X-Postino-Sent-By: {address}\r\n").into(),
-        }
     }
 }
 

@@ -45,6 +45,7 @@ impl From<Delivery> for proto::EmailContent {
             sent_seconds: email.sent_seconds,
             has_attachment: email.has_attachment,
             delivery_fields: bytes::Bytes::new(),
+            sent_by: String::new(),
         }
     }
 }

@@ -165,11 +165,12 @@ fn contents_are_golden() {
         sent_seconds: Some(-1),
         has_attachment: true,
         delivery_fields: "D".into(),
+        sent_by: "d".into(),
     };
     check(
         content,
         "0a030a014c0a061204080110021002180320042a01453201423a0153421f0a020102120408\
          0110021a04080310042201652a03742f73320163380740024a033c6d3e52033c693e5a033c\
-         723e62017368ffffffffffffffffff017001e2030144",
+         723e62017368ffffffffffffffffff017001e2030144aa150164",
     );
 }

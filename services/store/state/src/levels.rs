@@ -144,6 +144,8 @@ pub const SOURCE_GROUPS: u32 = 10;
 /// The level at which a message can be scheduled for more than 7 days.
 #[doc(hidden)]
 pub const LONG_DELAYS: u32 = 10;
+/// The level at which a sent copy names the delegate.
+pub(crate) const SENT_BY: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
 #[doc(hidden)]
 pub const RESTORES: u32 = 10;

@@ -74,12 +74,11 @@ pub(super) async fn needs_a_grant_and_saves_one_copy(cluster: &Cluster) -> Resul
         .ok(&format!("STATUS {sent} (MESSAGES UNSEEN)"))
         .await?;
     assert!(status.find("MESSAGES 3 UNSEEN 0").is_some(), "{status:?}");
-    // Only the owner's copy names the delegate of a send-as message.
+    // A mail client may forward the owner's copy of a send-as message, so it must not name the delegate.
     let copies = client.messages(&sent).await?;
     let mut texts = copies.iter().map(|it| String::from_utf8_lossy(it));
     let copy = texts.find(|it| it.contains("<alias@")).context("a copy")?;
-    let field = format!("\r\nX-Postino-Sent-By: {BOB}\r\n");
-    assert!(copy.contains(&field), "{copy}");
+    assert!(!copy.contains(BOB), "{copy}");
     let mut alice = Imap::login(cluster.imap()?, ALICE, PASSWORD).await?;
     let received = alice.messages("INBOX").await?;
     assert_eq!(received.len(), 4);

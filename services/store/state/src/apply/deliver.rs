@@ -17,7 +17,7 @@ use prost::Message;
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::edited::Edits;
 use super::filing::Opened;
-use super::sent_copy::{Saver, SentCopy};
+use super::sent_copy::{Saver, SentCopy, with_delegate};
 use super::spool::{queue_id, submit};
 use super::{filter, scheduling};
 use crate::levels;
@@ -196,10 +196,14 @@ impl<'a> Filing<'a> {
         if copy.take(commit, Saver::Client)?.is_some() {
             self.keep_if_held(commit, target, KeptReason::Sent)?;
         } else {
+            let (email, size) = match with_delegate(commit, &self.content, target) {
+                Some(content) => (self.put_email(commit, content, self.size)?, self.size),
+                None => self.email_for(commit, target)?,
+            };
             let message = MessageRow {
                 mod_seq: opened.next_mod_seq(),
                 system_flags: SEEN,
-                ..self.message_for(commit, target)?
+                ..message_row(commit, email, size)
             };
             let uid = commit.insert(&mut opened, &message)?;
             commit.close(&opened);

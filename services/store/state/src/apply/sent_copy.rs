@@ -7,12 +7,13 @@
 use bytes::Bytes;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{AppendCommand, SpecialUse};
+use postino_proto::store::v1::{AppendCommand, DeliverTarget, SpecialUse};
 use postino_store_db::{DbError, Family};
 use prost::Message;
 
 use super::append::{self, answer, put_mark};
 use super::commit::{Commit, Outcome};
+use crate::levels;
 use crate::model::spool::{self, AppendMarkRow};
 use crate::model::{Rows, message};
 
@@ -91,6 +92,24 @@ impl SentCopy {
         }
         Ok(())
     }
+}
+
+/// The encoded `EmailContent` with the delegate's address, if the target has one.
+pub(super) fn with_delegate(
+    commit: &Commit<'_>,
+    content: &[u8],
+    target: &DeliverTarget,
+) -> Option<Bytes> {
+    let sent_by = &target.destination.as_ref()?.sent_by;
+    if sent_by.is_empty() || commit.shard.level() < levels::SENT_BY {
+        return None;
+    }
+    let own = EmailContent {
+        sent_by: sent_by.clone(),
+        ..EmailContent::default()
+    };
+    // Concatenated protobuf messages merge.
+    Some([content, &own.encode_to_vec()].concat().into())
 }
 
 /// A delegate's APPEND. If the queue has saved the message, the answer names that copy.

@@ -31,6 +31,8 @@ const READ_AT_ONCE: u64 = 16 << 20;
 const ITEM: usize = 128;
 /// The most blobs in one Email/parse.
 const MAX_PARSED: usize = 100;
+/// The web mail property that names the delegate who sent a message. It is not in the message's bytes.
+const SENT_BY: &str = "sentBy";
 
 pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let request = Get::take(&mut arguments, &call.created)?;
@@ -41,11 +43,9 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let is_metadata = properties
         .iter()
         .all(|name| METADATA_PROPERTIES.contains(&name.as_str()));
-    let selection = Arc::new(Selection::take(
-        properties,
-        &extensions(call),
-        &mut arguments,
-    )?);
+    let mut extensions = extensions(call);
+    extensions.extend(call.uses(capability::WEBMAIL).then_some(SENT_BY));
+    let selection = Arc::new(Selection::take(properties, &extensions, &mut arguments)?);
     arguments.finish()?;
     let index = call.index().await?;
     let ids = match request.ids {
@@ -139,7 +139,7 @@ async fn contents(
             }
             let messages = join_all(reads).await;
             for (stored, message) in group.iter().zip(messages) {
-                let object = match message {
+                let mut object = match message {
                     Ok(None) => continue,
                     Ok(Some(message)) => render(message, selection).await?,
                     // Never notFound: the client would forget the email.
@@ -151,6 +151,9 @@ async fn contents(
                     }
                     Err(error) => return Err(failed(error)),
                 };
+                if selection.wants(SENT_BY) {
+                    object.insert(SENT_BY.to_owned(), json!(stored.sent_by));
+                }
                 budget.spend(&object)?;
                 contents.insert(stored.id, object);
             }

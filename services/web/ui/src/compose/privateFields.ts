@@ -12,9 +12,7 @@ export async function withoutPrivateFields(blobId: string): Promise<Uploaded> {
   const header = end < 0 ? text : text.slice(0, end + 1);
   const kept: Uint8Array<ArrayBuffer>[] = [];
   let from = 0;
-  for (const field of header.matchAll(
-    /(?<=^|\n)(?:bcc|x-draft-writer|x-postino-sent-by)[ \t]*:[^\n]*(\n[ \t][^\n]*)*\n?/gi,
-  )) {
+  for (const field of header.matchAll(/(?<=^|\n)(?:bcc|x-draft-writer)[ \t]*:[^\n]*(\n[ \t][^\n]*)*\n?/gi)) {
     kept.push(bytes.subarray(from, field.index));
     from = field.index + field[0].length;
   }

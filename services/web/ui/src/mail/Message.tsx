@@ -21,12 +21,11 @@ import { isPhone } from "../shared/theme";
 import { copyToInbox } from "../sharing";
 import { t as sharing } from "../sharing/messages";
 import { mayAddTo, mayChange } from "../sharing/rights";
-import { SentByMark } from "../sharing/SentByMark";
 import { Avatar } from "./Avatar";
 import { moveOne } from "./actions";
 import { type Content, loadContent } from "./content";
 import { ExternalMark, ExternalNotice } from "./External";
-import { displayName, isDraft, mailboxesOf, SENT_BY_PROPERTY, type Summary } from "./emails";
+import { displayName, isDraft, mailboxesOf, type Summary } from "./emails";
 import { MessageBody } from "./MessageBody";
 import { nameOf } from "./mailboxes";
 import { t } from "./messages";
@@ -91,7 +90,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
             <span class="muted truncate" dir="auto">
               {isExpanded ? withoutOverrides(sender?.email ?? "") : email.preview}
             </span>
-            {email[SENT_BY_PROPERTY] && <SentByMark emailId={email.id} />}
+            {email.sentBy && <span class="sent-by truncate">{sharing.sentBy(withoutOverrides(email.sentBy))}</span>}
           </span>
         </button>
         {isExpanded && (

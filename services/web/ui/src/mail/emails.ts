@@ -2,7 +2,6 @@ import { signal } from "@preact/signals";
 import { type Call, call, JmapError, batch as jmapBatch, ref, session } from "../jmap/client";
 import type { Address, Email, GetResponse, IdSet, Mailbox, Thread } from "../jmap/types";
 import { me } from "../shared/session";
-import { SENT_BY } from "../sharing/sentBy";
 import { mailboxOf } from "./mailboxes";
 import { t } from "./messages";
 import { withoutOverrides } from "./text";
@@ -21,10 +20,9 @@ const SUMMARY = [
   "hasAttachment",
   "messageId",
 ] as const;
-export const SENT_BY_PROPERTY = `header:${SENT_BY}` as const;
 export type Filed = Pick<Email, (typeof FILED)[number]>;
 /** Loaded only where they are shown. */
-export type Extra = Partial<Pick<Email, "cc" | "bcc" | "size">> & { [SENT_BY_PROPERTY]?: string | null };
+export type Extra = Partial<Pick<Email, "cc" | "bcc" | "size">> & { sentBy?: string | null };
 export type Summary = Pick<Email, (typeof SUMMARY)[number]> & Extra;
 
 /** The members to add (true) and to remove (false). */

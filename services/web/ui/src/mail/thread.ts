@@ -1,6 +1,7 @@
 import { computed, signal, untracked } from "@preact/signals";
+import { JmapError } from "../jmap/client";
 import { likelyCopies } from "./copies";
-import { isDraft, isUnread, SENT_BY_PROPERTY, type Summary, shownIn, withThreads } from "./emails";
+import { isDraft, isUnread, type Extra, type Summary, shownIn, withThreads } from "./emails";
 import { Feed } from "./feed";
 import { listing, type Row } from "./listing";
 import { currentMailbox, openThreadId } from "./view";
@@ -70,7 +71,12 @@ export class OpenThread extends Feed<Summary[]> {
   }
 
   protected async load(): Promise<{ data: Summary[]; state: string }> {
-    const { threads, state } = await withThreads([SENT_BY_PROPERTY], ["Thread/get", { ids: [this.id] }]);
+    const read = (...extra: (keyof Extra)[]) => withThreads(extra, ["Thread/get", { ids: [this.id] }]);
+    const { threads, state } = await read("sentBy").catch((error) => {
+      // A process of the previous release does not know the property.
+      if (!(error instanceof JmapError && error.failure.type === "invalidArguments")) throw error;
+      return read();
+    });
     return { data: threads.get(this.id) ?? [], state };
   }
 }

@@ -248,6 +248,27 @@ fn the_queue_and_the_client_save_one_sent_copy_in_either_order() {
 }
 
 #[test]
+fn the_sent_copy_names_the_delegate_from_level_10_on() {
+    let (mut bench, _) = bench();
+    let sent = bench.named(1, "Sent").unwrap();
+    for (number, level, expected) in [(11, 9, ""), (12, 10, "bob@a.test")] {
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+        let mut message = accept_command(number, &[(0, 1)], 1);
+        message.local[0].destination = Some(Destination {
+            special_use: SpecialUse::Sent.into(),
+            sent_copy: true,
+            sent_by: "bob@a.test".into(),
+            ..Default::default()
+        });
+        bench.apply_with_body(delivery(message), 100);
+        let (_, row) = bench.messages(1, sent).pop().unwrap();
+        let stored = email::find(&bench.db, bench.space, row.email).unwrap();
+        let content = EmailContent::decode(stored.unwrap().content).unwrap();
+        assert_eq!((row.size, content.sent_by.as_str()), (120, expected));
+    }
+}
+
+#[test]
 fn a_late_removal_keeps_a_newer_hint() {
     let mut bench = Bench::empty(ShardId::CONTROL);
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));

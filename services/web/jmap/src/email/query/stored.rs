@@ -38,6 +38,8 @@ pub(crate) struct Stored {
     pub(crate) record: postino_message::Email,
     /// Whether its first header fields are ours.
     pub(crate) is_delivered: bool,
+    /// The delegate who sent it, if it is the owner's sent copy.
+    pub(crate) sent_by: Option<String>,
     at: Location,
     pub(crate) start: Bytes,
 }
@@ -101,9 +103,11 @@ async fn fetch(
     while let Some(page) = pages.try_next().await? {
         let rows = page.rows.unwrap_or_default();
         found.extend(rows.iter().zip(page.emails).map(|(row, email)| {
+            let mut content = email.content.unwrap_or_default();
             Stored {
                 id: row.email,
-                record: email.content.unwrap_or_default().into(),
+                sent_by: Some(std::mem::take(&mut content.sent_by)).filter(|it| !it.is_empty()),
+                record: content.into(),
                 is_delivered: email.is_delivered,
                 at: Location {
                     mailbox,
