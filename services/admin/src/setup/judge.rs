@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use postino_net::is_public;
 use postino_routing::records::Answer;
 use postino_routing::transport::NextHop;
 use postino_routing::zone::Data;
@@ -252,28 +253,6 @@ pub(super) fn outgoing(server: &NextHop, greeting: Result<String, String>) -> Fi
              a smart host (routing.routes = [\"*=HOST:PORT\"]); if queue processes run on other \
              machines, run this there with --check",
         ),
-    }
-}
-
-/// Whether an address is one that others can reach, as far as its range says.
-pub(super) fn is_public(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(address) => {
-            let [first, second, ..] = address.octets();
-            // RFC 6598: behind a provider's translation of addresses.
-            let is_shared = first == 100 && second & 0xc0 == 64;
-            !(address.is_private()
-                || address.is_loopback()
-                || address.is_link_local()
-                || address.is_unspecified()
-                || is_shared)
-        }
-        IpAddr::V6(address) => {
-            !(address.is_loopback()
-                || address.is_unspecified()
-                || address.is_unique_local()
-                || address.is_unicast_link_local())
-        }
     }
 }
 

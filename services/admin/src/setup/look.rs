@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use futures::future::{join_all, select_ok};
 use postino_config::Duration;
+use postino_net::is_public;
 use postino_routing::dns::{Dns as _, Resolver};
 use postino_routing::records::Answer;
 use postino_routing::transport::NextHop;
@@ -15,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Site;
-use super::judge::{self, Finding, is_public};
+use super::judge::{self, Finding};
 use crate::output::harmless;
 use crate::setup::SetupArgs;
 

@@ -47,6 +47,26 @@ pub fn fields(block: &[u8]) -> Fields<'_> {
     Fields { block, at: 0 }
 }
 
+/// Removes comments and quoted strings, which can hold text that the sender chose.
+#[doc(hidden)]
+pub fn without_comments(value: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::with_capacity(value.len());
+    let (mut depth, mut is_quoted) = (0_u32, false);
+    let mut bytes = value.iter();
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' if depth == 0 => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b'(' => depth += 1,
+            b')' => depth = depth.saturating_sub(1),
+            _ if depth == 0 => kept.push(byte),
+            _ => {}
+        }
+    }
+    kept
+}
+
 /// The first field of that name.
 pub fn first_field<'a>(block: &'a [u8], name: &str) -> Option<Field<'a>> {
     fields(block).find(|field| field.is(name))

@@ -43,7 +43,7 @@ pub use date::{DateTime, format_date, parse_date};
 pub use email::{Delivery, Email, Part, PartKind, Segment, deliver, keep};
 pub use envelope::EnvelopeFields;
 pub use filter::{FieldFilter, FieldSelection, append_fields, filter_fields};
-pub use header::{Field, Fields, fields, first_field};
+pub use header::{Field, Fields, fields, first_field, without_comments};
 pub use headline::Headline;
 pub use limits::Limits;
 pub use message_id::message_ids;

@@ -41,7 +41,7 @@ pub use grpc::{
     GrpcMetrics, GrpcService, ServeError, bind_grpc, serve_grpc, serve_grpc_in_process,
 };
 pub use http::{HttpService, Readiness, serve_http};
-pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_within};
+pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_public, is_within};
 pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
 pub use listeners::{BindError, Listeners};
 pub use memory::{LetterMemory, LetterShare};

@@ -5,7 +5,8 @@
 
 use std::net::IpAddr;
 
-use postino_message::fields;
+use postino_message::{fields, without_comments};
+use postino_net::is_public;
 use postino_proto::split;
 
 use super::reported::addresses_in;
@@ -40,7 +41,8 @@ pub(super) fn has_sent(header: &[u8], config: &InboundConfig) -> bool {
             .is_some_and(|it| it.trim() == "internal")
     });
     for received in values("Received") {
-        let words = without_comments(&received).replace(';', " ");
+        let words = without_comments(received.as_bytes());
+        let words = String::from_utf8_lossy(&words).replace(';', " ");
         // The first two are "from" and a name that the client chooses.
         let clauses = words.split_ascii_whitespace().skip(2);
         let clauses: Vec<&str> = clauses.take_while(|word| *word != "for").collect();
@@ -62,27 +64,6 @@ pub(super) fn has_sent(header: &[u8], config: &InboundConfig) -> bool {
     false
 }
 
-fn without_comments(value: &str) -> String {
-    let mut depth = 0_usize;
-    let outside = value.chars().filter(|c| {
-        let was_outside = depth == 0;
-        match c {
-            '(' => depth += 1,
-            ')' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        was_outside && depth == 0
-    });
-    outside.collect()
-}
-
-fn is_public(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(it) => !(it.is_loopback() || it.is_private() || it.is_link_local()),
-        IpAddr::V6(it) => !(it.is_loopback() || it.is_unique_local() || it.is_unicast_link_local()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -100,7 +81,9 @@ mod tests {
         for (header, expected) in [
             (String::new(), false),
             (hop(near, "ESMTP"), false),
+            (hop("100.64.0.7", "ESMTP"), false),
             (hop(far, "ESMTPSA"), false),
+            (hop(far, "ESMTP (a \\) with ESMTPA b)"), true),
             (hop(far, "ESMTPS"), true),
             (hop("IPv6:2001:db8::1", "ESMTP"), true),
             (hop("127.0.0.1", "ESMTP") + &hop(far, "ESMTP"), true),

@@ -1,5 +1,7 @@
 //! The results of other checks, from the fields that ingress puts in front of a message.
 
+use postino_message::without_comments;
+
 use super::token::{Place, Tokens};
 use crate::section::Section;
 
@@ -42,23 +44,4 @@ fn pairs(list: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
             .next()?;
         Some((name.trim_ascii(), word))
     })
-}
-
-/// Removes comments and quoted strings, which can hold text that the sender chose.
-fn without_comments(value: &[u8]) -> Vec<u8> {
-    let mut kept = Vec::with_capacity(value.len());
-    let (mut depth, mut is_quoted) = (0_u32, false);
-    let mut bytes = value.iter();
-    while let Some(&byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' if depth == 0 => is_quoted = !is_quoted,
-            _ if is_quoted => {}
-            b'(' => depth += 1,
-            b')' => depth = depth.saturating_sub(1),
-            _ if depth == 0 => kept.push(byte),
-            _ => {}
-        }
-    }
-    kept
 }
