@@ -11,6 +11,8 @@ pub enum ChildKind {
     Journal,
     /// The message was scheduled for longer than the deduplication records of its id may last.
     Scheduled,
+    /// The old server of a split domain has not taken the message, so the account gets it here.
+    Reclaimed,
 }
 
 impl ChildKind {
@@ -21,6 +23,7 @@ impl ChildKind {
             Self::Released => "released from the quarantine; queued as ",
             Self::Journal => "journal report queued as ",
             Self::Scheduled => "the scheduled time has come; queued as ",
+            Self::Reclaimed => "not taken by the old server; queued as ",
         }
     }
 
@@ -28,7 +31,14 @@ impl ChildKind {
     pub fn named_by<'a>(reply: &'a str, remote: &str) -> Option<(Self, &'a str)> {
         let text = reply.strip_prefix("250 2.0.0 ");
         let text = text.filter(|_| remote.is_empty())?;
-        let mut kinds = [Self::Edited, Self::Released, Self::Journal, Self::Scheduled].into_iter();
+        let mut kinds = [
+            Self::Edited,
+            Self::Released,
+            Self::Journal,
+            Self::Scheduled,
+            Self::Reclaimed,
+        ]
+        .into_iter();
         kinds.find_map(|kind| Some((kind, text.strip_prefix(kind.text())?)))
     }
 }

@@ -37,6 +37,7 @@ mod overdue;
 pub mod peers;
 pub mod ports;
 mod proxy;
+mod reclaim;
 mod record;
 mod remote;
 pub mod rendezvous;

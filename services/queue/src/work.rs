@@ -25,6 +25,7 @@ use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
+use crate::reclaim;
 use crate::record::{all_legal, history, is_reported, outcome_of, worst};
 use crate::remote::{Prefetched, Remote};
 use crate::resubmit::resubmit;
@@ -162,7 +163,15 @@ impl Desk {
                 Group::Treated { recipients } => {
                     Box::pin(self.treat(job.id, job.letter, recipients)).await
                 }
-                group => (self.attempt(job, group).await, None),
+                group => {
+                    let mut end = self.attempt(job, group).await;
+                    let mut child = None;
+                    if reclaim::applies(job.letter, group) {
+                        let parent = self.parent(job.id, job.letter);
+                        child = Box::pin(self.reclaim(parent, group.recipients(), &mut end)).await;
+                    }
+                    (end, child)
+                }
             };
             let now = now_ms();
             if let Some(expired) = expired(&self.schedule, job.letter, &group, &end, now) {

@@ -14,7 +14,7 @@ pub(super) fn origin(child: &Envelope) -> String {
             rule.full_name()
         ),
         None => format!(
-            "made from {parent} by a rule, by a release from the quarantine, or at its scheduled time"
+            "made from {parent} by a rule, by split delivery, by a release from the quarantine, or at its scheduled time"
         ),
     }
 }
@@ -29,6 +29,9 @@ pub(super) fn ended(envelope: &Envelope, recipient: u32, end: &AttemptEnd) -> Op
             ChildKind::Edited => "queued with changes".to_owned(),
             ChildKind::Released => "queued after its release".to_owned(),
             ChildKind::Scheduled => "queued at its scheduled time".to_owned(),
+            ChildKind::Reclaimed => {
+                "not taken by the old server; queued for the mailbox".to_owned()
+            }
             ChildKind::Journal => format!("journalled by the rule {rule}"),
         });
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
 use postino_proto::routing::v1::{Hop, Host, Route, TlsLevel};
+use postino_proto::split::means_unknown;
 use postino_smtp::client::Capabilities;
 use postino_smtp::{ReplyError, ReplyParser};
 use postino_types::{EmailAddress, Reply};
@@ -152,18 +153,12 @@ fn positive(reply: Reply) -> Result<Reply, CalloutError> {
     }
 }
 
-/// What the reply to `RCPT` says of the recipient (RFC 3463 section 3). A refusal of the callout's
-/// client or sender, or a full mailbox, does not say that it is unknown.
+/// What the reply to `RCPT` says of the recipient.
 fn finding(reply: &Reply) -> Finding {
     let status = reply.status().map(|status| status.to_string());
-    let status = status.unwrap_or_default();
-    let is_about_other = ["5.3.", "5.5.", "5.7."]
-        .iter()
-        .any(|s| status.starts_with(s))
-        || ["5.1.7", "5.1.8", "5.2.2"].contains(&status.as_str());
     match reply.code() {
         200..300 => Finding::Exists,
-        550 | 551 | 553 if !is_about_other => Finding::Unknown,
+        code if means_unknown(code, &status.unwrap_or_default()) => Finding::Unknown,
         _ => Finding::Deferred,
     }
 }

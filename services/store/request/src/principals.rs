@@ -26,6 +26,7 @@ pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<PrincipalE
             shared: account.shared,
             room: account.room,
             without_address: false,
+            waits: !account.old_address.is_empty(),
         }));
     }
     Ok(groups::find(rows, space, id)?.map(|group| PrincipalEntry {

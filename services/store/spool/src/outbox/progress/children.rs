@@ -31,9 +31,7 @@ impl Known {
         let mut children: BTreeMap<String, Vec<u32>> = BTreeMap::new();
         for (index, state) in &self.states {
             let named = ChildKind::named_by(&state.last_reply, &state.last_remote);
-            if let Some((ChildKind::Edited | ChildKind::Released | ChildKind::Scheduled, id)) =
-                named
-            {
+            if let Some((_, id)) = named.filter(|(kind, _)| *kind != ChildKind::Journal) {
                 children.entry(id.to_owned()).or_default().push(*index);
             }
         }

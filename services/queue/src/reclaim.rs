@@ -1,0 +1,178 @@
+//! Takes back an account's mail that the old server of a split domain has not taken (decisions/split-delivery.md).
+//!
+//! The account has been switched since the message was accepted, or the old server does not know it. Such
+//! recipients move to a child message for their mailboxes.
+
+use postino_message::rewrite::HeaderEdits;
+use postino_proto::child::ChildKind;
+use postino_proto::mail::v1::{Envelope, LocalTarget};
+use postino_proto::split::means_unknown;
+use postino_proto::store::v1::{Letter, NewLetter, PrincipalEntry};
+use postino_types::{EnhancedStatus, Reply};
+
+use crate::derived::Parent;
+use crate::group::{Group, GroupEnd, recipient};
+use crate::outcome::{Attempted, Outcome};
+use crate::ports::CallError;
+use crate::resubmit::resolved;
+use crate::treatment::{Treated, child_envelope, queue_child};
+use crate::work::Desk;
+
+/// Whether the group goes to an old server, and has an account among its recipients.
+pub(crate) fn applies(letter: &Letter, group: &Group) -> bool {
+    let mut indexes = group.recipients().iter();
+    matches!(group, Group::Remote { .. }) && indexes.any(|it| account(letter, *it).is_some())
+}
+
+fn account(letter: &Letter, index: u32) -> Option<u64> {
+    recipient(letter, index)?.principal()
+}
+
+/// Whether the mailbox gets a message that has failed like this; `None`: no attempt was made.
+fn belongs_here(account: &PrincipalEntry, failure: Option<&Attempted>) -> bool {
+    let is_unknown = |it: &Attempted| {
+        let mut words = it.reply.split_whitespace();
+        let code = words.next().and_then(|code| code.parse().ok());
+        !it.remote.is_empty() && means_unknown(code.unwrap_or(0), words.next().unwrap_or(""))
+    };
+    !account.waits || failure.is_some_and(is_unknown)
+}
+
+fn result_of(end: &GroupEnd, index: u32) -> Option<&Attempted> {
+    end.results.iter().find(|it| it.recipient == index)
+}
+
+impl Desk {
+    /// Replaces the results of the recipients that move to the returned child.
+    pub(crate) async fn reclaim(
+        &self,
+        parent: Parent<'_>,
+        indexes: &[u32],
+        end: &mut GroupEnd,
+    ) -> Option<NewLetter> {
+        let is_open =
+            |index: &u32| result_of(end, *index).is_none_or(|it| it.outcome != Outcome::Delivered);
+        let open = indexes.iter().copied().filter(is_open);
+        let open = open.filter_map(|index| Some((index, account(parent.letter, index)?)));
+        let open: Vec<(u32, u64)> = open.collect();
+        if open.is_empty() {
+            return None;
+        }
+        let (results, child) = match self.for_mailboxes(parent, &open, end).await {
+            Ok(treated) => treated,
+            Err(error) => {
+                tracing::debug!(queue_id = %parent.id, %error, "mail for an old server cannot be reclaimed yet");
+                (deferrals(&open, end), None)
+            }
+        };
+        let is_replaced = |index: u32| results.iter().any(|it| it.recipient == index);
+        end.results.retain(|it| !is_replaced(it.recipient));
+        end.results.extend(results);
+        if indexes.iter().all(|index| end.tried(*index)) {
+            end.postponed = None;
+        }
+        child
+    }
+
+    /// `open` has the index and the account of each recipient that the old server has not taken.
+    async fn for_mailboxes(
+        &self,
+        parent: Parent<'_>,
+        open: &[(u32, u64)],
+        end: &GroupEnd,
+    ) -> Result<Treated, CallError> {
+        let (Some(client), Some(envelope)) = (self.store.directory(), &parent.letter.envelope)
+        else {
+            return Ok((Vec::new(), None));
+        };
+        let ids: Vec<u64> = open.iter().map(|(_, id)| *id).collect();
+        let found = client.cached_principals(&ids).await?;
+        let (mut indexes, mut mailboxes) = (Vec::new(), Vec::new());
+        for (&(index, account), entry) in open.iter().zip(found) {
+            if let Some(entry) = entry.filter(|it| belongs_here(it, result_of(end, index))) {
+                let shard = entry.shard;
+                indexes.push(index);
+                mailboxes.push(LocalTarget { account, shard });
+            }
+        }
+        if indexes.is_empty() {
+            return Ok((Vec::new(), None));
+        }
+        let mut child = child_envelope(parent.id, envelope, &indexes);
+        let mut recipients = std::mem::take(&mut child.recipients);
+        for (target, mailbox) in recipients.iter_mut().zip(mailboxes) {
+            (target.local, target.split) = (Some(mailbox), None);
+        }
+        let child = Envelope {
+            child_of: parent.id.to_string(),
+            ..resolved(child, recipients)
+        };
+        let no_edits = HeaderEdits::default();
+        let content = self.spooled(parent).edited_locally(&no_edits).await?;
+        queue_child(parent, &indexes, ChildKind::Reclaimed, child, content)
+    }
+}
+
+/// No recipient bounces while it is unknown whether its mailbox would take the message.
+fn deferrals(open: &[(u32, u64)], end: &GroupEnd) -> Vec<Attempted> {
+    let text = "the old server has refused the recipient, and the store does not answer";
+    let reply = Reply::new(451, EnhancedStatus::temporary(3, 0), text);
+    let results = open.iter().filter_map(|(index, _)| result_of(end, *index));
+    let refused = results.filter(|it| it.outcome == Outcome::Permanent);
+    refused
+        .map(|it| Attempted::ours(it.recipient, &reply))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(recipient: u32, outcome: Outcome, reply: &str) -> Attempted {
+        Attempted {
+            recipient,
+            outcome,
+            reply: reply.to_owned(),
+            remote: "old.test".to_owned(),
+        }
+    }
+
+    #[test]
+    fn a_waiting_account_gets_only_what_the_old_server_has_no_mailbox_for() {
+        let account = |waits| PrincipalEntry {
+            waits,
+            ..PrincipalEntry::default()
+        };
+        for (outcome, reply, expected) in [
+            (Outcome::Permanent, "550 5.1.1 User unknown", true),
+            (Outcome::Permanent, "550 Unrouteable address", true),
+            (Outcome::Permanent, "550 5.7.1 Spam", false),
+            (Outcome::Permanent, "552 5.2.2 Mailbox full", false),
+            (Outcome::Temporary, "450 4.1.1 Unverified address", false),
+        ] {
+            let failure = failure(0, outcome, reply);
+            assert_eq!(
+                belongs_here(&account(true), Some(&failure)),
+                expected,
+                "{reply}"
+            );
+            assert!(belongs_here(&account(false), Some(&failure)), "{reply}");
+        }
+        let ours = Attempted::ours(0, &Reply::plain(550, "cannot be converted"));
+        assert!(!belongs_here(&account(true), Some(&ours)));
+        assert!(!belongs_here(&account(true), None));
+        assert!(belongs_here(&account(false), None));
+    }
+
+    #[test]
+    fn no_account_bounces_while_the_directory_is_unavailable() {
+        let end = GroupEnd::results(vec![
+            failure(0, Outcome::Permanent, "550 5.1.1 An account"),
+            failure(1, Outcome::Permanent, "550 5.1.1 No account"),
+            failure(2, Outcome::Temporary, "451 4.3.0 Later"),
+        ]);
+        let deferred = deferrals(&[(0, 7), (2, 8), (3, 9)], &end);
+        let deferred = Vec::from_iter(deferred.iter().map(|it| (it.recipient, it.outcome)));
+        assert_eq!(deferred, [(0, Outcome::Temporary)]);
+    }
+}
