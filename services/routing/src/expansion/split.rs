@@ -30,7 +30,7 @@ impl Expansion<'_> {
         leg.map(|leg| self.pass(open, &address, leg)).is_some()
     }
 
-    /// Passes on the mail of an address that nobody has here.
+    /// Passes on the mail of an address that nobody has here, unless the old server has refused it too.
     pub(super) fn pass_unknown(&mut self, open: &Open) -> bool {
         let Some(split) = self.split.as_ref().filter(|_| is_plain(&open.address)) else {
             return false;
@@ -40,6 +40,9 @@ impl Expansion<'_> {
         let Ok(address) = format!("{local}@{}", split.domain).parse::<EmailAddress>() else {
             return false;
         };
+        if self.returned == address.folded() {
+            return false;
+        }
         let leg = self.leg(&address, 0);
         leg.map(|leg| self.pass(open, &address, leg)).is_some()
     }

@@ -428,3 +428,40 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn an_address_that_the_old_server_refuses_is_a_dead_target() {
+    let directory = directory()
+        .forward("bob@example.org", &["gone@example.org"], true)
+        .alias("postmaster@example.org", &["gone@example.org"]);
+    let rules = rules();
+    let resolve = |to: &str, returned: &str| {
+        let mut expansion = Expansion::new(&rules, &to.parse().expect("valid"), Relay::Denied);
+        returned.clone_into(&mut expansion.returned);
+        loop {
+            match expansion.step() {
+                Step::Lookup(address) => expansion.answer(LookupResponse {
+                    split: Some(SplitDomain {
+                        domain: "example.org".into(),
+                        key: "key".into(),
+                    }),
+                    ..directory.lookup(&address)
+                }),
+                Step::Refused(reply) => return reply.code().to_string(),
+                Step::Targets(targets) => {
+                    return String::from_iter(targets.into_iter().map(|it| it.address));
+                }
+            }
+        }
+    };
+    let gone = "gone@example.org";
+    for (to, expected) in [
+        ("bob@example.org", "bob@example.org"),
+        ("postmaster@example.org", "alice@example.org"),
+        ("dead@example.org", "550"),
+        (gone, "550"),
+    ] {
+        assert_eq!(resolve(to, ""), gone, "{to}");
+        assert_eq!(resolve(to, gone), expected, "{to}");
+    }
+}

@@ -88,23 +88,13 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             return Ok(expanded);
         };
         let finding = Box::pin(self.find_at_old_server(recipient, &address, source)).await;
-        let is_ours = match (&finding, recipient) {
-            _ if leg.account != 0 => true,
-            (Finding::Unknown, Recipient::Address(named)) if named.local() == address.local() => {
-                self.directory.plus_form(named).await?.is_some()
-            }
-            _ => false,
-        };
         let refusal = match finding {
-            Finding::Unknown if is_ours => {
+            // A mailbox may take the message instead.
+            Finding::Unknown => {
                 let folded = address.folded();
                 let returned = folded.as_str();
                 let source = Source { returned, ..source };
                 return Box::pin(self.expand_or_reverse(recipient, relay, sender, source)).await;
-            }
-            Finding::Unknown => {
-                let status = EnhancedStatus::permanent(1, 1);
-                Some(Reply::new(550, status, "no such user here"))
             }
             // The queue waits for the old server where a bounce cannot be backscatter.
             _ if leg.account != 0 || relay == Relay::Allowed => None,
