@@ -36,7 +36,7 @@ pub(super) fn ended(envelope: &Envelope, recipient: u32, end: &AttemptEnd) -> Op
         });
     }
     match (treatment?.kind(), end.status()) {
-        (TreatmentKind::Bounce, RecipientStatus::Bounced) => {
+        (TreatmentKind::Bounce, RecipientStatus::Bounced) if !rule.is_empty() => {
             Some(format!("rejected by the rule {rule}"))
         }
         (TreatmentKind::Drop, RecipientStatus::Bounced) => {

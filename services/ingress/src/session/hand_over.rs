@@ -98,7 +98,8 @@ impl Session {
             None => self.check_from(transaction, &structure).await?,
         };
         let assessment = self.assess(&structure, &outcome, authorship);
-        self.review_handover(transaction, &structure, &outcome, &assessment.author)
+        let refused = self
+            .review_handover(transaction, &structure, &outcome, &assessment.author)
             .await?;
         if !outcome.envelope_changes.is_empty() || !transaction.forwarded.is_empty() {
             let changes = &outcome.envelope_changes;
@@ -154,6 +155,7 @@ impl Session {
             whole: (letter.sent == 0).then_some([&header[..], &letter.pending[..]]),
         };
         self.apply_rules(transaction, arrival).await?;
+        transaction.bounce(refused);
         // If no byte has gone to the store, the header can still lead the chunks.
         let kept = (letter.sent == 0).then(|| {
             let whole = Bytes::from([&std::mem::take(&mut header)[..], &letter.pending].concat());

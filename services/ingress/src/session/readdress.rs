@@ -18,6 +18,12 @@ use super::{Session, unavailable};
 /// After this time without an answer about block lists, the message is forwarded.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A recipient that was accepted at `RCPT`, and is refused at the end of data.
+pub(super) struct Refused {
+    pub(super) target: Target,
+    pub(super) reply: Reply,
+}
+
 impl Session {
     /// Changes the envelope. It has no targets afterwards if milters have removed every recipient.
     pub(super) async fn readdress(
@@ -43,7 +49,9 @@ impl Session {
             // Several recipients may share a target, so all that remain are resolved again.
             let resolved = self.resolve_again(transaction, kept, author).await;
             // The directory has changed since RCPT. At the next attempt the client learns how.
-            resolved.map_err(|_| unavailable())?;
+            if !resolved.is_ok_and(|refused| refused.is_empty()) {
+                return Err(unavailable());
+            }
         }
         let mut refusal = None;
         for recipient in added {
@@ -64,21 +72,37 @@ impl Session {
             .map_or(Ok(()), Err)
     }
 
-    /// Replaces the transaction's recipients, and keeps their DSN options.
+    /// Replaces the transaction's recipients, and keeps their DSN options. Returns those that are now refused
+    /// permanently.
     pub(super) async fn resolve_again(
         &self,
         transaction: &mut Transaction,
         recipients: Vec<String>,
         author: &str,
-    ) -> Result<(), Reply> {
+    ) -> Result<Vec<Refused>, Reply> {
         let options = options_of(&transaction.targets);
+        let mut refused = Vec::new();
         transaction.clear_recipients();
         for recipient in recipients {
             let given = options.get(&recipient).cloned().unwrap_or_default();
-            let request = request(recipient, self.relaying_account(), author);
-            self.add_recipient(transaction, request, &given).await?;
+            let request = request(recipient.clone(), self.relaying_account(), author);
+            match self.add_recipient(transaction, request, &given).await {
+                Ok(()) => {}
+                Err(reply) if reply.code() < 500 => return Err(reply),
+                Err(reply) => {
+                    let mut target = Target {
+                        address: recipient.clone(),
+                        original: recipient,
+                        ..Target::default()
+                    };
+                    transaction
+                        .options
+                        .apply(&given, std::slice::from_mut(&mut target));
+                    refused.push(Refused { target, reply });
+                }
+            }
         }
-        Ok(())
+        Ok(refused)
     }
 
     /// Whether an account that forwards the mail of one of these recipients has blocked the author.
