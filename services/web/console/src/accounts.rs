@@ -40,6 +40,9 @@ pub(crate) struct Account {
     /// It is on legal hold. Left out if false, and for a domain administrator.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     held: bool,
+    /// Its mail goes to the old server of a split domain. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    waiting: bool,
     /// The shard that stores its mail.
     shard: u32,
     quota: Amount,
@@ -136,6 +139,7 @@ pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account
         room: entry.room,
         disabled: entry.disabled,
         held: entry.held,
+        waiting: !entry.old_address.is_empty(),
         shard: entry.shard,
         quota: Amount {
             bytes: entry.quota_octets,

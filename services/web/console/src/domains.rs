@@ -35,6 +35,9 @@ pub(crate) struct DomainDetails {
     /// Absent if the domain has no limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     limits: Option<LimitedDomain>,
+    /// Split delivery is on. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    split: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -226,6 +229,7 @@ pub(crate) async fn get_domain(Admin(admin): Admin, Named(name): Named) -> Reply
         aliases: details.aliases,
         keys: converted(details.keys),
         limits: details.limits.and_then(domain_limits::described),
+        split: details.split,
     }))
 }
 

@@ -28,6 +28,8 @@ export interface components {
             shared?: boolean;
             state: components["schemas"]["AccountState"];
             usage?: components["schemas"]["Amount"] | null;
+            /** @description Its mail goes to the old server of a split domain. Left out if false. */
+            waiting?: boolean;
         };
         AccountDetails: components["schemas"]["Account"] & {
             /** @description Addresses that lead to this account alone, including those of domain aliases. */
@@ -431,6 +433,8 @@ export interface components {
             aliases: number;
             keys: components["schemas"]["DkimKey"][];
             limits?: components["schemas"]["LimitedDomain"] | null;
+            /** @description Split delivery is on. Left out if false. */
+            split?: boolean;
         };
         /** @description 0 is no limit. */
         DomainLimits: {

@@ -18,7 +18,7 @@ use postino_store_identity::administrators::Scope;
 use postino_store_request::lookup::{self, account_entry};
 use postino_store_request::names::{Folded, address, alias_address, domain};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, decode, groups, names};
+use postino_store_state::model::{Flow, Rows, decode, groups, names, split};
 use tonic::Status;
 
 use super::targets::{self, Targets};
@@ -241,6 +241,9 @@ impl Session {
             visited.map_err(broken)?;
             let row = snapshot.row::<DomainRow>(Family::Directory, directory::domain(space, &name));
             let row = row.map_err(broken)?.unwrap_or_default();
+            details.split = split::find(snapshot, space, &name)
+                .map_err(broken)?
+                .is_some();
             details.domain = Some(domain_entry(&scope, name, row));
             Ok(details)
         });
