@@ -3,15 +3,18 @@
 use std::fs;
 
 use anyhow::Result;
+use postino_tests::imap::Imap;
 use postino_tests::smtp::{self, Smtp};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD};
 use serde_json::Value;
 
-use super::{ALL, Move, NAMESAKE, OUTSIDER, STAYER, message, subjects};
+use super::{ALL, Move, NAMESAKE, OUTSIDER, STAYER, inbox, message, subjects};
 
 const WAITING: &str = "u0@split.test";
 const MOVED: &str = "u1@split.test";
+/// Waits, and is unknown to the old server.
+const NEW: &str = "new@split.test";
 
 impl Move {
     async fn rcpt(&self, recipient: &str) -> Result<u16> {
@@ -62,15 +65,22 @@ async fn set_up(both: &Move) -> Result<()> {
     let checked = both.command("domain split split.test").await?;
     assert!(checked.text().contains("is on"), "{}", checked.text());
     assert_eq!(checked.stderr, "");
-    both.done(&format!("account import {}", both.file("accounts.txt")))
-        .await?;
+    let accounts = both.file("accounts.txt");
+    let lines = fs::read_to_string(&accounts)?;
+    let new = lines
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .replace(WAITING, NEW);
+    fs::write(&accounts, format!("{lines}{new}\n"))?;
+    both.done(&format!("account import {accounts}")).await?;
     let added = both.command("account add hire@split.test --shared").await?;
     assert!(added.stderr.contains("waits"), "{}", added.stderr);
     for line in [
         "domain add in.split.test",
         "domain alias add in.split.test split.test",
         "alias add info@split.test u0@split.test stayer@split.test",
-        "group add all@split.test u0@split.test u1@split.test stayer@split.test",
+        "group add all@split.test u0@split.test u1@split.test stayer@split.test new@split.test",
         "rule add external --tag [External]",
         "rule add no-forwarding --forwarded --reject",
     ] {
@@ -146,6 +156,8 @@ async fn mail_reaches_the_old_server(both: &Move) -> Result<()> {
         [direct, "colleague", "group"]
     );
     assert_eq!(both.here(WAITING).await?, [""; 0]);
+    assert_eq!(subjects(&both.here(NEW).await?), ["colleague", "group"]);
+    assert_eq!(both.here(ALICE).await?, [""; 0]);
     let trace = both.done(&format!("trace {id}")).await?;
     assert!(trace.contains("to the old server"), "{trace}");
     Ok(())
@@ -156,6 +168,17 @@ async fn outsiders_stay_outside(both: &Move) -> Result<()> {
     let forged = [hop.as_bytes(), &message(STAYER, "forged")].concat();
     let mut old = both.as_old_server().await?;
     assert_eq!(old.transaction(STAYER, &[ALL], &forged).await?.code, 550);
+    // Beside another recipient, only the group bounces.
+    let both_named = old.transaction(STAYER, &[ALL, MOVED], &forged).await?;
+    assert_eq!(both_named.code, 250);
+    both.until_quiet().await?;
+    let is_dsn = |it: &&String| it.contains(&format!("Final-Recipient: rfc822; {ALL}"));
+    let copies = both.there(STAYER).await?;
+    assert_eq!(copies.iter().filter(is_dsn).count(), 1, "{copies:?}");
+    assert_eq!(both.here(NEW).await?.len(), 2);
+    let mut moved = Imap::login(both.site.cluster.imap()?, MOVED, PASSWORD).await?;
+    let count = moved.messages("INBOX").await?.len() + moved.messages("Junk").await?.len();
+    assert_eq!(count, 4);
     Ok(())
 }
 
@@ -240,7 +263,7 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
         port,
         ALICE,
         PASSWORD,
-        &["u55@split.test"],
+        &["u55@split.test", WAITING],
         &message(ALICE, "later"),
     )
     .await?;
@@ -248,5 +271,14 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
         let shown = site.run(&["queue", "show", &id]).await.ok()?;
         shown.contains("cannot connect").then_some(())
     };
-    until("the message is deferred", seconds(30), deferred).await
+    until("the message is deferred", seconds(30), deferred).await?;
+
+    // A switch brings the account's deferred mail here.
+    site.run(&["account", "switch", WAITING]).await?;
+    site.run(&["queue", "retry", &id]).await?;
+    let arrived = async || {
+        let messages = inbox(site.cluster.imap().ok()?, WAITING).await.ok()?;
+        subjects(&messages).contains(&"later").then_some(())
+    };
+    until("the message is delivered here", seconds(30), arrived).await
 }
