@@ -13,6 +13,7 @@ pub mod continuation;
 pub mod continuity;
 #[doc(hidden)]
 pub mod default_alarm;
+mod description;
 #[doc(hidden)]
 pub mod identity;
 mod incoming;

@@ -11,7 +11,7 @@ use postino_calendar::{Component, Property, Time, Zone, Zones};
 
 use crate::compare::Side;
 use crate::meeting::Meeting;
-use crate::{Answer, Message, Method, party};
+use crate::{Answer, Message, Method, description, party};
 
 /// Characters of user text in a header or a line of the summary.
 const MAX_LINE: usize = 200;
@@ -134,13 +134,14 @@ impl Message {
                     .join(", "),
             )
         };
+        let text = item.text("DESCRIPTION").filter(|_| is_request);
         let rows = [
             ("When: ", self.when(item)),
             ("Repeats: ", self.frequency(item)),
             ("Where: ", item.text("LOCATION").map(|it| line(&it))),
             ("Organiser: ", people("ORGANIZER")),
             ("Attendees: ", people("ATTENDEE").filter(|_| is_request)),
-            ("\n", item.text("DESCRIPTION").filter(|_| is_request)),
+            ("\n", text.map(description::plain)),
         ];
         let row = |(label, value): (&str, Option<String>)| {
             Some(format!("{label}{}\n", value.filter(|it| !it.is_empty())?))

@@ -43,6 +43,17 @@ fn the_text_describes_the_meeting_and_user_text_stays_text() {
 }
 
 #[test]
+fn only_the_calendar_part_has_the_html_of_a_description() {
+    let html = "DESCRIPTION:<b>One</b><br>Two";
+    let sent = Person::new(ALICE).put(calendar("", &format!("{WEEKLY}\n{html}")));
+    let raw = sent[0].to_mail(HEADERS);
+    let mail = MessageParser::new().parse(&raw).expect("an email");
+    let text = mail.body_text(0).expect("a text").replace('\r', "");
+    assert!(text.ends_with("\n\nOne\nTwo\n"), "{text}");
+    assert!(String::from_utf8_lossy(mail.parts[2].contents()).contains(html));
+}
+
+#[test]
 fn the_text_names_the_last_day_of_a_series() {
     for (until, day) in [
         ("20300121T085959Z", "Sunday, 20"),
