@@ -12,7 +12,7 @@ use postino_proto::store::v1::{ChangeCollectionsRequest, IncomingItip, ObjectSum
 
 use crate::content::check_size;
 use crate::destination::{changes, commit, retry};
-use crate::privacy::reveals;
+use crate::private_mail::reveals;
 use crate::reception::Reception;
 use crate::{Error, Home, User, compute, conflicts, now};
 
@@ -51,6 +51,12 @@ impl Processed {
 pub async fn process(store: &StoreClient, incoming: IncomingItip) -> Result<Processed, Error> {
     // No person acts, so the user has no address.
     let home = User::new(store.clone(), incoming.account.ok_or(Error::NotFound)?, "").home();
+    match home.replace_private_mail(&incoming).await {
+        Err(error) if error.is_temporary() => return Err(error),
+        // The account has been removed.
+        Ok(()) | Err(Error::NotFound) => {}
+        Err(error) => tracing::info!(%error, "a room's private email was not replaced by a notice"),
+    }
     let pending = Pending { home, incoming };
     match pending.apply().await {
         Err(error) if !matches!(error, Error::Store(_) | Error::Contended) => {
@@ -84,12 +90,7 @@ impl Pending {
             name: format!("{}-{}.ics", self.incoming.queue_id, self.incoming.key),
             ..item
         };
-        let processed = retry(|| Box::pin(self.attempt(&message, &item))).await?;
-        // Only now, so that a message which the room neither applies nor answers stays.
-        if let Err(error) = self.home.discard_private_mail(&self.incoming).await {
-            tracing::debug!(%error, "the email's privacy cannot be checked");
-        }
-        Ok(processed)
+        retry(|| Box::pin(self.attempt(&message, &item))).await
     }
 
     async fn attempt(&self, message: &Arc<Incoming>, item: &PutObject) -> Result<Processed, Error> {

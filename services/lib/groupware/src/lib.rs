@@ -31,6 +31,7 @@ mod parties;
 mod placement;
 mod preferences;
 mod privacy;
+mod private_mail;
 mod published;
 mod reception;
 mod refresh;

@@ -7,9 +7,7 @@ use postino_client::StoreClient;
 use postino_itip::Message;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{
-    Collection, CollectionKind, CollectionObject, EmailUpdate, IncomingItip, UpdateEmailsRequest,
-};
+use postino_proto::store::v1::{Collection, CollectionKind, CollectionObject};
 
 use crate::{Error, Home, Owner, compute};
 
@@ -60,30 +58,6 @@ pub fn is_read_only(collection: &Collection) -> bool {
 }
 
 impl Home {
-    /// Deletes a room's email that has the details of a private meeting. It came through a group, or from a
-    /// mail client or another server.
-    pub(crate) async fn discard_private_mail(&self, incoming: &IncomingItip) -> Result<(), Error> {
-        if incoming.email == 0 || !self.owner().await?.room {
-            return Ok(());
-        }
-        let data = incoming.calendar.clone();
-        if !compute(move || Ok(reveals(&Component::parse(&data)?))).await? {
-            return Ok(());
-        }
-        let destroy = EmailUpdate {
-            email: incoming.email,
-            destroy: true,
-            ..EmailUpdate::default()
-        };
-        let request = UpdateEmailsRequest {
-            account: Some(self.account()),
-            if_mod_seq: None,
-            updates: vec![destroy],
-        };
-        self.access.store.update_emails(request).await?;
-        Ok(())
-    }
-
     /// Removes the alarms from the objects of read-only calendars. A writer keeps them, since their next
     /// change would remove the owner's. `collection` is that of all objects, if it is known.
     pub(crate) async fn silence(
@@ -126,16 +100,6 @@ impl Home {
         })
         .await
     }
-}
-
-/// Whether a scheduling message has the details of a private meeting.
-pub(crate) fn reveals(calendar: &Component) -> bool {
-    let mut properties = calendar.items().flat_map(|it| &it.properties);
-    // An attached file or a ticket is ordinary mail, of which no other copy would remain.
-    calendar.property("METHOD").is_some()
-        && !calendar.has_value("METHOD", "PUBLISH")
-        && postino_calendar::is_private(calendar)
-        && properties.any(|it| matches!(it.name.as_str(), "SUMMARY" | "DESCRIPTION" | "LOCATION"))
 }
 
 fn has_alarm(object: &CollectionObject) -> bool {

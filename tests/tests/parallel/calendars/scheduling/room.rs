@@ -72,6 +72,10 @@ pub(super) async fn it_answers_by_conflicts(site: &Site) -> Result<()> {
 async fn its_mail_has_no_private_title(site: &Site) -> Result<()> {
     let foreign = with(&meeting("clinic", "0109T10", CARLA, ROOM), "CLASS:PRIVATE");
     outside::deliver(site, CARLA, ROOM, "REQUEST", &foreign).await?;
+    // The room processes neither an unconfirmed sender's message nor an unreadable one.
+    outside::deliver(site, "eve@plain.test", ROOM, "REQUEST", &foreign).await?;
+    let unreadable = with(&foreign, "DTEND 2091");
+    outside::deliver(site, CARLA, ROOM, "REQUEST", &unreadable).await?;
     let jmap = site.jmap(ALICE).await?;
     let accounts = jmap.session["accounts"].as_object().context("accounts")?;
     let room = accounts
@@ -91,9 +95,14 @@ async fn its_mail_has_no_private_title(site: &Site) -> Result<()> {
                 .ok()?;
             all += &file.text();
         }
-        Some(all).filter(|it| !it.contains("About clinic"))
+        Some(all).filter(|it| it.matches("Subject: Message about a private event").count() == 3)
     };
-    let all = until("the deletion of Carla's mail", seconds(60), all_mail).await?;
+    let all = until("three notices", seconds(60), all_mail).await?;
+    assert!(!all.contains("clinic"), "{all}");
+    assert!(
+        all.contains("Sender: eve@plain.test (not confirmed)"),
+        "{all}"
+    );
     assert!(
         all.contains("About mondays") && all.contains("UID:single"),
         "{all}"
