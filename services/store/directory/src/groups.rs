@@ -50,7 +50,8 @@ impl GroupReads for DirectoryReader {
         let found = self.shards.read(&control, move |rows, space| {
             reach::accounts(rows, space, request.group, request.sender).map_err(broken)
         });
-        found.await.map(Response::new)
+        let addresses = found.await?;
+        Ok(Response::new(ReadReachedAccountsResponse { addresses }))
     }
 
     async fn search_principals(

@@ -28,7 +28,7 @@ pub(crate) async fn conflicts(call: &Call, mut arguments: Arguments) -> Outcome 
     let period = Period::new(start, end.min(start + CHECKED + 86_400));
     let found = free_busy::read(&call.user(), &emails, period, uid.as_deref(), &zone).await?;
     let list = found.iter().map(|times| {
-        let Some(busy) = &times.busy else {
+        let Some(busy) = times else {
             return Value::Null;
         };
         let taken: Vec<_> = dates.iter().filter(|it| is_taken(busy, **it)).collect();

@@ -3,7 +3,7 @@
 use postino_calendar::{Period, Zone};
 use postino_groupware::{Availability, User};
 use postino_jmap::{Arguments, MethodError};
-use postino_proto::store::v1::{ReadReachedAccountsRequest, ReadReachedAccountsResponse};
+use postino_proto::store::v1::ReadReachedAccountsRequest;
 use postino_types::EmailAddress;
 
 use crate::collections::failed;
@@ -12,15 +12,8 @@ use crate::failure;
 const MAX_PEOPLE: usize = 50;
 /// The members of all groups in one request.
 const MAX_MEMBERS: usize = 200;
-
-/// The time at one address.
-#[derive(Default)]
-pub(super) struct Times {
-    /// By start, and apart from each other. `None` if the user may not see them.
-    pub(super) busy: Option<Vec<Period>>,
-    /// The members of a group, if the user is one of them.
-    pub(super) members: Vec<(String, Option<Vec<Period>>)>,
-}
+/// Besides the user. The time of a single member would name them.
+const MIN_MEMBERS: usize = 2;
 
 /// Takes the argument `emails`.
 pub(super) fn take_emails(arguments: &mut Arguments) -> Result<Vec<String>, MethodError> {
@@ -33,72 +26,58 @@ pub(super) fn take_emails(arguments: &mut Arguments) -> Result<Vec<String>, Meth
     Ok(emails)
 }
 
-/// In the order of `emails`, and without the meeting that has this UID. A group is busy if a member is.
+/// The busy periods of each address, by start and apart from each other, without the meeting that has this UID.
+/// `None` if the user may not see them. A group is busy if a member is; its members are never named.
 pub(super) async fn read(
     user: &User,
     emails: &[String],
     period: Period,
     uid: Option<&str>,
     zone: &Zone,
-) -> Result<Vec<Times>, MethodError> {
+) -> Result<Vec<Option<Vec<Period>>>, MethodError> {
     let found = user.free_busy_in(emails, period, uid, zone).await;
     let (mut all, mut left) = (Vec::new(), MAX_MEMBERS);
     for (email, availability) in emails.iter().zip(found.map_err(failed)?) {
-        let mut times = Times::default();
-        if !matches!(availability, Availability::Unknown) {
-            times.busy = periods(availability);
-        } else if let Some(group) = group_at(user, email).await?
-            && group.addresses.len() <= left
-        {
-            left -= group.addresses.len();
-            let found = user.free_busy_in(&group.addresses, period, uid, zone).await;
-            let each: Vec<_> = found.map_err(failed)?.into_iter().map(periods).collect();
-            // Without one member's time, the group would seem to be free.
-            let known: Option<Vec<Vec<Period>>> = each.iter().cloned().collect();
-            times.busy = known.map(|it| joined(it.concat()));
-            if group.sender_is_member {
-                times.members = group.addresses.into_iter().zip(each).collect();
-            }
+        let members = match availability {
+            Availability::Unknown => members_at(user, email).await?,
+            _ => Vec::new(),
+        };
+        let others = members
+            .iter()
+            .filter(|it| !it.eq_ignore_ascii_case(user.address()));
+        if others.count() < MIN_MEMBERS || members.len() > left {
+            all.push(periods(availability));
+            continue;
         }
-        all.push(times);
+        left -= members.len();
+        let found = user.free_busy_in(&members, period, uid, zone).await;
+        // Without one member's time, the group would seem to be free.
+        let each: Option<Vec<_>> = found.map_err(failed)?.into_iter().map(periods).collect();
+        all.push(each.map(|it| joined(it.concat())));
     }
     Ok(all)
 }
 
 /// The user's colleagues whom an invitation to this address reaches, if it is a group of colleagues.
-async fn group_at(
-    user: &User,
-    email: &str,
-) -> Result<Option<ReadReachedAccountsResponse>, MethodError> {
-    let (store, own) = (user.store(), user.address());
+async fn members_at(user: &User, email: &str) -> Result<Vec<String>, MethodError> {
+    let store = user.store();
     let Ok(address) = email.parse::<EmailAddress>() else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
     let found = store.principal_at(&address).await;
     let Some(id) = found.map_err(failure::failed)? else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
     let found = store.cached_principal(id).await.map_err(failure::failed)?;
-    let Some(group) = found.filter(|it| it.is_group && !it.without_address) else {
-        return Ok(None);
-    };
-    let is_near = store.are_together(own, &group.address).await;
-    if !is_near.map_err(failure::failed)? {
-        return Ok(None);
+    if !found.is_some_and(|it| it.is_group && !it.without_address) {
+        return Ok(Vec::new());
     }
     let request = ReadReachedAccountsRequest {
         group: id,
         sender: user.account().account,
     };
     let found = failure::empty_before_upgrade(store.read_reached_accounts(request).await);
-    let mut reached = found.map_err(failure::failed)?;
-    for member in std::mem::take(&mut reached.addresses) {
-        let is_near = store.are_together(own, &member).await;
-        if is_near.map_err(failure::failed)? {
-            reached.addresses.push(member);
-        }
-    }
-    Ok(Some(reached).filter(|it| !it.addresses.is_empty()))
+    Ok(found.map_err(failure::failed)?.addresses)
 }
 
 fn periods(availability: Availability) -> Option<Vec<Period>> {

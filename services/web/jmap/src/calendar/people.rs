@@ -41,14 +41,7 @@ pub(crate) async fn free_busy(call: &Call, mut arguments: Arguments) -> Outcome 
         let (name, is_room) = colleague.map_or(("", false), |it| (it.name(), it.is_room()));
         json!({"email": email, "name": name, "isRoom": is_room, "busy": busy})
     };
-    let list = emails.iter().zip(&found).map(|(email, own)| {
-        let members = own
-            .members
-            .iter()
-            .map(|it| describe(&it.0, it.1.as_deref()));
-        let mut entry = describe(email, own.busy.as_deref());
-        entry["members"] = members.collect();
-        entry
-    });
+    let list = emails.iter().zip(&found);
+    let list = list.map(|(email, busy)| describe(email, busy.as_deref()));
     Ok(json!({"list": Value::from_iter(list)}))
 }

@@ -140,8 +140,6 @@ export interface Availability extends Person {
   isRoom: boolean;
   /** Null if the user may not see it, as for any outside address. */
   busy: Period[] | null;
-  /** Of a group that the user is in. A group is busy if one of its members is. */
-  members?: Availability[];
 }
 
 /** The dates of a series on which someone is busy, with the first 10 starts. */

@@ -132,50 +132,54 @@ pub(super) async fn a_group_has_its_members_times(
     alice: &View,
     bob: &View,
 ) -> Result<()> {
-    let (inner, outer, closed) = (
-        "inner@example.org",
-        "outer@example.org",
-        "closed@example.org",
-    );
-    let (far, abroad) = ("member@abroad.test", "team@abroad.test");
-    site.run(&["domain", "add", "abroad.test"]).await?;
-    site.run(&["account", "add", far, "--room"]).await?;
-    site.run(&["group", "add", abroad, BOB]).await?;
-    site.run(&["group", "add", inner, BOB, far]).await?;
-    site.run(&["group", "add", closed, BOB, "--senders", "members"])
-        .await?;
-    site.run(&["group", "add", outer, inner, "guest@far.test"])
-        .await?;
-    bob.create("2068-01-01", json!({})).await?;
-    let query = json!({
-        "start": "2068-01-01T00:00:00", "end": "2068-01-02T00:00:00", "timeZone": ZONE,
-        "emails": [outer, closed, abroad],
-    });
-    let busy = json!([{"start": "2068-01-01T09:00:00", "end": "2068-01-01T10:00:00"}]);
-    for (view, expected) in [
-        (alice, json!([[busy, []], [null, []], [null, []]])),
-        (bob, json!([[busy, [BOB]], [busy, [BOB]], [null, []]])),
+    // sister.test is in the users' organisation, and abroad.test in another.
+    for command in [
+        "domain add sister.test",
+        "domain add abroad.test",
+        "organisation add home example.org sister.test",
+        "organisation add abroad abroad.test",
+        "account add near@sister.test --room",
+        "account add far@abroad.test --room",
+        "share add far@abroad.test alice@example.org --rights write",
+        "group add foreign@abroad.test bob@example.org near@sister.test --senders anyone",
+        "group add closed@example.org bob@example.org near@sister.test room@example.org --senders members",
+        "group add inner@sister.test bob@example.org far@abroad.test",
+        "group add behind@example.org closed@example.org foreign@abroad.test near@sister.test",
+        "group add pair@example.org alice@example.org bob@example.org",
+        "group add outer@example.org inner@sister.test near@sister.test guest@far.test",
     ] {
-        let known = async || {
-            let found = view
-                .jmap
-                .call("Agenda/freeBusy", query.clone())
-                .await
-                .ok()?;
-            found["list"]
-                .as_array()
-                .filter(|it| it[0]["busy"] == busy)
-                .cloned()
-        };
-        let list = until("the group", seconds(30), known).await?;
-        let found = list.iter().map(|it| {
-            let members = it["members"].as_array().into_iter().flatten();
-            json!([
-                it["busy"],
-                Value::from_iter(members.map(|it| it["email"].clone()))
-            ])
+        site.run(&Vec::from_iter(command.split(' '))).await?;
+    }
+    bob.create("2068-01-01", json!({})).await?;
+    // Alice may see this booking, but not that the room is in a group.
+    let booking = event("abroad", "DTSTART:20680101T200000Z\nDURATION:PT1H");
+    let (dav, path) = (
+        site.dav(ALICE),
+        "/dav/calendars/far@abroad.test/default/abroad.ics",
+    );
+    let booked = async || dav.put(path, &booking).await.ok();
+    until("the share", seconds(30), booked).await?;
+
+    let busy = json!([{"start": "2068-01-01T09:00:00", "end": "2068-01-01T10:00:00"}]);
+    let hidden = &Value::Null;
+    for (group, for_alice, for_bob) in [
+        ("outer@example.org", &busy, hidden),
+        ("closed@example.org", hidden, &busy),
+        ("behind@example.org", hidden, &busy),
+        ("foreign@abroad.test", hidden, hidden),
+        // These have one colleague besides the user.
+        ("inner@sister.test", hidden, hidden),
+        ("pair@example.org", hidden, hidden),
+    ] {
+        let query = json!({
+            "start": "2068-01-01T00:00:00", "end": "2068-01-02T00:00:00", "timeZone": ZONE,
+            "emails": [group],
         });
-        assert_eq!(Value::from_iter(found), expected);
+        for (view, busy) in [(alice, for_alice), (bob, for_bob)] {
+            let found = view.jmap.call("Agenda/freeBusy", query.clone()).await?;
+            let expected = json!([{"email": group, "name": "", "isRoom": false, "busy": busy}]);
+            assert_eq!(found["list"], expected);
+        }
     }
     Ok(())
 }

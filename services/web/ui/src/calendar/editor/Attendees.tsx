@@ -90,12 +90,11 @@ export function Attendees({
     person,
     wanted: fields,
     isLoading: !busy.data || !dates.data,
-    busy: busy.data?.get(keyOf(person))?.periods,
-    members: busy.data?.get(keyOf(person))?.members.filter((member) => distinct([member], [host, ...attendees]).length),
+    busy: busy.data?.get(keyOf(person)),
     dates: dates.data?.get(keyOf(person)),
   });
   const roomState = (key: string): string =>
-    datesLabel(roomDates?.get(key)) ?? t.states[stateOf(roomDates && booked?.get(key)?.periods, fields)];
+    datesLabel(roomDates?.get(key)) ?? t.states[stateOf(roomDates && booked?.get(key), fields)];
 
   function add(addresses: Address[]): void {
     const added = distinct(addresses, [host, ...attendees]).map(({ name, email }) => {

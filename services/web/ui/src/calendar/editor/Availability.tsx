@@ -13,7 +13,7 @@ const MARKS = 6;
 const TONES = { free: "success", busy: "danger", unknown: "info", invalid: "danger" } as const;
 
 /** By address. It lacks those whose calendars the user may not see. */
-type Busy = Map<string, { periods: Period[]; members: (Person & { busy: Period[] | null })[] }>;
+type Busy = Map<string, Period[]>;
 type Dates = Conflicts & { checked: number };
 
 export async function loadBusy(
@@ -23,8 +23,8 @@ export async function loadBusy(
   const found: Busy = new Map();
   for (const emails of chunks(all, MAX_PER_CALL)) {
     const { list } = await agenda("Agenda/freeBusy", { ...given, emails });
-    for (const [at, { busy, members = [] }] of list.entries()) {
-      if (busy) found.set(emails[at] ?? "", { periods: busy, members });
+    for (const [at, { busy }] of list.entries()) {
+      if (busy) found.set(emails[at] ?? "", busy);
     }
   }
   return found;
@@ -62,13 +62,12 @@ interface Props {
   isLoading: boolean;
   /** Of a series. */
   dates?: Dates;
-  members?: (Person & { busy: Period[] | null })[];
   wanted: Period;
   children?: ComponentChildren;
 }
 
 /** A person's day as a bar, with the event's time marked. */
-export function Availability({ person, busy, isLoading, dates, members = [], wanted, children }: Props): JSX.Element {
+export function Availability({ person, busy, isLoading, dates, wanted, children }: Props): JSX.Element {
   const [scale, taken] = [scaleOf(wanted), datesLabel(dates)];
   const state = isValid(person) ? stateOf(busy, wanted) : "invalid";
   const percent = (end: Local): number => Math.min(Math.max(lengthOf({ ...scale, end }) / lengthOf(scale), 0), 1) * 100;
@@ -100,19 +99,6 @@ export function Availability({ person, busy, isLoading, dates, members = [], wan
           {dates.starts.map((start) => clock(start, { dateStyle: "medium" })).join(" · ")}
           {dates.count > dates.starts.length && " …"}
         </p>
-      )}
-      {members.length > 0 && (
-        <ul class="availability" aria-label={person.name || person.email}>
-          {members.map((member) => (
-            <Availability
-              key={member.email}
-              person={member}
-              busy={member.busy ?? undefined}
-              isLoading={false}
-              wanted={wanted}
-            />
-          ))}
-        </ul>
       )}
     </li>
   );
