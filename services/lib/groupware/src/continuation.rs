@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use postino_calendar::Component;
 use postino_itip::{Incoming, continuation};
+use postino_proto::store::v1::CollectionObject;
 use postino_proto::store::v1::collection_change::Change;
-use postino_proto::store::v1::{CollectionObject, PutObject};
 
 use crate::content::Content;
 use crate::destination::Pages;
@@ -72,14 +72,6 @@ impl Home {
         if state.ledger == before {
             return Ok(None);
         }
-        Ok(Some(Change::Put(PutObject {
-            collection: object.collection,
-            name: object.name,
-            if_version: Some(object.version),
-            data: object.data,
-            summary: object.summary,
-            keep_schedule_tag: true,
-            scheduling: Some(state.into_state()),
-        })))
+        Ok(Some(state.into_change(object)))
     }
 }

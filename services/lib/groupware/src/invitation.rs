@@ -31,6 +31,8 @@ pub struct Invitation {
     pub conflicts: Vec<Conflict>,
     /// The organiser or attendee for whom another author has sent the message.
     pub principal: Option<String>,
+    /// Whether that author's later messages are applied without a click, if the user can choose so.
+    pub trusts_author: Option<bool>,
 }
 
 /// Whether the calendar has a message's content.
@@ -67,6 +69,7 @@ impl Home {
             answer: None,
             conflicts: Vec::new(),
             principal: None,
+            trusts_author: None,
         };
         let inspected = match part {
             Ok(Part::Scheduling(message)) => self.inspect(&message, author, &mut invitation).await,
@@ -150,7 +153,10 @@ impl Home {
     }
 
     /// The object with the message's UID, if the user may read it.
-    async fn copy_for(&self, message: &Incoming) -> Result<Option<CollectionObject>, Error> {
+    pub(crate) async fn copy_for(
+        &self,
+        message: &Incoming,
+    ) -> Result<Option<CollectionObject>, Error> {
         let copies = Pages::with_uids(&self.access, 0, vec![message.uid().to_owned()]);
         let first = copies.all().await?.into_iter().min_by_key(|it| it.id);
         Ok(first.filter(|it| self.check_privacy(Some(it)).is_ok()))
@@ -173,6 +179,9 @@ impl Home {
         let mut addresses = reception.author.map(|it| it.addresses).unwrap_or_default();
         addresses.push(author.to_owned());
         invitation.principal = message.principal(&Addresses::new(&addresses));
+        if let Some(stored) = &reception.stored {
+            invitation.trusts_author = self.trusts(message, author, stored).await?;
+        }
         invitation.stored = reception.stored;
         invitation.standing = match reception.effect {
             Effect::Changed(_) | Effect::Answered(_) => Standing::New,

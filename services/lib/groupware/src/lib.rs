@@ -37,6 +37,7 @@ mod reception;
 mod refresh;
 mod rooms;
 mod tombstone;
+mod trust;
 pub mod worker;
 
 #[doc(hidden)]

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, HashSet};
 
 use postino_client::StoreClient;
 use postino_itip::{Addresses, Headers, Ledger, Message, Version};
+use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::{
-    CollectionObject, OutgoingItip, RecipientProgress, SchedulingEffects, SchedulingState,
-    SeenReply, SentItip, TrackMessagesRequest, TrackedMessage,
+    CollectionObject, OutgoingItip, PutObject, RecipientProgress, SchedulingEffects,
+    SchedulingState, SeenReply, SentItip, TrackMessagesRequest, TrackedMessage,
 };
 use postino_types::{QueueId, ShardId};
 
@@ -158,6 +159,19 @@ impl Outgoing {
             recipients: recipients.to_vec(),
         });
         previous
+    }
+
+    /// Stores only the state, unless the object has changed since it was read.
+    pub(crate) fn into_change(self, object: CollectionObject) -> Change {
+        Change::Put(PutObject {
+            collection: object.collection,
+            name: object.name,
+            if_version: Some(object.version),
+            data: object.data,
+            summary: object.summary,
+            keep_schedule_tag: true,
+            scheduling: Some(self.into_state()),
+        })
     }
 
     pub(crate) fn into_state(mut self) -> SchedulingState {

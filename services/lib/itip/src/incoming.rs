@@ -150,7 +150,12 @@ impl Incoming {
             Method::Reply => receipt.author.main(),
             _ => ledger::RECEIVED,
         };
-        if receipt.trust != Trust::User {
+        // A trusted author's message counts as a click, so its SEQUENCE cannot lock the organiser out.
+        let is_trusted = self.method != Method::Reply
+            && self.organizer().is_some_and(|it| {
+                !receipt.author.contains(&it) && agent::is_trusted(receipt, &it, ledger)
+            });
+        if receipt.trust != Trust::User && !is_trusted {
             ledger.forget_unconfirmed(subject);
             return self.effect(receipt, ledger);
         }

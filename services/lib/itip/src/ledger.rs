@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use postino_calendar::{Component, parse_utc};
 
+use crate::Addresses;
 use crate::meeting::Key;
 
 // The subjects are persisted. Any other subject is the address of an attendee, with their last reply.
@@ -22,6 +23,8 @@ pub(crate) const DIGEST: &str = "digest";
 const INVITED: &str = "invited ";
 /// Precedes the address of an author. See [`via`].
 const VIA: &str = "via ";
+/// Precedes the address of such an author, whose confirmed messages the copy's owner has chosen to apply.
+const TRUSTED: &str = "trusted ";
 /// Precedes an address. The stamp is the id of the account or group that it stands for.
 const PARTY: &str = "party ";
 /// Precedes an address that the organiser had in this meeting.
@@ -178,6 +181,23 @@ impl Ledger {
         self.0.retain(|(it, _), _| !it.starts_with(INVITED));
         if let Some(address) = address {
             self.set(&format!("{INVITED}{address}"), None, Version::default());
+        }
+    }
+
+    /// Whether an author's confirmed messages need no click. `None` unless the user has applied one of them.
+    #[doc(hidden)]
+    pub fn trusts(&self, author: &Addresses) -> Option<bool> {
+        self.get(&via(author.main()), None)?;
+        Some(self.has(&format!("{TRUSTED}{}", author.main())))
+    }
+
+    /// Records the user's choice.
+    #[doc(hidden)]
+    pub fn set_trusted(&mut self, author: &Addresses, is_trusted: bool) {
+        let subject = format!("{TRUSTED}{}", author.main());
+        self.take(&subject);
+        if is_trusted {
+            self.set(&subject, None, Version::default());
         }
     }
 

@@ -131,6 +131,7 @@ methods! {
     "AgendaEvent/recover", CALENDAR, crate::calendar::recovery::recover;
     "AgendaInvitation/read", CALENDAR, crate::calendar::invitation::read;
     "AgendaInvitation/apply", CALENDAR, crate::calendar::invitation::apply;
+    "AgendaInvitation/trust", CALENDAR, crate::calendar::invitation::trust;
 
     "Quota/get", QUOTA, crate::quota::get;
     "Quota/changes", QUOTA, crate::quota::changes;

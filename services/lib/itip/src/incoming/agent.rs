@@ -1,5 +1,6 @@
 //! Authors who write for someone else (RFC 5546 section 2.1.3). iCloud, Google's shared calendars and booking
-//! sites send from other addresses than the organiser's. Each of their messages needs the user's click.
+//! sites send from other addresses than the organiser's. Each of their messages needs the user's click, until
+//! the user chooses to trust the author for the meeting.
 
 use std::collections::BTreeSet;
 
@@ -60,12 +61,19 @@ pub(super) fn is_named(receipt: Receipt<'_>) -> bool {
     named.any(|it| receipt.author.contains(&it))
 }
 
-/// Whether the user's click may apply the message of an author whom the meeting does not name.
+/// Whether the user trusts the author for this meeting. A hosted organiser needs no such author.
+pub(super) fn is_trusted(receipt: Receipt<'_>, organizer: &str, ledger: &Ledger) -> bool {
+    receipt.stored.is_some()
+        && ledger.trusts(receipt.author) == Some(true)
+        && !ledger.parties().contains_key(organizer)
+}
+
+/// Whether the message of an author whom the meeting does not name may be applied.
 pub(super) fn is_admitted(receipt: Receipt<'_>, organizer: &str, ledger: &Ledger) -> bool {
     let author = receipt.author.main();
-    // A forwarder cannot be told from a service, so an earlier click gives no lasting right.
+    // A forwarder cannot be told from a service, so a click alone gives no lasting right.
     if receipt.trust != Trust::User {
-        return false;
+        return is_trusted(receipt, organizer, ledger);
     }
     if receipt.stored.is_none() {
         return true;

@@ -53,6 +53,40 @@ fn a_click_applies_one_message_of_an_imported_meetings_agent() {
 }
 
 #[test]
+fn a_trusted_agent_needs_no_click_until_the_user_ends_that() {
+    let (mut bob, pat) = (Person::new(BOB), Addresses::new(&[PAT]));
+    assert_eq!(bob.ledger.trusts(&pat), None);
+    bob.apply(&moved(2, 11), PAT, Trust::User).expect("applied");
+    assert_eq!(bob.ledger.trusts(&pat), Some(false));
+    bob.ledger.set_trusted(&pat, true);
+    for (message, effect) in [
+        (moved(1, 15), Effect::Outdated),
+        (moved(2, 11), Effect::Repeated),
+    ] {
+        assert_eq!(bob.apply(&message, PAT, Trust::Author).ok(), Some(effect));
+    }
+    bob.apply(&moved(900, 12), PAT, Trust::Author)
+        .expect("applied");
+    assert_eq!(bob.agenda(BOB), "07T11N 14T11N 21T11N 28T11N");
+    assert!(bob.apply(&moved(901, 13), CAROL, Trust::Author).is_err());
+
+    let (mut hosted, mut ended) = (bob.clone(), bob.clone());
+    hosted.ledger.set_parties(&[(ALICE.to_owned(), 1)].into());
+    ended.ledger.set_trusted(&pat, false);
+    for mut other in [hosted, ended] {
+        assert!(other.apply(&moved(901, 13), PAT, Trust::Author).is_err());
+    }
+    // The organiser outranks the agent.
+    bob.apply(&moved(3, 14), ALICE, Trust::Author)
+        .expect("applied");
+    assert_eq!(bob.agenda(BOB), "07T13N 14T13N 21T13N 28T13N");
+    let cancellation = incoming("CANCEL", &format!("{WEEKLY}\nSEQUENCE:4"));
+    bob.apply(&cancellation, PAT, Trust::Author)
+        .expect("applied");
+    assert_eq!(bob.agenda(BOB), "");
+}
+
+#[test]
 fn another_time_with_the_same_version_is_not_called_applied() {
     let mut bob = Person::new(BOB);
     bob.apply(&moved(0, 10), ALICE, Trust::Author)

@@ -127,6 +127,7 @@ fn describe(Part { data, author }: &Part, status: &Invitation, zone: &Zone) -> O
         "state": state,
         "isUnconfirmed": status.standing == Standing::New && status.stored.is_some(),
         "agent": agent,
+        "trust": status.trusts_author.map(|it| json!({"address": author, "isTrusted": it})),
         "replaces": replaced(status, zone),
         "problem": problem,
         "participation": status.attendee.as_ref().map(|_| values::answer_name(status.answer)),
@@ -177,6 +178,16 @@ pub(crate) async fn apply(call: &Call, mut arguments: Arguments) -> Outcome {
         .transpose()?;
     let (part, home) = (Part::open(call, arguments).await?, call.user().home());
     home.answer(part.data, &part.author, answer.map(|it| it.0), None)
+        .await
+        .map_err(failed)?;
+    Ok(json!({}))
+}
+
+/// `AgendaInvitation/trust`.
+pub(crate) async fn trust(call: &Call, mut arguments: Arguments) -> Outcome {
+    let is_trusted = arguments.required("isTrusted")?;
+    let (part, home) = (Part::open(call, arguments).await?, call.user().home());
+    home.trust(part.data, &part.author, is_trusted)
         .await
         .map_err(failed)?;
     Ok(json!({}))

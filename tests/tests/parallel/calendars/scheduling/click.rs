@@ -159,8 +159,30 @@ pub(super) async fn tickets_and_agents_are_offered(site: &Site) -> Result<()> {
     bob.put(&path(&bob, "shared"), &shared("0620T08", 0))
         .await?;
     let update = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T09", 1)).await?;
+    let trust = async |part: &Value, is_trusted: bool| {
+        let mut arguments = part.clone();
+        arguments["isTrusted"] = is_trusted.into();
+        jmap.call("AgendaInvitation/trust", arguments).await
+    };
+    assert!(trust(&update, true).await.is_err());
     assert_eq!(click(&jmap, &update).await?["agent"]["address"], CARLA);
     let later = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T10", 2)).await?;
-    click(&jmap, &later).await?;
-    shows(&bob, "shared", "0620T10").await.map(drop)
+    let choice = click(&jmap, &later).await?["trust"].take();
+    assert_eq!(choice, json!({"address": CARLA, "isTrusted": false}));
+    trust(&later, true).await?;
+    // The choice outlasts a client's write.
+    edit(
+        &bob,
+        "shared",
+        "END:VEVENT",
+        "CATEGORIES:Team\r\nEND:VEVENT",
+    )
+    .await?;
+    let last = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T11", 3)).await?;
+    shows(&bob, "shared", "0620T11").await?;
+    for expected in [true, false] {
+        assert_eq!(card(&jmap, &last).await?["trust"]["isTrusted"], expected);
+        trust(&last, false).await?;
+    }
+    Ok(())
 }
