@@ -1,7 +1,7 @@
 //! The calendar part of an email.
 
 use bytes::Bytes;
-use postino_calendar::{Component, Period, Zone, edit, split};
+use postino_calendar::{Component, Period, Zone, edit, skipped_line, split};
 use postino_groupware::{Invitation, Standing, decode_part};
 use postino_jmap::{Arguments, MethodError, id};
 use postino_jmap_email::find_part;
@@ -15,6 +15,9 @@ use crate::call::{Call, Outcome};
 use crate::collections::{blocking, failed};
 use crate::email::query::stored::Depth;
 use crate::{blob, failure};
+
+/// Characters of an unreadable line that are shown.
+const MAX_LINE: usize = 200;
 
 struct Part {
     data: Bytes,
@@ -65,6 +68,14 @@ fn replaced(status: &Invitation, zone: &Zone) -> Option<Value> {
     let calendar = Component::parse(&status.stored.as_ref().filter(|_| is_update)?.data).ok()?;
     let item = edit::opened(&calendar, None).ok()??;
     details::describe(&calendar, &item, zone, &Deliveries::new()).ok()
+}
+
+/// The first line that is left out of the event, since it cannot be read.
+fn unreadable_line(data: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(data).replace("\r\n", "\n");
+    let index = skipped_line(&text)?.checked_sub(1)?;
+    let line = text.split(['\r', '\n']).nth(index)?;
+    Some(line.chars().take(MAX_LINE).collect())
 }
 
 fn describe(Part { data, author }: &Part, status: &Invitation, zone: &Zone) -> Outcome {
@@ -130,6 +141,7 @@ fn describe(Part { data, author }: &Part, status: &Invitation, zone: &Zone) -> O
         "trust": status.trusts_author.map(|it| json!({"address": author, "isTrusted": it})),
         "replaces": replaced(status, zone),
         "problem": problem,
+        "skippedLine": unreadable_line(data),
         "participation": status.attendee.as_ref().map(|_| values::answer_name(status.answer)),
         "conflicts": Value::from_iter(conflicts),
     }))

@@ -178,8 +178,11 @@ pub(super) async fn tickets_and_agents_are_offered(site: &Site) -> Result<()> {
         "CATEGORIES:Team\r\nEND:VEVENT",
     )
     .await?;
-    let last = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T11", 3)).await?;
+    let damaged = with(&shared("0620T11", 3), "LOCATION Room 9");
+    let last = arrive(site, &jmap, CARLA, "REQUEST", &damaged).await?;
     shows(&bob, "shared", "0620T11").await?;
+    assert_eq!(card(&jmap, &last).await?["skippedLine"], "LOCATION Room 9");
+    assert_eq!(card(&jmap, &later).await?["skippedLine"], Value::Null);
     for expected in [true, false] {
         assert_eq!(card(&jmap, &last).await?["trust"]["isTrusted"], expected);
         trust(&last, false).await?;
