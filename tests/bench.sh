@@ -73,7 +73,8 @@ port() { sed -n 's/.*"'"$1"'": *"\([^"]*\)".*/\1/p' "$dir/postino/ports.json"; }
 sleep 3 # until the start has settled: what is measured is rest
 echo "memory at rest: $(awk '/VmRSS/{print int($2 / 1024)}' "/proc/$postino_pid/status") MiB"
 "$bin/postino" domain add peer.test --data "$dir/postino" >/dev/null
-for n in $(seq 0 $((accounts - 1))); do echo "u$n@peer.test,pw"; done >"$dir/accounts.csv"
+echo address,password >"$dir/accounts.csv"
+for n in $(seq 0 $((accounts - 1))); do echo "u$n@peer.test,pw"; done >>"$dir/accounts.csv"
 "$bin/postino" account import "$dir/accounts.csv" --data "$dir/postino"
 
 # The peers.

@@ -90,7 +90,8 @@ def promote(accounts: int, messages: int, options: argparse.Namespace) -> None:
     with Lab(options.programs) as lab, Lab(options.programs) as other:
         settings = archive_settings(lab)
         primary = Postino(lab, SYNC_US, settings, None)
-        more = lab.write("more.csv", "".join(f"idle{n}@peer.test,pw\n" for n in range(accounts - servers.ACCOUNTS)))
+        idle = "".join(f"idle{n}@peer.test,pw\n" for n in range(accounts - servers.ACCOUNTS))
+        more = lab.write("more.csv", f"address,password\n{idle}")
         run(lab.programs / "postino", "account", "import", more, *primary.cluster.target)
         flags = servers.flags([*settings, "archive.standby=true"])
         standby = Deployment(other, flags, options=["--standby"], environment=[primary.syncs.variable])

@@ -55,7 +55,8 @@ def command(side: Postino, *words: str | Path) -> None:
 
 
 def add_rules(side: Postino) -> None:
-    command(side, "account", "import", side.lab.write("more.csv", f"{ARCHIVE},pw\nintern@{DOMAIN},pw\n"))
+    more = side.lab.write("more.csv", f"address,password\n{ARCHIVE},pw\nintern@{DOMAIN},pw\n")
+    command(side, "account", "import", more)
     command(side, "group", "add", f"interns@{DOMAIN}", f"intern@{DOMAIN}")
     command(side, "group", "add", f"staff@{DOMAIN}", *(f"u{n}@{DOMAIN}" for n in range(servers.ACCOUNTS)))
     # These JSON values are valid TOML.

@@ -146,7 +146,8 @@ def flags(settings: list[str]) -> list[str]:
 
 
 def add_accounts(lab: Lab, *target: str | Path, count: int = ACCOUNTS) -> None:
-    accounts = lab.write("accounts.csv", "".join(f"u{n}@peer.test,pw\n" for n in range(count)))
+    logins = "".join(f"u{n}@peer.test,pw\n" for n in range(count))
+    accounts = lab.write("accounts.csv", f"address,password\n{logins}")
     run(lab.programs / "postino", "domain", "add", "peer.test", *target)
     run(lab.programs / "postino", "account", "import", accounts, *target)
 

@@ -34,7 +34,8 @@ def postino(lab: Lab) -> Server:
     """The accounts uN have the script, and the accounts plainN have none."""
     server = servers.one_node(lab)
     program, data = lab.programs / "postino", ("--data", lab.directory / "postino")
-    plain = lab.write("plain.csv", "".join(f"plain{n}@peer.test,pw\n" for n in range(ACCOUNTS)))
+    logins = "".join(f"plain{n}@peer.test,pw\n" for n in range(ACCOUNTS))
+    plain = lab.write("plain.csv", f"address,password\n{logins}")
     run(program, "account", "import", plain, *data)
     script = lab.write("rules.sieve", SCRIPT)
     for n in range(ACCOUNTS):

@@ -76,7 +76,8 @@ def main() -> None:
     with Lab(parser.parse_args().programs) as lab:
         settings = ['auth.argon2={memory="8 KiB", passes=1}', "net.per_address=1000"]
         cluster = Deployment(lab, ["--dns", name_server.address(), *(f"--set={each}" for each in settings)])
-        accounts = lab.write("accounts.csv", "".join(f"u{n}@peer.test,pw\n" for n in range(ACCOUNTS)))
+        logins = "".join(f"u{n}@peer.test,pw\n" for n in range(ACCOUNTS))
+        accounts = lab.write("accounts.csv", f"address,password\n{logins}")
         run(lab.programs / "postino", "domain", "add", "peer.test", *cluster.target)
         run(lab.programs / "postino", "account", "import", accounts, *cluster.target)
         cluster.settle()

@@ -30,7 +30,7 @@ async fn back_up(to: &Path, shards: usize, (messages, size): (usize, usize)) -> 
     let old = old.start().await?;
     let addresses: Vec<_> = (0..shards).map(|n| format!("u{n}@example.org")).collect();
     let accounts = old.path().join("accounts.csv");
-    let line = |address| format!("{address},{PASSWORD}\n");
+    let line = |address| format!("{address}:{{PLAIN}}{PASSWORD}\n");
     fs::write(&accounts, addresses.iter().map(line).collect::<String>())?;
     let import = ["account", "import", &accounts.to_string_lossy()];
     old.command(&import).await?.success()?;

@@ -48,7 +48,7 @@ async fn homes(cluster: &Cluster) -> Result<BTreeMap<String, u64>> {
 
 async fn add_account(cluster: &Cluster, address: &str) -> Result<()> {
     let path = cluster.path().join("accounts.csv");
-    std::fs::write(&path, format!("{address},{PASSWORD}\n"))?;
+    std::fs::write(&path, format!("{address}:{{PLAIN}}{PASSWORD}\n"))?;
     let add = format!("account import {}", path.display());
     run(cluster, &add).await.map(drop)
 }

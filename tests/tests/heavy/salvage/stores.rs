@@ -49,7 +49,7 @@ async fn one_of_three_stores_gives_all_that_its_log_has() -> Result<()> {
     // The third store lags from here on.
     cluster.stop("store-3").await?;
     let accounts = backups.path().join("accounts.csv");
-    fs::write(&accounts, format!("{CAROL},{PASSWORD}\n"))?;
+    fs::write(&accounts, format!("{CAROL}:{{PLAIN}}{PASSWORD}\n"))?;
     let import = ["account", "import", &accounts.to_string_lossy()];
     cluster.command(&import).await?.success()?;
     let carols = vec![append(imap, CAROL).await?];

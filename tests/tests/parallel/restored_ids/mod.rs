@@ -40,7 +40,7 @@ impl Ledger {
             .await?;
         let newcomer = format!("new{added}@example.org");
         let file = site.cluster.path().join("accounts.csv");
-        std::fs::write(&file, format!("{newcomer},{PASSWORD}\n"))?;
+        std::fs::write(&file, format!("{newcomer}:{{PLAIN}}{PASSWORD}\n"))?;
         site.run(&["account", "import", &file.to_string_lossy()])
             .await?;
         site.run(&["account", "move", BOB, "--to", &added, "--wait"])

@@ -45,7 +45,7 @@ impl Drill<'_> {
     pub(super) async fn hire(&mut self) -> Result<()> {
         let (address, number) = (self.world.next_address(), self.ledger.scim_ids.len());
         let accounts = self.directory.path().join("account.csv");
-        std::fs::write(&accounts, format!("{address},{PASSWORD}\n"))?;
+        std::fs::write(&accounts, format!("{address}:{{PLAIN}}{PASSWORD}\n"))?;
         let import = ["account", "import", &accounts.to_string_lossy()];
         self.site.done(&import).await?;
         let filter = format!("Users?filter=userName+eq+%22{address}%22");

@@ -44,7 +44,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Creates the accounts, each on its shard.
 pub(super) async fn create(cluster: &Cluster) -> Result<()> {
     let path = cluster.path().join("people.csv");
-    let rows = [CAROL, DAVE, ERIN].map(|it| format!("{it},{PASSWORD}\n"));
+    let rows = [CAROL, DAVE, ERIN].map(|it| format!("{it}:{{PLAIN}}{PASSWORD}\n"));
     fs::write(&path, rows.concat())?;
     done(cluster, &format!("account import {}", path.display())).await?;
     done(cluster, &format!("account add {ROOM} --room")).await?;
