@@ -248,9 +248,7 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
         AccountAction::Move { address, .. } => account_move::call_off(admin, address, json).await?,
         AccountAction::Moves { watch: false } => account_move::show(admin, json).await?,
         AccountAction::Moves { watch: true } => account_move::watch(admin, json).await?,
-        AccountAction::Import(arguments) => {
-            provision::import_accounts(admin, arguments, json).await?
-        }
+        AccountAction::Import(arguments) => provision::import_accounts(target, arguments).await?,
     }
     Ok(())
 }

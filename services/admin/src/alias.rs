@@ -97,9 +97,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
             )
             .await?
         }
-        AliasAction::Import(arguments) => {
-            provision::import_aliases(&admin, arguments, target.json).await?
-        }
+        AliasAction::Import(arguments) => provision::import_aliases(target, arguments).await?,
         AliasAction::List => {
             let rows = list(&admin).await?;
             let columns: &[&str] = match rows.iter().all(|row| row.gone_targets.is_empty()) {

@@ -1,15 +1,16 @@
 //! Compares the accounts of a file with the directory, and keeps generated passwords.
 
+use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use postino_client::credential::GivenPassword;
-use postino_roster::{Account, generate_password, password_list};
+use postino_roster::{Account, AccountKind, generate_password, password_list};
 use postino_types::Secret;
 
-use super::change::Step;
+use super::change::{Profile, Step};
 use super::inventory::Inventory;
 use super::report::Report;
 use crate::{AdminError, password};
@@ -27,7 +28,7 @@ pub(super) fn plan(
     inventory: &Inventory,
     report: &mut Report,
 ) -> Result<Plan, AdminError> {
-    let mut plan = Plan::default();
+    let (mut plan, mut waiting) = (Plan::default(), BTreeMap::new());
     for account in accounts {
         let (line, address) = (account.line, account.address.to_string());
         if let Some(reason) = conflict(&account, inventory) {
@@ -39,27 +40,50 @@ pub(super) fn plan(
         {
             report.warn(line, warning);
         }
-        let is_generated = account.password.is_none();
-        let password = match account.password {
-            Some(password) => password,
-            None => {
-                let password = generate_password()?;
-                plan.generated.push((address.clone(), password.clone()));
-                GivenPassword::Plain(password)
-            }
+        let domain = account.address.domain().to_string();
+        if inventory.split.contains(&domain) {
+            waiting.entry(domain).or_insert(line);
+        }
+        let is_generated = account.password.is_none() && account.kind == AccountKind::User;
+        let mut password = account.password;
+        if is_generated {
+            let generated = generate_password()?;
+            plan.generated.push((address.clone(), generated.clone()));
+            password = Some(GivenPassword::Plain(generated));
+        }
+        let profile = Profile {
+            name: account.name,
+            room: account.kind == AccountKind::Room,
+            password,
         };
-        let mut step = Step::account(line, address, password, account.quota, account.disabled);
+        let mut step = Step::account(line, address, profile, account.quota, account.disabled);
         if is_generated {
             step.subject += ", generated password";
         }
         plan.steps.push(step);
+    }
+    for (domain, line) in waiting {
+        let why = format!(
+            "{domain} is split, so its new accounts wait: their mail goes to the old server until you \
+             run postino account switch"
+        );
+        report.warn(line, why);
     }
     Ok(plan)
 }
 
 fn conflict(account: &Account, inventory: &Inventory) -> Option<String> {
     let (address, key) = (&account.address, account.address.folded());
+    let (shared, room) = (
+        account.kind != AccountKind::User,
+        account.kind == AccountKind::Room,
+    );
     match inventory.accounts.get(&key) {
+        Some(old) if shared && (!old.shared || old.room != room) => Some(format!(
+            "{address} exists already, but not with the file's type; postino account convert \
+             {address} --to {} changes it",
+            if room { "room" } else { "shared" }
+        )),
         // An account is added first and disabled afterwards, so an interruption can leave it enabled.
         Some(old) if account.disabled && !old.disabled => Some(format!(
             "{address} exists already and is enabled, but the file marks it as disabled; \
@@ -112,5 +136,7 @@ mod tests {
         assert_eq!(skipped("email\nOld@example.org"), kept);
         let command = "postino account disable old@example.org";
         assert!(skipped("email,active\nold@example.org,no").contains(command));
+        let room = skipped("email,Mailbox type\nold@example.org,Room");
+        assert!(room.contains("convert old@example.org --to room"), "{room}");
     }
 }

@@ -1,5 +1,7 @@
 //! Turns the entries of an alias file into aliases, forwarding and domain aliases.
 
+pub(super) mod recipients;
+
 use std::collections::{HashMap, HashSet};
 
 use postino_proto::store::v1::Forward;
@@ -25,6 +27,8 @@ struct Planner<'a> {
     domain_aliases: HashMap<String, String>,
     /// Keys of the accounts, and of the aliases that reach a mailbox or another server.
     deliverable: HashSet<String>,
+    /// Keys of the file's entries.
+    named: HashSet<String>,
     steps: Vec<Step>,
 }
 
@@ -44,6 +48,18 @@ pub(super) fn forwarding_accounts(
         .collect()
 }
 
+/// The domains of the entries' names and targets.
+pub(super) fn domains(entries: &[Entry], default: Option<&Domain>) -> HashSet<String> {
+    let all = entries
+        .iter()
+        .flat_map(|it| it.targets.iter().chain([&it.name]));
+    let domains = all.filter_map(|it| it.rsplit_once('@')?.1.parse::<Domain>().ok());
+    domains
+        .chain(default.cloned())
+        .map(|it| it.to_string())
+        .collect()
+}
+
 /// The steps for the entries. Everything that is left behind goes into the report.
 pub(super) fn plan(
     entries: &[Entry],
@@ -60,8 +76,10 @@ pub(super) fn plan(
             .accounts
             .keys()
             .chain(inventory.aliases.keys())
+            .chain(&inventory.groups)
             .cloned()
             .collect(),
+        named: HashSet::new(),
         steps: Vec::new(),
     };
     let mut rest = first_of_each_name(entries, default_domain, report);
@@ -78,6 +96,7 @@ pub(super) fn plan(
             Err(reason) => report.skip(entry.line, format!("{}: {reason}", entry.name)),
         }
     }
+    planner.named = mappings.iter().map(|it| key(&it.name)).collect();
     planner.find_deliverable(&mappings);
     for mapping in mappings {
         planner.add(mapping, report);
@@ -239,7 +258,7 @@ impl Planner<'_> {
                 if mapping
                     .targets
                     .iter()
-                    .any(|one| self.exists(one) || self.is_caught(one))
+                    .any(|one| self.exists(one) || self.is_caught(one) || self.is_passed_on(one))
                 {
                     self.deliverable.insert(key(&mapping.name));
                 }
@@ -270,6 +289,14 @@ impl Planner<'_> {
     fn is_caught(&self, address: &EmailAddress) -> bool {
         self.searched(address)
             .any(|domain| self.deliverable.contains(&format!("@{domain}")))
+    }
+
+    /// Whether split delivery takes an address that does not exist. It would not end a loop of entries.
+    fn is_passed_on(&self, address: &EmailAddress) -> bool {
+        let local = address.local().folded();
+        let is_named = |domain: &str| self.named.contains(&format!("{local}@{domain}"));
+        self.inventory.split.contains(address.domain().as_str())
+            && !self.searched(address).any(is_named)
     }
 
     fn add(&mut self, mapping: Mapping, report: &mut Report) {
@@ -303,6 +330,10 @@ impl Planner<'_> {
                     line,
                     format!("{name}: target {target}: only the catch-all takes this address"),
                 );
+                targets.push(target.to_string());
+            } else if self.is_passed_on(target) {
+                let why = "no such account or alias; the old server gets its mail";
+                report.warn(line, format!("{name}: target {target}: {why}"));
                 targets.push(target.to_string());
             } else {
                 report.skip(
@@ -340,6 +371,10 @@ impl Planner<'_> {
             "forwarding {name} -> {}, keeping {copy}",
             targets.join(", ")
         );
+        let account = self.inventory.accounts.get(&key(&name));
+        if account.is_some_and(crate::split::waits) {
+            subject += ", once the account is switched";
+        }
         let outcome = match self.inventory.forwards.get(&key(&name)) {
             None => Outcome::Added,
             Some(old) if old.no_copy == no_copy && same_targets(&old.targets, &targets) => {

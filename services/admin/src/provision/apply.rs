@@ -11,7 +11,7 @@ use postino_types::{Domain, EmailAddress};
 use toml::Spanned;
 
 use super::alias_plan::is_localhost;
-use super::change::{self, Change, Step};
+use super::change::{self, Change, Profile, Step};
 use super::inventory::{Inventory, key};
 use super::manifest::{Account, Alias, Manifest};
 use super::report::{Outcome, Report};
@@ -187,7 +187,7 @@ impl Planner<'_> {
             return Ok(Step::account(
                 line,
                 name,
-                account.password(self.directory)?,
+                Profile::user(account.password(self.directory)?),
                 quota,
                 false,
             ));

@@ -1,14 +1,15 @@
 //! Planned changes, and the calls that carry them out.
 
 mod bulk;
+mod profile;
 
 use futures::StreamExt as _;
 use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::SetSplitRequest;
 use postino_proto::admin::v1::{
-    AddAccountRequest, AddAliasRequest, AddDomainAliasRequest, AddDomainRequest,
-    ChangeAliasRequest, SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
+    AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, ChangeAliasRequest,
+    SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::{Credential, SendingLimit};
 use postino_roster::Quota;
@@ -18,6 +19,7 @@ use super::inventory::{Inventory, key, same_targets};
 use super::report::{Outcome, Report};
 use crate::progress::{Progress, Unit};
 use crate::{AdminError, account_limits, is_new, password};
+pub(super) use profile::Profile;
 
 /// Steps in flight. Many calls spend a second waiting for caches to expire.
 const STEPS_AT_ONCE: usize = 64;
@@ -34,7 +36,7 @@ pub(super) enum Change {
         target: String,
     },
     Account {
-        password: GivenPassword,
+        profile: Profile,
         quota: Option<Quota>,
         disabled: bool,
     },
@@ -117,14 +119,11 @@ impl Step {
     pub(super) fn account(
         line: u64,
         name: String,
-        password: GivenPassword,
+        profile: Profile,
         quota: Option<Quota>,
         disabled: bool,
     ) -> Self {
-        let mut subject = format!("account {name}");
-        if matches!(password, GivenPassword::Hashed(_)) {
-            subject += ", imported hash";
-        }
+        let mut subject = profile.subject(&name);
         if let Some(quota) = quota {
             subject += &format!(", {quota}");
         }
@@ -132,7 +131,7 @@ impl Step {
             subject += ", disabled";
         }
         let change = Change::Account {
-            password,
+            profile,
             quota,
             disabled,
         };
@@ -255,11 +254,11 @@ impl Writer<'_> {
                 admin.add_domain_alias(request).await?;
             }
             Change::Account {
-                password,
+                profile,
                 quota,
                 disabled,
             } => {
-                self.add_account(&address, password).await?;
+                self.add_account(&address, profile).await?;
                 let disable = async {
                     if *disabled {
                         let request = SetDisabledRequest {
@@ -314,16 +313,6 @@ impl Writer<'_> {
                 admin.set_forward(request).await?;
             }
         }
-        Ok(())
-    }
-
-    async fn add_account(&self, address: &str, password: &GivenPassword) -> Result<(), AdminError> {
-        let _turn = self.hashing.acquire().await;
-        let request = AddAccountRequest {
-            address: address.to_owned(),
-            credential: Some(self.credential(password).await?),
-        };
-        self.admin.add_account(request).await?;
         Ok(())
     }
 

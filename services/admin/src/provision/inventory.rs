@@ -2,12 +2,16 @@
 
 use std::collections::{HashMap, HashSet};
 
+use futures::StreamExt as _;
 use postino_client::AdminClient;
+use postino_proto::admin::v1::ListGroupsRequest;
 use postino_proto::store::v1::{AccountEntry, Forward};
 use postino_types::{Domain, EmailAddress};
 
-use crate::AdminError;
-use crate::pages;
+use crate::target::Target;
+use crate::{AdminError, details, pages};
+
+const LOOKUPS_AT_ONCE: usize = 16;
 
 /// A snapshot of the directory. Addresses are keyed in the form of [`key`].
 #[derive(Debug, Default)]
@@ -20,6 +24,12 @@ pub(super) struct Inventory {
     pub(super) domain_aliases: HashMap<String, String>,
     /// Not filled by `load`: it takes one call per account.
     pub(super) forwards: HashMap<String, Forward>,
+    /// Domains with split delivery, and their domain aliases. Filled by `load_domains`.
+    pub(super) split: HashSet<String>,
+    /// The organisation of each domain that has one. Filled by `load_domains`.
+    pub(super) organisations: HashMap<String, String>,
+    /// Filled by `load_groups`.
+    pub(super) groups: HashSet<String>,
     /// The node that answers runs a release that does not know imported hashes.
     pub(super) is_old_release: bool,
 }
@@ -51,9 +61,41 @@ impl Inventory {
                 .into_iter()
                 .map(|entry| (entry.domain, entry.target))
                 .collect(),
-            forwards: HashMap::new(),
             is_old_release,
+            ..Self::default()
         })
+    }
+
+    /// Reads the details of those domains that are hosted.
+    pub(super) async fn load_domains(
+        &mut self,
+        target: &Target,
+        mut domains: HashSet<String>,
+    ) -> Result<(), AdminError> {
+        domains.retain(|it| self.domains.contains(it));
+        let lookups = domains.into_iter().map(|domain| async move {
+            let found = details::lookup(target, format!("@{domain}")).await;
+            (domain, found)
+        });
+        let mut results = futures::stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
+        while let Some((domain, found)) = results.next().await {
+            let found = found?;
+            if found.split.is_some() {
+                self.split.insert(domain.clone());
+            }
+            if !found.organisation.is_empty() {
+                self.organisations.insert(domain, found.organisation);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn load_groups(&mut self, admin: &AdminClient) -> Result<(), AdminError> {
+        match details::groups(admin, ListGroupsRequest::default()).await {
+            Err(AdminError::Call(error)) if error.is_unknown_method() => {}
+            listed => self.groups = listed?.iter().map(|it| key(it)).collect(),
+        }
+        Ok(())
     }
 
     pub(super) fn hosts(&self, domain: &Domain) -> bool {

@@ -15,12 +15,12 @@ mod rules;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use postino_client::AdminClient;
 use postino_proto::admin::v1::GetForwardRequest;
 use postino_roster::{AccountOptions, Mapping, Problem};
 use postino_types::Domain;
 
 use crate::AdminError;
+use crate::target::Target;
 pub use apply::{ApplyArgs, apply};
 use inventory::Inventory;
 pub(crate) use postino_roster::Quota;
@@ -39,7 +39,7 @@ pub struct AccountImportArgs {
     #[arg(long, value_name = "SCHEME")]
     default_scheme: Option<String>,
     /// Say what a CSV column holds, by its heading or number: address, password, hash, scheme, domain,
-    /// quota, active, disabled, status, deleted or ignore. Can be repeated.
+    /// name, type, quota, active, disabled, status, deleted or ignore. Can be repeated.
     #[arg(long = "column", value_name = "HEADING=FIELD")]
     columns: Vec<Mapping>,
     /// Generate a password for each account that has none, and write them to this new file, which only
@@ -59,8 +59,8 @@ pub struct AliasImportArgs {
     /// The domain of names that have none (myorigin in Postfix), and of addresses at localhost.
     #[arg(long)]
     domain: Option<Domain>,
-    /// Say what a CSV column holds, by its heading or number: alias, target, domain, active, disabled,
-    /// status, deleted or ignore. Can be repeated.
+    /// Say what a CSV column holds, by its heading or number: address, alias, target, copy, type,
+    /// domain, active, disabled, status, deleted or ignore. Can be repeated.
     #[arg(long = "column", value_name = "HEADING=FIELD")]
     columns: Vec<Mapping>,
     /// Print the report and change nothing.
@@ -83,13 +83,13 @@ fn unreadable(file: &Path, problem: &Problem) -> AdminError {
 
 /// Runs `postino account import`.
 pub(crate) async fn import_accounts(
-    admin: &AdminClient,
+    target: &Target,
     arguments: AccountImportArgs,
-    json: bool,
 ) -> Result<(), AdminError> {
+    let (admin, json) = (&target.admin()?, target.json);
     let mut report = Report::new("accounts", arguments.dry_run);
     let bytes = read(&arguments.file)?;
-    let inventory = Inventory::load(admin).await?;
+    let mut inventory = Inventory::load(admin).await?;
     let mut options = AccountOptions::default();
     options.domain = arguments.domain;
     options.scheme = arguments.default_scheme;
@@ -99,6 +99,11 @@ pub(crate) async fn import_accounts(
     let file = postino_roster::read_accounts(&bytes, &options, &|domain| inventory.hosts(domain));
     let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
     report.add_notes(&file.notes);
+    let domains = file
+        .accounts
+        .iter()
+        .map(|it| it.address.domain().to_string());
+    inventory.load_domains(target, domains.collect()).await?;
     let plan = account_file::plan(file.accounts, &inventory, &mut report)?;
     let is_needed = !arguments.dry_run && !plan.generated.is_empty();
     if let Some(path) = arguments.generate_passwords.filter(|_| is_needed) {
@@ -112,16 +117,20 @@ pub(crate) async fn import_accounts(
 
 /// Runs `postino alias import`.
 pub(crate) async fn import_aliases(
-    admin: &AdminClient,
+    target: &Target,
     arguments: AliasImportArgs,
-    json: bool,
 ) -> Result<(), AdminError> {
+    let (admin, json) = (&target.admin()?, target.json);
     let mut report = Report::new("entries", arguments.dry_run);
     let file = postino_roster::read_aliases(&read(&arguments.file)?, &arguments.columns);
     let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
     report.add_notes(&file.notes);
     let (entries, mut inventory) = (file.entries, Inventory::load(admin).await?);
     let domain = arguments.domain.as_ref();
+    let domains = alias_plan::domains(&entries, domain);
+    inventory.load_domains(target, domains).await?;
+    inventory.load_groups(admin).await?;
+    let entries = alias_plan::recipients::checked(entries, domain, &inventory, &mut report);
     for address in alias_plan::forwarding_accounts(&entries, domain, &inventory) {
         let request = GetForwardRequest {
             address: address.clone(),

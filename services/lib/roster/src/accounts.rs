@@ -3,6 +3,8 @@
 pub(crate) mod csv;
 mod passwd;
 mod password;
+mod profile;
+mod unlabelled;
 
 use std::collections::HashMap;
 
@@ -26,8 +28,20 @@ pub struct AccountOptions {
     /// Accepts rows without a password. The caller generates one for each.
     pub generate_passwords: bool,
     /// Accepts the format `address,password` without a header row, with a warning, unless its second
-    /// column looks like names. Hashes are accepted in any case.
+    /// column looks like names, addresses or weak passwords. Hashes are accepted in any case.
     pub unlabelled_passwords: bool,
+}
+
+/// What an account is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AccountKind {
+    /// A person, who logs in.
+    User,
+    /// A shared mailbox, which has no login.
+    Shared,
+    /// A room or equipment: a shared mailbox that accepts invitations.
+    Room,
 }
 
 /// An account in a hosted domain. No two of a file have the same address.
@@ -38,12 +52,16 @@ pub struct Account {
     pub line: u64,
     /// The address, which has no tag.
     pub address: EmailAddress,
-    /// `None` only with [`AccountOptions::generate_passwords`].
+    /// `None` if it is not a user, or with [`AccountOptions::generate_passwords`].
     pub password: Option<GivenPassword>,
     /// `None`: the system's default.
     pub quota: Option<Quota>,
     /// Whether the account must not log in.
     pub disabled: bool,
+    /// The display name; may be empty.
+    pub name: String,
+    /// A user, unless a column says otherwise.
+    pub kind: AccountKind,
 }
 
 /// The content of an account file.
@@ -63,8 +81,8 @@ enum Layout {
     Hashes,
     /// By a header: a password is plaintext unless it has the form of a hash.
     Labelled,
-    /// The same by position alone, so the columns may be swapped.
-    Unlabelled,
+    /// The same by position alone, so the columns may be swapped. With the password's column.
+    Unlabelled(usize),
 }
 
 /// An account as the file gives it.
@@ -77,6 +95,8 @@ struct Row {
     scheme: Option<String>,
     quota: Option<Quota>,
     disabled: bool,
+    display_name: String,
+    kind: AccountKind,
 }
 
 /// Reads a Dovecot passwd-file, `postfix-accounts.cf` or CSV. `hosts` tells whether a domain is hosted.
@@ -90,6 +110,7 @@ pub fn read_accounts(
     let mut notes = Notes::default();
     let text = decode(bytes, &mut notes)?;
     let (mut accounts, mut first_lines) = (Vec::new(), HashMap::new());
+    let mut doubts = unlabelled::Doubts::default();
     for row in rows(&text, options, &mut notes)? {
         let account = match check(&row, options, hosts) {
             Ok(account) => account,
@@ -109,8 +130,18 @@ pub fn read_accounts(
             let why = "the password starts or ends with a space, which is kept";
             notes.warn(line, why);
         }
+        if account.kind != AccountKind::User && !row.password.expose().trim().is_empty() {
+            notes.warn(
+                line,
+                "a shared mailbox or room has no login; its password is ignored",
+            );
+        }
+        if let (Layout::Unlabelled(column), None) = (row.layout, &options.scheme) {
+            doubts.add(&account, row.password.expose(), column);
+        }
         accounts.push(account);
     }
+    doubts.check(accounts.len())?;
     if accounts.is_empty() && notes.skipped.is_empty() {
         notes.warn(1, "the file has no accounts");
     }
@@ -146,12 +177,15 @@ fn check(
     if name.is_empty() {
         return Err(problem("the address is missing"));
     }
-    let password = password::of(row, options)?;
+    let password = match row.kind {
+        AccountKind::User => password::of(row, options)?,
+        AccountKind::Shared | AccountKind::Room => None,
+    };
     let is_hashed = matches!(password, Some(GivenPassword::Hashed(_)));
     let address = match &options.domain {
         _ if name.contains('@') => account_address(name),
         None => return Err(problem("the name has no domain").with(Remedy::Domain)),
-        Some(_) if row.layout == Layout::Unlabelled && !is_hashed => {
+        Some(_) if matches!(row.layout, Layout::Unlabelled(_)) && !is_hashed => {
             return Err(problem(
                 "a name without a domain cannot be told from a password; add the header row user,password",
             ));
@@ -168,6 +202,8 @@ fn check(
         password,
         quota: row.quota,
         disabled: row.disabled,
+        name: row.display_name.clone(),
+        kind: row.kind,
     })
 }
 

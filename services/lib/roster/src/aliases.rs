@@ -2,6 +2,7 @@
 
 mod csv;
 mod postfix;
+mod recipients;
 
 use postino_types::{Domain, EmailAddress};
 
@@ -19,6 +20,20 @@ pub struct AliasEntry {
     pub name: String,
     /// May be empty. [`unsupported_target`] tells commands and files from addresses.
     pub targets: Vec<String>,
+    /// What the file says that the name is.
+    pub kind: AliasKind,
+}
+
+/// What the name of an entry is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum AliasKind {
+    /// An alias, or an account that forwards: the file does not say.
+    Any,
+    /// A further address of its target, so not an account.
+    Address,
+    /// An account that forwards. It is among its own targets if it keeps a copy.
+    Forwarding,
 }
 
 /// The content of an alias file.

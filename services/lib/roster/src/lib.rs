@@ -10,6 +10,7 @@
 
 mod accounts;
 mod aliases;
+mod exchange;
 mod generated;
 mod logins;
 mod problem;
@@ -18,8 +19,12 @@ mod status;
 mod table;
 mod text;
 
-pub use accounts::{Account, AccountFile, AccountOptions, read_accounts};
-pub use aliases::{AliasEntry, AliasFile, alias_address, read_aliases, unsupported_target};
+pub use accounts::{Account, AccountFile, AccountKind, AccountOptions, read_accounts};
+pub use aliases::{
+    AliasEntry, AliasFile, AliasKind, alias_address, read_aliases, unsupported_target,
+};
+#[doc(hidden)]
+pub use exchange::is_internal_domain;
 pub use generated::{generate_password, password_list};
 #[doc(hidden)]
 pub use logins::{Login, read_logins};

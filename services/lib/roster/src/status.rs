@@ -1,7 +1,7 @@
 //! The columns that disable a row.
 
 use crate::table::{Record, Table, normalised};
-use crate::{Field, Problem, Remedy};
+use crate::{Field, Problem, Remedy, exchange};
 
 // Headings and values in normalised form.
 pub(crate) const ACTIVE: &str = "active enabled isactive isenabled accountenabled accountactive \
@@ -13,9 +13,11 @@ pub(crate) const DISABLED: &str = "disabled suspended blocked locked inactive de
 pub(crate) const STATUS: &str = "status accountstatus userstatus signinstatus loginstatus \
     accountstate newstatus kontostatus statut";
 pub(crate) const DELETED: &str = "deleted isdeleted deletedat deleteddatetime softdeletiontimestamp \
-    disabledat suspendedat lockedat";
-const YES: &str = "1 true t yes y on x ja wahr oui vrai si verdadero vero sim verdadeiro waar";
-const NO: &str = "0 false f no n off nein falsch non faux falso nao nee onwaar";
+    disabledat suspendedat lockedat whensoftdeleted";
+const YES: &str = "1 true t yes y on x ja wahr oui vrai si verdadero vero sim verdadeiro waar \
+    prawda pravda sant sand sann tosi igaz doğru истина";
+const NO: &str = "0 false f no n off nein falsch non faux falso nao nee onwaar \
+    fałsz nepravda falskt falsk usann epatosi hamis yanliş ложь";
 const ALLOWED: &str = "allowed ok normal unlocked";
 const BLOCKED: &str = "deleted closed terminated banned denied";
 /// Parts of a heading that suggest a blocked user.
@@ -23,12 +25,16 @@ const SUSPECT: &str = "disab suspen block lock deactiv inactiv expir delet termi
 /// Parts of the headings of yes/no columns that are known not to block a user.
 const HARMLESS: &str = "password admin sync licen 2sv mfa protection gemini migrat newsletter \
     recovery hidden forward vacation moderator location country language";
+/// The same for the properties of Exchange.
+const HARMLESS_IN_EXCHANGE: &str = "holdenabled quotadefaults policyenabled auditenabled isshared \
+    isresource islinked ismailboxenabled imapenabled popenabled owaenabled mapienabled messagecopy \
+    requiresender";
 
-fn is_among(words: &str, word: &str) -> bool {
+pub(crate) fn is_among(words: &str, word: &str) -> bool {
     words.split(' ').any(|known| known == word)
 }
 
-fn yes_or_no(word: &str) -> Option<bool> {
+pub(crate) fn yes_or_no(word: &str) -> Option<bool> {
     (is_among(YES, word) || is_among(NO, word)).then(|| is_among(YES, word))
 }
 
@@ -99,7 +105,7 @@ fn may_block(table: &Table, column: usize) -> bool {
     let heading = normalised(table.heading(column));
     let has_part = |parts: &str| parts.split(' ').any(|part| heading.contains(part));
     // "NO" is also Norway.
-    if has_part(HARMLESS) {
+    if has_part(HARMLESS) || has_part(HARMLESS_IN_EXCHANGE) && exchange::is_export(table) {
         return false;
     }
     let words: Vec<String> = table.values(column).map(normalised).collect();

@@ -6,6 +6,7 @@ use postino_credential::GivenPassword;
 use postino_textfile::table::{self, HEADER_ROWS, Style, records};
 pub(crate) use postino_textfile::table::{Record, trimmed};
 
+use crate::status::is_among;
 use crate::{Notes, Problem, Remedy};
 pub use heading::{Field, Mapping};
 pub(crate) use heading::{Vocabulary, normalised};
@@ -38,6 +39,11 @@ pub(crate) fn bare_address(text: &str) -> &str {
     let inner = angled.filter(|(_, inner)| inner.contains('@'));
     let text = inner.map_or(text, |(_, inner)| inner);
     text.strip_prefix("mailto:").unwrap_or(text)
+}
+
+/// The value of a cell, unless it is blank or stands for no value.
+pub(crate) fn optional(row: &Record, column: usize) -> Option<&str> {
+    Some(row.value(column)).filter(|value| !matches!(*value, "" | "-" | "NULL" | "\\N"))
 }
 
 /// Whether the text has a `{SCHEME}` prefix or the form of a crypt(3) hash.
@@ -121,6 +127,8 @@ impl Table {
         };
         let mut above: Vec<Record> = rows.drain(..position.map_or(0, |at| at + 1)).collect();
         let header = above.pop();
+        // Windows PowerShell's Export-Csv begins with the name of the objects' type.
+        above.retain(|title| !title.cells().any(|(_, it)| it.starts_with("#TYPE ")));
         for title in above {
             match has_address(&title) && title.filled().count() > 1 && !is_comment(&title) {
                 true => notes.skip(title.line, "the row is above the header"),
@@ -149,6 +157,25 @@ impl Table {
     pub(crate) fn all(&self, field: Field) -> impl Iterator<Item = usize> {
         let columns = self.columns.iter().filter(move |it| it.field == field);
         columns.map(|it| it.index)
+    }
+
+    /// The columns with one of these normalised headings, unless the operator has mapped them.
+    pub(crate) fn headed(&self, names: &str) -> impl Iterator<Item = usize> {
+        let is_mapped = |at: usize| self.columns.iter().any(|it| it.index == at && it.rank == 0);
+        let all = self.header.iter().flat_map(Record::filled);
+        all.filter(move |at| is_among(names, &normalised(self.heading(*at))) && !is_mapped(*at))
+    }
+
+    /// Whether the row has a value to the right of the last heading.
+    pub(crate) fn is_too_wide(&self, row: &Record) -> bool {
+        let width = self.header.iter().flat_map(Record::filled).last();
+        width.is_some() && row.filled().last() > width
+    }
+
+    /// Whether a cell's further lines have the form of rows. A street address may have several lines.
+    pub(crate) fn swallows_rows(&self, cell: &str) -> bool {
+        let is_row = |line: &str| line.contains('@') && line.contains([',', ';', '\t', '|']);
+        self.header.is_some() && cell.lines().skip(1).any(is_row)
     }
 
     /// The values of a column that are not blank.

@@ -51,7 +51,12 @@ pub(crate) struct ImportReport {
 struct ImportedAccount {
     line: u64,
     address: String,
-    password: PasswordSource,
+    /// The display name.
+    name: Option<String>,
+    /// A shared mailbox or a room. Its `password` is null.
+    shared: bool,
+    room: bool,
+    password: Option<PasswordSource>,
     /// It cannot be shown again. Null in a dry run.
     generated_password: Option<String>,
     /// Null: the default.
@@ -92,10 +97,14 @@ impl From<wire::ImportedAccount> for ImportedAccount {
     fn from(account: wire::ImportedAccount) -> Self {
         Self {
             password: match account.password() {
-                wire::PasswordSource::Hash => PasswordSource::Hash,
-                wire::PasswordSource::Generated => PasswordSource::Generated,
-                _ => PasswordSource::Plain,
+                _ if account.shared => None,
+                wire::PasswordSource::Hash => Some(PasswordSource::Hash),
+                wire::PasswordSource::Generated => Some(PasswordSource::Generated),
+                _ => Some(PasswordSource::Plain),
             },
+            name: text(account.name),
+            shared: account.shared,
+            room: account.room,
             line: account.line,
             address: account.address,
             generated_password: text(account.generated_password),

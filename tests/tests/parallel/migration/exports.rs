@@ -12,6 +12,12 @@ Display name,Block credential,Proxy addresses,Quota (MB),User principal name
 Nora Example,False,SMTP:nora@example.org+smtp:sales@example.org,500,nora@example.org
 Omar Example,True,,500,omar@example.org
 ";
+const MAILBOXES: &str = "\u{feff}#TYPE Selected.Mailbox\r
+DisplayName;Alias;PrimarySmtpAddress;RecipientTypeDetails;AccountDisabled;EmailAddresses;ForwardingAddress;DeliverToMailboxAndForward\r
+Hill, Zoë;zhill;zoe@example.org;UserMailbox;FALSCH;SMTP:zoe@example.org smtp:z@example.org;desk@t.onmicrosoft.com;WAHR\r
+Desk;desk;desk@example.org;SharedMailbox;WAHR;SMTP:desk@example.org smtp:desk@t.onmicrosoft.com;;FALSCH\r
+Van;van;van@example.org;EquipmentMailbox;WAHR;SMTP:van@example.org;;FALSCH\r
+";
 
 #[tokio::test]
 async fn an_export_without_passwords_gets_generated_ones_in_a_private_file() -> Result<()> {
@@ -65,6 +71,39 @@ async fn an_export_without_passwords_gets_generated_ones_in_a_private_file() -> 
     let aliases: Vec<Value> = serde_json::from_str(&aliases)?;
     let sales = json!({"address": "sales@example.org", "targets": ["nora@example.org"]});
     assert!(aliases.contains(&sales), "{aliases:?}");
+    an_exchange_export_serves_both_imports(&postino).await
+}
+
+async fn an_exchange_export_serves_both_imports(postino: &Postino) -> Result<()> {
+    let path = |name: &str| postino.data().with_file_name(name).display().to_string();
+    let (export, list) = (path("mailboxes.csv"), path("new-passwords.csv"));
+    let bytes = MAILBOXES.encode_utf16().flat_map(u16::to_le_bytes);
+    std::fs::write(&export, Vec::from_iter(bytes))?;
+    let accounts = ["account", "import", &export, "--generate-passwords", &list];
+    postino.done(&accounts).await?;
+    let passwords = std::fs::read_to_string(&list)?;
+    assert_eq!(passwords.matches('@').count(), 1, "only the user has one");
+    let listed = postino.done(&["account", "list", "--json"]).await?;
+    let listed: Vec<Value> = serde_json::from_str(&listed)?;
+    for (name, state) in [("Hill, Zoë", "active"), ("Desk", "shared"), ("Van", "room")] {
+        let account = listed.iter().find(|it| it["name"] == name).context(name)?;
+        assert_eq!(account["state"], state);
+    }
+    let added = postino.done(&["alias", "import", &export]).await?;
+    assert!(added.contains("added 2 entries"), "{added}");
+
+    let again = postino.command(&accounts).await?;
+    assert!(
+        again.text().contains("added 0 accounts, skipped 3"),
+        "{again:?}"
+    );
+    let again = postino.done(&["alias", "import", &export]).await?;
+    for line in [
+        "unchanged alias z@example.org -> zoe@example.org",
+        "unchanged forwarding zoe@example.org -> desk@example.org, keeping a copy",
+    ] {
+        assert!(again.contains(line), "{again}");
+    }
     Ok(())
 }
 

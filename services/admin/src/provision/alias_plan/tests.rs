@@ -2,13 +2,16 @@ use super::*;
 
 /// The steps and the report, with `example.org` left out.
 fn read(text: &str, domain: Option<&str>) -> Vec<String> {
+    read_into(text, domain, &Inventory::with_accounts(&["ann", "ben"]))
+}
+
+fn read_into(text: &str, domain: Option<&str>, inventory: &Inventory) -> Vec<String> {
     let mut report = Report::new("entries", true);
     let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
     report.add_notes(&file.notes);
-    let entries = file.entries;
     let domain: Option<Domain> = domain.map(|domain| domain.parse().unwrap());
-    let inventory = Inventory::with_accounts(&["ann", "ben"]);
-    let steps = plan(&entries, domain.as_ref(), &inventory, &mut report);
+    let entries = recipients::checked(file.entries, domain.as_ref(), inventory, &mut report);
+    let steps = plan(&entries, domain.as_ref(), inventory, &mut report);
     let steps = steps.into_iter().map(|step| step.subject);
     let skipped = report
         .skipped
@@ -150,4 +153,52 @@ ann+bills@example.org ann+bills@example.org, ben@example.org";
         "alias ann+bills@ -> ann@, ben@",
     ];
     assert_eq!(read(text, None), expected);
+}
+
+/// Rows of an Exchange export, in a split domain with a domain alias, a group and a neighbour.
+fn read_export(rows: &str) -> Vec<String> {
+    let mut inventory = Inventory::with_accounts(&["ann", "ben"]);
+    let (own, alias, other) = ("example.org", "in.test", "other.test");
+    inventory.domains.extend([alias, other].map(String::from));
+    inventory.split.extend([own, alias].map(String::from));
+    inventory.domain_aliases.insert(alias.into(), own.into());
+    inventory.organisations.insert(other.into(), "b".into());
+    inventory.groups.insert("all@example.org".into());
+    let header =
+        "PrimarySmtpAddress,EmailAddresses,ForwardingSmtpAddress,DeliverToMailboxAndForward";
+    read_into(&format!("{header}\n{rows}"), None, &inventory)
+}
+
+#[test]
+fn an_export_takes_no_address_that_is_not_the_users() {
+    let rows = "ann@example.org,smtp:a@example.org smtp:ben@example.org smtp:ceo@other.test smtp:a@t.onmicrosoft.com\n\
+                cy@example.org,smtp:c@t.onmicrosoft.com,smtp:home@far.test,False";
+    let expected = [
+        "alias a@ -> ann@",
+        "skipped 2: ben@: it is an account, and cannot be an address of ann@",
+        "skipped 2: ceo@other.test: it is in another organisation than ann@; postino alias add adds it anyway",
+        "skipped 3: cy@: no such account; import the accounts first",
+        "warning 2: t.onmicrosoft.com is not hosted; addresses left out: 2",
+    ];
+    assert_eq!(read_export(rows), expected);
+}
+
+#[test]
+fn forwarding_back_to_the_account_is_left_out() {
+    for target in ["ann@in.test", "ANN@example.org", "a@t.mail.onmicrosoft.com"] {
+        let rows = format!("ann@example.org,smtp:a@t.mail.onmicrosoft.com,smtp:{target},False");
+        let expected = "warning 2: ann@ forwards to itself, which is left out";
+        assert_eq!(read_export(&rows)[0], expected);
+    }
+}
+
+#[test]
+fn forwarding_reaches_groups_and_the_old_server() {
+    let rows = "ann@example.org,,all@example.org,True\nben@example.org,,list@example.org,False";
+    let expected = [
+        "forwarding ann@ -> all@, keeping a copy",
+        "forwarding ben@ -> list@, keeping no copy",
+        "warning 3: ben@: target list@: no such account or alias; the old server gets its mail",
+    ];
+    assert_eq!(read_export(rows), expected);
 }

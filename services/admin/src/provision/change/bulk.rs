@@ -5,7 +5,7 @@ use postino_client::CallError;
 use postino_client::credential::GivenPassword;
 use postino_proto::admin::v1::{AddAccountsRequest, BulkAccount};
 
-use super::{Change, Step, Writer};
+use super::{Change, Profile, Step, Writer};
 use crate::progress::Progress;
 use crate::provision::report::Report;
 
@@ -16,12 +16,16 @@ const CALLS_AT_ONCE: usize = 4;
 
 fn is_plain_import(step: &Step) -> bool {
     matches!(
-        step.change,
+        &step.change,
         Change::Account {
-            password: GivenPassword::Hashed(_),
+            profile: Profile {
+                password: Some(GivenPassword::Hashed(_)),
+                name,
+                ..
+            },
             disabled: false,
             ..
-        }
+        } if name.is_empty()
     )
 }
 
@@ -72,9 +76,8 @@ impl Writer<'_> {
     async fn add_accounts(&self, steps: &[&Step]) -> Result<Vec<String>, CallError> {
         let mut request = AddAccountsRequest::default();
         for step in steps {
-            if let Change::Account {
-                password, quota, ..
-            } = &step.change
+            if let Change::Account { profile, quota, .. } = &step.change
+                && let Some(password) = &profile.password
             {
                 let credential = password.credential(&self.params);
                 let credential =

@@ -2,12 +2,12 @@
 
 use postino_types::Secret;
 
-use super::{AccountOptions, Layout, Row};
+use super::unlabelled::{first_unknown, second_column};
+use super::{AccountKind, AccountOptions, Layout, Row, profile};
+use crate::exchange::{self, Identity, Kind};
 use crate::quota::{self, Quota};
 use crate::status;
-use crate::table::{
-    Record, STRAY_QUOTE, Table, Vocabulary, bare_address, looks_hashed, normalised,
-};
+use crate::table::{Record, STRAY_QUOTE, Table, Vocabulary, normalised, optional};
 use crate::{Field, Notes, Problem, Remedy};
 
 /// Headings of the address column that all kinds of file share.
@@ -19,7 +19,7 @@ pub(crate) const ADDRESS: &str = "email emailaddress primaryemail primaryemailad
     utilisateur usuario nombredeusuario nomeutente utente gebruikersnaam";
 pub(crate) const PASSWORD: &str = "password passwd pass pwd pw newpassword initialpassword \
     temporarypassword userpassword passwort kennwort motdepasse contrasena senha wachtwoord";
-const HEADINGS: [(Field, &str); 10] = [
+pub(crate) const HEADINGS: [(Field, &str); 12] = [
     (Field::Address, ADDRESS),
     (Field::Password, PASSWORD),
     (Field::Hash, "passwordhash hashedpassword hash"),
@@ -34,7 +34,11 @@ const HEADINGS: [(Field, &str); 10] = [
     (Field::Disabled, status::DISABLED),
     (Field::Status, status::STATUS),
     (Field::Deleted, status::DELETED),
+    (Field::Name, profile::NAME),
+    (Field::Type, exchange::TYPE),
 ];
+pub(crate) const SWALLOWED: &str =
+    "a quoted field that starts on this line seems to hold further rows; close the quote";
 /// Values that a spreadsheet shows for a cell that it took for a broken formula.
 const CELL_ERRORS: [&str; 7] = [
     "#NAME?", "#N/A", "#VALUE!", "#REF!", "#DIV/0!", "#NUM!", "#ERROR!",
@@ -57,9 +61,13 @@ pub(super) fn rows(
 ) -> Result<Vec<Row>, Problem> {
     let table = Table::read(text, delimiter, &vocabulary(options), notes)?;
     let columns = Columns::of(&table, options, notes)?;
-    let unread = table.unread(&columns.read(&table));
-    status::check_unread(&table, &unread)?;
-    if columns.password.is_none() && !options.generate_passwords && !table.rows.is_empty() {
+    let mut read = columns.read(&table);
+    let unread = table.unread(&read);
+    if !exchange::is_whole(&table) {
+        status::check_unread(&table, &unread)?;
+    }
+    let is_user = |row: &Record| columns.identity.kind(&table, row) == Ok(Kind::User);
+    if columns.password.is_none() && !options.generate_passwords && table.rows.iter().any(is_user) {
         let names: Vec<String> = unread.iter().map(|it| table.name(*it)).collect();
         let why = match names.is_empty() {
             true => "the file has no password column".to_owned(),
@@ -70,11 +78,13 @@ pub(super) fn rows(
         };
         return Err(Problem::new(table.line(), why).with(Remedy::GeneratePasswords));
     }
-    table.warn_of_unread(&columns.read(&table), notes);
+    read.extend(warn_of_export(&table, &columns, &unread, notes));
+    table.warn_of_unread(&read, notes);
     let mut rows = Vec::new();
     for record in &table.rows {
-        match columns.row(&table, record) {
-            Ok(row) => {
+        match columns.row(&table, record, notes) {
+            Ok(None) => {}
+            Ok(Some(row)) => {
                 if columns
                     .password
                     .is_some_and(|it| record.is_partly_quoted(it))
@@ -89,17 +99,41 @@ pub(super) fn rows(
     Ok(rows)
 }
 
+/// Says what an export of Exchange lacks. Returns its columns that the import of aliases reads.
+fn warn_of_export(
+    table: &Table,
+    columns: &Columns,
+    unread: &[usize],
+    notes: &mut Notes,
+) -> Vec<usize> {
+    let is_coarse = |column: usize| table.heading(column) == "RecipientType";
+    if exchange::is_export(table) && columns.identity.kind.is_none_or(is_coarse) {
+        let why = "without RecipientTypeDetails, shared mailboxes and rooms become users";
+        notes.warn(table.line(), why);
+    }
+    let headings = [exchange::PROXIES, exchange::FORWARDING, exchange::COPY];
+    let later = headings.into_iter().flat_map(|it| table.headed(it));
+    let later: Vec<usize> = later.filter(|it| unread.contains(it)).collect();
+    if !later.is_empty() {
+        let names = Vec::from_iter(later.iter().map(|it| table.name(*it))).join(", ");
+        let why = format!("left for postino alias import: {names}");
+        notes.warn(table.line(), why);
+    }
+    later
+}
+
 /// The position of each field.
 struct Columns {
     layout: Layout,
-    address: usize,
-    /// Microsoft's exports leave `mail` empty for some users, who have only a principal name.
-    principal: Option<usize>,
+    identity: Identity,
+    name: Option<usize>,
     password: Option<usize>,
     scheme: Option<usize>,
     domain: Option<usize>,
     /// With the unit that its heading names.
     quota: Option<(usize, Option<u64>)>,
+    /// With "yes" in this column, Exchange does not apply the mailbox's own quota.
+    default_quota: Option<usize>,
     /// A value to the right of this column means that the row was split wrongly.
     last: usize,
 }
@@ -115,23 +149,22 @@ impl Columns {
             Some(column) if column.field == Field::Hash => (Layout::Hashes, Some(column.index)),
             Some(column) => (Layout::Labelled, Some(column.index)),
             None if table.header.is_some() => (Layout::Labelled, None),
-            None => (
-                Layout::Unlabelled,
-                second_column(table, address, options, notes)?,
-            ),
+            None => {
+                let column = second_column(table, address, options, notes)?;
+                (Layout::Unlabelled(column.unwrap_or(address + 1)), column)
+            }
         };
         let known = table.columns.iter().map(|it| it.index).chain(password);
         let headed = table.header.iter().flat_map(Record::filled);
-        let is_principal =
-            |column: &usize| normalised(table.heading(*column)) == "userprincipalname";
         Ok(Self {
             layout,
-            address,
-            principal: table.all(Field::Address).find(is_principal),
+            identity: Identity::of(table, address),
+            name: first(Field::Name),
             password,
             scheme: first(Field::Scheme),
             domain: first(Field::Domain),
             quota: first(Field::Quota).map(|column| (column, unit_of(table.heading(column)))),
+            default_quota: table.headed("usedatabasequotadefaults").next(),
             last: known.chain(headed).fold(address, usize::max),
         })
     }
@@ -139,7 +172,8 @@ impl Columns {
     fn read(&self, table: &Table) -> Vec<usize> {
         let quota = self.quota.map(|(column, _)| column);
         let optional = [
-            self.principal,
+            self.name,
+            self.default_quota,
             self.password,
             self.scheme,
             self.domain,
@@ -147,24 +181,27 @@ impl Columns {
         ];
         let statuses = status::columns(table).map(|(column, _)| column);
         let others = optional.into_iter().flatten().chain(statuses);
-        others.chain([self.address]).collect()
+        others.chain(self.identity.columns()).collect()
     }
 
-    fn row(&self, table: &Table, record: &Record) -> Result<Row, Problem> {
+    fn row(
+        &self,
+        table: &Table,
+        record: &Record,
+        notes: &mut Notes,
+    ) -> Result<Option<Row>, Problem> {
         let problem = |reason: &str| Problem::new(record.line, reason);
         let password = self.password.map_or("", |column| record.cell(column));
-        if password.contains('\n') || record.cell(self.address).trim().contains('\n') {
+        if password.contains('\n') || record.cell(self.identity.address).trim().contains('\n') {
             return Err(problem(
                 "a quote is not closed on this line; the lines up to the next quote are skipped too",
             ));
         }
         if record
             .filled()
-            .any(|column| swallows_rows(record.cell(column), table))
+            .any(|column| table.swallows_rows(record.cell(column)))
         {
-            return Err(problem(
-                "a quoted field that starts on this line seems to hold further rows; close the quote",
-            ));
+            return Err(problem(SWALLOWED));
         }
         if record.filled().any(|column| column > self.last) {
             return Err(problem(
@@ -176,36 +213,41 @@ impl Columns {
                 "the password is a spreadsheet error; format the column as text",
             ));
         }
-        let optional = |column: Option<usize>| {
-            let value = column.map(|column| record.value(column));
-            value.filter(|value| !matches!(*value, "" | "-" | "NULL" | "\\N"))
+        let optional = |column: Option<usize>| optional(record, column?);
+        let Some(kind) = profile::kind(&self.identity, table, record, notes)? else {
+            return Ok(None);
         };
-        let name = optional(Some(self.address)).or_else(|| optional(self.principal));
-        let name = bare_address(name.unwrap_or_default());
-        if name.contains("#EXT#@") {
+        let name = self.identity.address(record);
+        if exchange::is_guest(&name) {
             return Err(problem("the user is a guest from another organisation"));
         }
         let name = match optional(self.domain) {
             Some(domain) if !name.contains('@') && !name.is_empty() => format!("{name}@{domain}"),
-            _ => name.to_owned(),
+            _ => name,
         };
-        let (quota, unit) = self.quota.unzip();
+        let is_default =
+            optional(self.default_quota).and_then(|it| status::yes_or_no(&normalised(it)));
+        let (quota, unit) = self.quota.filter(|_| is_default != Some(true)).unzip();
         let bytes = optional(quota).map(|value| quota::size(value, unit.flatten()));
         let bytes = bytes.transpose().map_err(problem)?;
-        Ok(Row {
+        let display_name = self.name.map(|it| profile::name(record, it, notes));
+        Ok(Some(Row {
             line: record.line,
             layout: self.layout,
             name,
             password: Secret::new(password),
             scheme: optional(self.scheme).map(|name| name.replace("SHA-", "SHA")),
             quota: bytes.map(|bytes| Quota { bytes, messages: 0 }),
-            disabled: status::is_disabled(table, record)?,
-        })
+            // Exchange disables the user behind every shared mailbox and room.
+            disabled: kind == AccountKind::User && status::is_disabled(table, record)?,
+            display_name: display_name.transpose()?.unwrap_or_default(),
+            kind,
+        }))
     }
 }
 
 /// The mapped column; else the preferred one that has addresses, since "Address" may be a street.
-fn address_column(table: &Table) -> Result<usize, Problem> {
+pub(crate) fn address_column(table: &Table) -> Result<usize, Problem> {
     let has_addresses = |column: usize| table.values(column).any(|value| value.contains('@'));
     let candidates = || table.columns.iter().filter(|it| it.field == Field::Address);
     let best = candidates().find(|it| it.rank == 0 || has_addresses(it.index));
@@ -227,78 +269,6 @@ fn address_column(table: &Table) -> Result<usize, Problem> {
         unknown.join(", ")
     );
     Err(Problem::new(table.line(), why).with(Remedy::MapColumn))
-}
-
-/// The first column from `start` on that is in use and is not mapped.
-fn first_unknown(table: &Table, start: usize) -> Option<usize> {
-    let is_free =
-        |column: &usize| *column >= start && table.columns.iter().all(|it| it.index != *column);
-    let is_wide = |row: &&Record| row.filled().count() > 1;
-    let has_wide = table.rows.iter().any(|row| is_wide(&row));
-    let rows = table.rows.iter().filter(|row| !has_wide || is_wide(row));
-    rows.filter_map(|row| row.filled().find(is_free)).min()
-}
-
-/// Whether a value is a telephone number or a date.
-fn is_phone_or_date(value: &str) -> bool {
-    let is_separator = |one: char| "+-/.:() ".contains(one);
-    let is_number = value
-        .chars()
-        .all(|one| one.is_ascii_digit() || is_separator(one));
-    is_number && value.contains(is_separator)
-}
-
-/// The password column of the format `address,password`, which has no header.
-fn second_column(
-    table: &Table,
-    address: usize,
-    options: &AccountOptions,
-    notes: &mut Notes,
-) -> Result<Option<usize>, Problem> {
-    let Some(column) = first_unknown(table, address + 1) else {
-        // "address," is a row of this format without its password.
-        let is_open = table.columns.is_empty() && options.unlabelled_passwords;
-        return Ok(is_open.then_some(address + 1));
-    };
-    let plain: Vec<&str> = table
-        .values(column)
-        .filter(|it| !looks_hashed(it))
-        .collect();
-    if plain.is_empty() {
-        return Ok(Some(column));
-    }
-    let descriptions = plain
-        .iter()
-        .filter(|value| is_description(value) || is_phone_or_date(value))
-        .count();
-    let (line, number) = (table.line(), column + 1);
-    if !options.unlabelled_passwords || descriptions * 2 >= table.values(column).count() {
-        let why = format!(
-            "no heading says that column {number} holds passwords; add a header row, or map the \
-             column to password or ignore"
-        );
-        return Err(Problem::new(line, why).with(Remedy::MapColumn));
-    }
-    notes.warn(
-        line,
-        format!("the file has no header row; column {number} is read as the password"),
-    );
-    Ok(Some(column))
-}
-
-/// Whether the value looks like a name, a department, a status or a size.
-fn is_description(value: &str) -> bool {
-    let is_name = value.starts_with(|one: char| one.is_alphabetic() && !one.is_lowercase())
-        && !value.contains(|one: char| !one.is_alphabetic() && !" .,-'’".contains(one))
-        && (value.contains(' ') || value.chars().skip(1).all(|one| !one.is_uppercase()));
-    let is_size = value.ends_with(char::is_alphabetic) && quota::size(value, None).is_ok();
-    is_name && value != "NULL" || is_size || status::is_status(value)
-}
-
-/// Whether a cell's further lines have the form of rows. A street address may have several lines.
-fn swallows_rows(cell: &str, table: &Table) -> bool {
-    let is_row = |line: &str| line.contains('@') && line.contains([',', ';', '\t', '|']);
-    table.header.is_some() && cell.lines().skip(1).any(is_row)
 }
 
 /// Whether a spreadsheet has turned a long number into one such as `1.23457E+11`.

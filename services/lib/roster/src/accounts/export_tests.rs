@@ -47,9 +47,9 @@ fn a_name_never_becomes_a_password() {
 
 #[test]
 fn plaintext_without_a_heading_needs_the_option_or_a_mapping() {
-    let text = "a@example.org,pw-1";
+    let text = "a@example.org,pw-1-Zq8x";
     let expected = [
-        "account a@example.org [pw-1]",
+        "account a@example.org [pw-1-Zq8x]",
         "warning 1: the file has no header row; column 2 is read as the password",
     ];
     assert_eq!(read_with(text, &options()), expected);
@@ -61,6 +61,26 @@ fn plaintext_without_a_heading_needs_the_option_or_a_mapping() {
         "account b@example.org, generated",
     ];
     assert_eq!(hashed, expected);
+}
+
+#[test]
+fn a_column_of_guessable_values_is_not_taken_for_passwords() {
+    for values in [
+        ["HR", "IT"],
+        ["sales", "marketing"],
+        ["jdoe", "asmith"],
+        ["j.doe-1984@far.test", "h2@example.org"],
+        ["HR", "research & development"],
+    ] {
+        let text = format!("h1@example.org,{}\nh2@example.org,{}", values[0], values[1]);
+        let refused = read(&text);
+        assert!(refused[0].starts_with("error 1: no heading says that column 2"));
+        assert!(refused[0].contains("--column"), "{refused:?}");
+        assert_eq!(generate(&text, &["2=password"]).len(), 2);
+    }
+    let text =
+        "a@example.org,Zq8x@v4Kp.7\nb@example.org,summer\nc@example.org,quiet marble lantern";
+    assert_eq!(read(text)[1], "account b@example.org [summer]");
 }
 
 #[test]
@@ -158,13 +178,13 @@ fn a_heading_gives_the_unit_of_a_quota() {
 #[test]
 fn a_space_after_every_comma_is_not_part_of_the_password() {
     for text in [
-        "name, email, password\nA, a@example.org, p w",
-        "email         , password, name\na@example.org , p w     , \"A, B\"",
-        "email, password\na@example.org, \"p w\"",
-        "a@example.org, p w",
+        "name, email, password\nA, a@example.org, Zq8x v4Kp",
+        "email         , password, name\na@example.org , Zq8x v4Kp     , \"A, B\"",
+        "email, password\na@example.org, \"Zq8x v4Kp\"",
+        "a@example.org, Zq8x v4Kp",
     ] {
         let read = read(text);
-        assert_eq!(read[0], "account a@example.org [p w]", "{text}");
+        assert_eq!(read[0], "account a@example.org [Zq8x v4Kp]", "{text}");
         assert!(!read.iter().any(|line| line.contains("space")), "{read:?}");
     }
 }

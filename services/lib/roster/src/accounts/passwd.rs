@@ -41,6 +41,8 @@ fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row
             scheme: None,
             quota: None,
             disabled: false,
+            display_name: String::new(),
+            kind: super::AccountKind::User,
         };
         let extra = fields.get(count - 1).copied().unwrap_or_default();
         match extra

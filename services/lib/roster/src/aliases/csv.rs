@@ -2,22 +2,24 @@
 
 use std::collections::HashMap;
 
-use super::{AliasEntry, postfix};
+use super::{AliasEntry, AliasKind, postfix, recipients};
 use crate::accounts::csv::ADDRESS;
+use crate::exchange::{self, proxies};
 use crate::status;
 use crate::table::{self, Record, Table, Vocabulary, bare_address, trimmed};
 use crate::{Field, Mapping, Notes, Problem, Remedy};
 
-const HEADINGS: [(Field, &str); 8] = [
+const HEADINGS: [(Field, &str); 10] = [
     (
         Field::Alias,
         "alias aliases aliasaddress aliasemail emailalias emailaliases groupemail groupaddress \
-         proxyaddresses emailaddresses source from group list aliase aliasadresse",
+         proxyaddresses emailaddresses proxyadressen source from group list aliase aliasadresse",
     ),
     (
         Field::Target,
         "target targets targetaddress destination destinations goto forward forwardto forwarding \
-         forwardingaddress memberemail memberaddress member members recipient recipients to ziel \
+         forwardingaddress forwardingsmtpaddress \
+         memberemail memberaddress member members recipient recipients to ziel \
          ziele empfanger weiterleitung mitglieder destinataire destinataires destino destinazione",
     ),
     (Field::Address, ADDRESS),
@@ -26,7 +28,11 @@ const HEADINGS: [(Field, &str); 8] = [
     (Field::Disabled, status::DISABLED),
     (Field::Status, status::STATUS),
     (Field::Deleted, status::DELETED),
+    (Field::Type, exchange::TYPE),
+    (Field::Copy, exchange::COPY),
 ];
+pub(super) const TOO_WIDE: &str =
+    "too many fields; quote a list of addresses that has the delimiter";
 
 fn vocabulary(mappings: &[Mapping]) -> Vocabulary<'_> {
     Vocabulary {
@@ -53,6 +59,9 @@ pub(super) fn entries(
     notes: &mut Notes,
 ) -> Result<Vec<AliasEntry>, Problem> {
     let table = Table::read(text, delimiter, &vocabulary(mappings), notes)?;
+    if let Some(columns) = recipients::Columns::of(&table)? {
+        return Ok(joined(columns.entries(&table, notes)));
+    }
     let columns = Columns::of(&table)?;
     let statuses = status::columns(&table).map(|(column, _)| column);
     let mut read: Vec<usize> = statuses.chain(columns.domain).collect();
@@ -62,31 +71,33 @@ pub(super) fn entries(
         status::check_unread(&table, &table.unread(&read))?;
     }
     table.warn_of_unread(&read, notes);
-    let (mut entries, mut positions) = (Vec::<AliasEntry>::new(), HashMap::new());
+    let mut entries = Vec::new();
     for row in &table.rows {
-        let (names, targets) = match columns.row(&table, row, notes) {
-            Ok(found) => found,
-            Err(problem) => {
-                notes.skipped.push(problem);
-                continue;
-            }
-        };
-        for name in names {
-            let position = *positions
-                .entry(name.to_lowercase())
-                .or_insert(entries.len());
-            if position == entries.len() {
-                let (line, targets) = (row.line, Vec::new());
-                entries.push(AliasEntry {
-                    line,
-                    name,
-                    targets,
-                });
-            }
-            entries[position].targets.extend_from_slice(&targets);
+        match columns.row(&table, row, notes) {
+            Ok((names, targets)) => entries.extend(names.into_iter().map(|name| AliasEntry {
+                line: row.line,
+                name,
+                targets: targets.clone(),
+                kind: AliasKind::Any,
+            })),
+            Err(problem) => notes.skipped.push(problem),
         }
     }
-    Ok(entries)
+    Ok(joined(entries))
+}
+
+/// One entry for each name, with the targets of all its rows.
+fn joined(rows: Vec<AliasEntry>) -> Vec<AliasEntry> {
+    let (mut entries, mut positions) = (Vec::<AliasEntry>::new(), HashMap::new());
+    for row in rows {
+        let key = (row.name.to_lowercase(), row.kind);
+        let position = *positions.entry(key).or_insert(entries.len());
+        match entries.get_mut(position) {
+            Some(entry) => entry.targets.extend(row.targets),
+            None => entries.push(row),
+        }
+    }
+    entries
 }
 
 struct Columns {
@@ -116,7 +127,9 @@ impl Columns {
         };
         let mut targets: Vec<usize> = table.all(Field::Target).collect();
         targets.extend(table.unread(&targets).into_iter().filter(is_numbered));
-        let alias = table.all(Field::Alias).next();
+        let is_nickname =
+            |it: usize| exchange::is_export(table) && exchange::is_nickname(table, it);
+        let alias = table.all(Field::Alias).find(|it| !is_nickname(*it));
         let is_by_user = targets.is_empty() && alias.is_some() && address().is_some();
         if is_by_user {
             targets.extend(address());
@@ -157,10 +170,8 @@ impl Columns {
         row: &Record,
         notes: &mut Notes,
     ) -> Result<(Vec<String>, Vec<String>), Problem> {
-        let width = table.header.iter().flat_map(Record::filled).last();
-        if self.further.is_none() && width.is_some() && row.filled().last() > width {
-            let why = "too many fields; quote a list of addresses that has the delimiter";
-            return Err(Problem::new(row.line, why));
+        if self.further.is_none() && table.is_too_wide(row) {
+            return Err(Problem::new(row.line, TOO_WIDE));
         }
         let domain = self.domain.map_or("", |column| row.value(column));
         let qualified = |name: String| match name.contains('@') || domain.is_empty() {
@@ -189,16 +200,9 @@ impl Columns {
 }
 
 /// The addresses of a cell. Exchange writes `SMTP:a@x+smtp:b@x`, among addresses of other protocols.
-fn addresses(cell: &str) -> Vec<String> {
-    let lower = cell.to_ascii_lowercase();
-    if lower.contains("smtp:") {
-        let address = |(at, prefix): (usize, &str)| {
-            let rest = &cell[at + prefix.len()..];
-            let domain = rest.find('@').unwrap_or(0);
-            let end = rest[domain..].find(['+', ';', ',', ' ', '|', '\n', '}']);
-            rest[..end.map_or(rest.len(), |end| domain + end)].to_owned()
-        };
-        return lower.match_indices("smtp:").map(address).collect();
+pub(super) fn addresses(cell: &str) -> Vec<String> {
+    if proxies::is_list(cell) {
+        return proxies::read(cell).addresses;
     }
     let listed = postfix::targets(&cell.replace([';', '\n'], ","));
     let bare = listed.iter().map(|text| trimmed(bare_address(text)));

@@ -41,6 +41,7 @@ fn entry(line: u64, text: &str) -> AliasEntry {
         line,
         name: unquote(name).to_owned(),
         targets: targets(colon.unwrap_or(rest)),
+        kind: super::AliasKind::Any,
     }
 }
 

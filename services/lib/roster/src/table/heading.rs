@@ -35,10 +35,16 @@ pub enum Field {
     Target,
     /// Nothing that is imported.
     Ignore,
+    /// An account's display name.
+    Name,
+    /// A recipient type of Exchange, such as `SharedMailbox`.
+    Type,
+    /// "Yes" keeps a copy of forwarded mail.
+    Copy,
 }
 
 impl Field {
-    /// Each field with its name in a [`Mapping`].
+    /// The fields of release 0.2.0, each with its name in a [`Mapping`].
     pub const NAMED: [(&'static str, Self); 13] = [
         ("address", Self::Address),
         ("password", Self::Password),
@@ -54,6 +60,16 @@ impl Field {
         ("target", Self::Target),
         ("ignore", Self::Ignore),
     ];
+
+    /// Each field with its name. The length of `NAMED` is part of the released API.
+    fn all() -> impl Iterator<Item = (&'static str, Self)> {
+        let later = [
+            ("name", Self::Name),
+            ("type", Self::Type),
+            ("copy", Self::Copy),
+        ];
+        Self::NAMED.into_iter().chain(later)
+    }
 }
 
 /// Says what a column holds. Parsed from `HEADING=FIELD`, or `NUMBER=FIELD` with columns from 1.
@@ -69,15 +85,15 @@ impl FromStr for Mapping {
     fn from_str(text: &str) -> Result<Self, String> {
         let (column, name) = text.rsplit_once('=').unwrap_or_default();
         let name = name.trim().to_lowercase().replace("email", "address");
-        let field = Field::NAMED.iter().find(|(known, _)| *known == name);
+        let field = Field::all().find(|(known, _)| *known == name);
         match (column.trim(), field) {
             ("" | "0", _) | (_, None) => {
-                let fields = Field::NAMED.map(|(name, _)| name).join(", ");
+                let fields = Vec::from_iter(Field::all().map(|(name, _)| name)).join(", ");
                 Err(format!("expected HEADING=FIELD, with one of: {fields}"))
             }
             (column, Some((_, field))) => Ok(Self {
                 column: column.to_owned(),
-                field: *field,
+                field,
             }),
         }
     }

@@ -649,8 +649,13 @@ export interface components {
             generatedPassword?: string | null;
             /** Format: int64 */
             line: number;
-            password: components["schemas"]["PasswordSource"];
+            /** @description The display name. */
+            name?: string | null;
+            password?: components["schemas"]["PasswordSource"] | null;
             quota?: components["schemas"]["Amount"] | null;
+            room: boolean;
+            /** @description A shared mailbox or a room. Its `password` is null. */
+            shared: boolean;
         };
         IssuedPassword: {
             /** @description It cannot be shown again. */

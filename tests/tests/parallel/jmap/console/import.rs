@@ -73,6 +73,12 @@ async fn a_preview_changes_nothing_and_the_import_does_what_it_showed() -> Resul
     assert_eq!(by, [OLGA; 2]);
     assert_eq!(import(&olga, &file, options).await?["accounts"], json!([]));
 
+    let file = "Display name,Email address,Recipient type\nVan,van@other.test,EquipmentMailbox";
+    let room = import(&olga, file, json!({})).await?;
+    assert!(room["accounts"][0]["password"].is_null(), "{room}");
+    let van = olga.get("/accounts/van@other.test").await?;
+    assert!(van["name"] == "Van" && van["room"] == true, "{van}");
+
     let names = import(
         alice,
         "email,name\nnora@example.org,Nora Example",

@@ -73,7 +73,18 @@ async fn set_up(both: &Move) -> Result<()> {
         .unwrap_or_default()
         .replace(WAITING, NEW);
     fs::write(&accounts, format!("{lines}{new}\n"))?;
-    both.done(&format!("account import {accounts}")).await?;
+    let imported = both.command(&format!("account import {accounts}")).await?;
+    let is_told = imported.stderr.contains("its new accounts wait");
+    assert!(imported.code == 0 && is_told, "{imported:?}");
+    // The old server forwards for a waiting account, so MOVED must get no copies from here.
+    let export = both.file("mailboxes.csv");
+    let header = "PrimarySmtpAddress,ForwardingSmtpAddress,DeliverToMailboxAndForward";
+    fs::write(&export, format!("{header}\n{WAITING},smtp:{MOVED},True\n"))?;
+    let forwarded = both.done(&format!("alias import {export}")).await?;
+    assert!(
+        forwarded.contains("once the account is switched"),
+        "{forwarded}"
+    );
     let added = both.command("account add hire@split.test --shared").await?;
     assert!(added.stderr.contains("waits"), "{}", added.stderr);
     for line in [
@@ -242,6 +253,8 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
     let both = Move::start(2).await?;
     set_up(&both).await?;
     mail_reaches_the_old_server(&both).await?;
+    both.done(&format!("account forward clear {WAITING}"))
+        .await?;
     outsiders_stay_outside(&both).await?;
     loops_end(&both).await?;
     the_state_follows_the_account(&both).await?;

@@ -5,19 +5,23 @@ use std::collections::HashSet;
 use futures::future::join_all;
 use postino_client::credential::GivenPassword;
 use postino_proto::admin::v1::admin_server::Admin;
-use postino_proto::admin::v1::{AddAccountRequest, SetDisabledRequest, SetQuotaRequest};
-use postino_proto::calls::admin::{ACCOUNTS, ADMIN};
+use postino_proto::admin::v1::names_server::Names;
+use postino_proto::admin::v1::{
+    AddAccountRequest, AddNamedAccountRequest, SetDisabledRequest, SetQuotaRequest,
+};
+use postino_proto::calls::admin::{ACCOUNTS, ADMIN, NAMES};
 use postino_proto::console::v1::{
     ImportAccountsRequest, ImportNote, ImportRemedy, ImportReport, ImportedAccount, PasswordSource,
 };
 use postino_roster::{
-    Account, AccountOptions, Mapping, Problem, Remedy, generate_password, read_accounts,
+    Account, AccountKind, AccountOptions, Mapping, Problem, Remedy, generate_password,
+    read_accounts,
 };
 use postino_store_cluster::shards::{broken, internal};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_identity::administrators::Scope;
 use postino_store_request::convert;
-use postino_store_state::model::{Flow, Rows, directory};
+use postino_store_state::model::{Flow, Rows, directory, split};
 use tokio::sync::Semaphore;
 use tonic::Status;
 
@@ -136,6 +140,17 @@ fn plan(
             None => accounts.push(account),
         }
     }
+    let mut seen = HashSet::new();
+    for account in &accounts {
+        let domain = account.address.domain().as_str();
+        if seen.insert(domain) && split::find(rows, space, domain).map_err(broken)?.is_some() {
+            let why = format!(
+                "{domain} is split, so its new accounts wait: their mail goes to the old server until \
+                 they are switched"
+            );
+            report.warnings.push(note(account.line, why));
+        }
+    }
     Ok((accounts, report))
 }
 
@@ -187,12 +202,14 @@ impl Session {
         hashing: Option<&Semaphore>,
     ) -> Result<Outcome, Status> {
         let address = row.address.to_string();
+        let shared = row.kind != AccountKind::User;
         let source = match &row.password {
             Some(GivenPassword::Plain(password)) => {
                 self.passwords.check_strength(&address, password)?;
                 PasswordSource::Plain
             }
             Some(GivenPassword::Hashed(_)) => PasswordSource::Hash,
+            None if shared => PasswordSource::Unspecified,
             None => PasswordSource::Generated,
         };
         let mut account = ImportedAccount {
@@ -206,37 +223,69 @@ impl Session {
             }),
             disabled: row.disabled,
             generated_password: String::new(),
+            name: row.name.clone(),
+            shared,
+            room: row.kind == AccountKind::Room,
         };
         let Some(hashing) = hashing else {
             let warnings = Vec::new();
             return Ok(Outcome { account, warnings });
         };
-        let password = match row.password.clone() {
-            Some(password) => password,
-            None => {
-                let password = generate_password().map_err(internal)?;
-                account.generated_password = password.expose().to_owned();
-                GivenPassword::Plain(password)
-            }
-        };
-        let shown = AddAccountRequest {
+        let mut password = row.password.clone();
+        if source == PasswordSource::Generated {
+            let generated = generate_password().map_err(internal)?;
+            account.generated_password = generated.expose().to_owned();
+            password = Some(GivenPassword::Plain(generated));
+        }
+        self.add_imported(&account, password, hashing).await?;
+        let warnings = self.complete(&mut account).await;
+        Ok(Outcome { account, warnings })
+    }
+
+    async fn add_imported(
+        &self,
+        account: &ImportedAccount,
+        password: Option<GivenPassword>,
+        hashing: &Semaphore,
+    ) -> Result<(), Status> {
+        let plain = AddAccountRequest {
             address: account.address.clone(),
             credential: None,
         };
+        let named = AddNamedAccountRequest {
+            address: account.address.clone(),
+            credential: None,
+            name: account.name.clone(),
+            shared: account.shared,
+            room: account.room,
+        };
+        let is_named = account.shared || !account.name.is_empty();
+        let entry = match is_named {
+            true => Entry::stated(&NAMES.add_named_account, &named),
+            false => Entry::stated(&ADMIN.add_account, &plain),
+        };
         let work = async {
             let turn = hashing.acquire().await;
-            let credential = Some(self.passwords.imported_credential(password).await?);
+            let credential = match password {
+                Some(password) => Some(self.passwords.imported_credential(password).await?),
+                None => None,
+            };
             drop(turn);
+            let directory = &self.context.directory;
+            if is_named {
+                let add = AddNamedAccountRequest {
+                    credential,
+                    ..named.clone()
+                };
+                return Names::add_named_account(directory, local(add)).await;
+            }
             let add = AddAccountRequest {
                 credential,
-                ..shown.clone()
+                ..plain.clone()
             };
-            Admin::add_account(&self.context.directory, local(add)).await
+            Admin::add_account(directory, local(add)).await
         };
-        self.pass(Entry::stated(&ADMIN.add_account, &shown), work)
-            .await?;
-        let warnings = self.complete(&mut account).await;
-        Ok(Outcome { account, warnings })
+        self.pass(entry, work).await.map(drop)
     }
 
     /// Disables a new account and sets its quota. Returns what has failed, and takes it out of `account`.

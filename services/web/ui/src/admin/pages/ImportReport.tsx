@@ -55,6 +55,11 @@ function quota({ quota }: Schemas["ImportedAccount"]): string {
   return limits.filter(Boolean).join(", ") || own.unlimited;
 }
 
+function state(row: Schemas["ImportedAccount"]): "room" | "shared" | "disabled" | "active" {
+  if (row.shared) return row.room ? "room" : "shared";
+  return row.disabled ? "disabled" : "active";
+}
+
 interface Props {
   report: Report;
   /** The label of an option in the form. */
@@ -83,10 +88,10 @@ export function ImportReport({ report, option }: Props): JSX.Element {
         rows={report.accounts}
         columns={[
           { title: own.line, kind: "short", cell: (row) => row.line },
-          { title: text.address, cell: (row) => row.address },
-          { title: own.password, cell: (row) => own[row.password] },
+          { title: text.address, cell: (row) => (row.name ? `${row.address} (${row.name})` : row.address) },
+          { title: own.password, cell: (row) => (row.password ? own[row.password] : "–") },
           { title: own.quota, cell: quota },
-          { title: text.state, kind: "short", cell: (row) => <State name={row.disabled ? "disabled" : "active"} /> },
+          { title: text.state, kind: "short", cell: (row) => <State name={state(row)} /> },
         ]}
       />
     </>

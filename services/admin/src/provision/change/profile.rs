@@ -1,0 +1,70 @@
+//! A new account's login, type and display name.
+
+use postino_client::credential::GivenPassword;
+use postino_proto::admin::v1::{AddAccountRequest, AddNamedAccountRequest};
+
+use super::Writer;
+use crate::AdminError;
+
+#[derive(Debug)]
+pub(in crate::provision) struct Profile {
+    /// `None` for a shared mailbox or a room.
+    pub(in crate::provision) password: Option<GivenPassword>,
+    /// The display name; may be empty.
+    pub(in crate::provision) name: String,
+    pub(in crate::provision) room: bool,
+}
+
+impl Profile {
+    pub(in crate::provision) fn user(password: GivenPassword) -> Self {
+        Self {
+            password: Some(password),
+            name: String::new(),
+            room: false,
+        }
+    }
+
+    /// The account as the report names it.
+    pub(super) fn subject(&self, address: &str) -> String {
+        let mut subject = format!("account {address}");
+        if !self.name.is_empty() {
+            subject += &format!(" ({})", self.name);
+        }
+        subject += match self.password {
+            Some(GivenPassword::Hashed(_)) => ", imported hash",
+            Some(_) => "",
+            None if self.room => ", room",
+            None => ", shared",
+        };
+        subject
+    }
+}
+
+impl Writer<'_> {
+    pub(super) async fn add_account(&self, address: &str, new: &Profile) -> Result<(), AdminError> {
+        let _turn = self.hashing.acquire().await;
+        let credential = match &new.password {
+            Some(password) => Some(self.credential(password).await?),
+            None => None,
+        };
+        let (address, shared) = (address.to_owned(), credential.is_none());
+        // Older releases have only this call.
+        if new.name.is_empty() && !shared {
+            let request = AddAccountRequest {
+                address,
+                credential,
+            };
+            self.admin.add_account(request).await?;
+            return Ok(());
+        }
+        let request = AddNamedAccountRequest {
+            address,
+            credential,
+            name: new.name.clone(),
+            shared,
+            room: new.room,
+        };
+        self.admin.add_named_account(request).await?;
+        Ok(())
+    }
+}
