@@ -18,7 +18,7 @@ mod tests;
 
 pub use directory::Directory;
 pub use item::{Attachment, Guid, Item, Key, Properties, Value};
-pub use postino_message::outlook::decode;
+pub use postino_message::outlook::{decode, windows_code_page};
 
 use source::Source;
 

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use postino_message::outlook::rtf;
+use postino_message::outlook::{rtf, windows_code_page};
 
 use crate::{Context, Item, Key, Properties, Value, decode, keys};
 
@@ -148,8 +148,10 @@ impl<'a> Source<'a> {
         let number = |key| u32::try_from(view.integer(key)?).ok();
         // 8-bit strings are never UTF-16, and ASCII says nothing about their other bytes.
         let own = number(keys::CODE_PAGE).filter(|page| !matches!(page, 0 | 1200 | 20127));
+        // Mail in plain English is often labelled Latin-1 or Latin-9, whatever the language of its names.
+        let internet = number(keys::INTERNET_CODE_PAGE).filter(|it| !matches!(it, 28591 | 28605));
         view.code_page = own
-            .or_else(|| number(keys::INTERNET_CODE_PAGE).and_then(windows_code_page))
+            .or_else(|| internet.and_then(windows_code_page))
             .or(outer)
             .or_else(|| number(keys::LOCALE).and_then(locale_code_page))
             .or_else(|| rtf::read(&rtf::decompress(view.binary(keys::RTF)?)?).code_page);
@@ -210,24 +212,6 @@ fn hash(value: &Value, hasher: &mut blake3::Hasher) {
         Value::List(values) => return values.iter().for_each(|value| hash(value, hasher)),
     }
     .update(&[0xff]);
-}
-
-/// The code page in which Windows stores the text of a message that arrived in this one.
-fn windows_code_page(internet: u32) -> Option<u32> {
-    Some(match internet {
-        874 | 932 | 936 | 949 | 950 | 1250..=1258 => internet,
-        20932 | 50220..=50222 | 51932 => 932,
-        20936 | 52936 | 54936 => 936,
-        50225 | 51949 => 949,
-        28592 => 1250,
-        20866 | 21866 | 28595 => 1251,
-        28597 => 1253,
-        28599 => 1254,
-        28598 | 38598 => 1255,
-        28596 => 1256,
-        28594 | 28603 => 1257,
-        _ => return None,
-    })
 }
 
 /// The code page of a Windows locale, unless it is the default 1252.

@@ -15,6 +15,25 @@ pub fn decode(bytes: &[u8], code_page: Option<u32>) -> String {
     text
 }
 
+/// The code page in which Windows stores the strings of a message that arrived in this one.
+pub fn windows_code_page(internet: u32) -> Option<u32> {
+    Some(match internet {
+        874 | 932 | 936 | 949 | 950 | 1250..=1258 => internet,
+        20932 | 50220..=50222 | 51932 => 932,
+        20936 | 52936 | 54936 => 936,
+        50225 | 51949 => 949,
+        28592 => 1250,
+        20866 | 21866 | 28595 => 1251,
+        28591 | 28605 => 1252,
+        28597 => 1253,
+        28599 => 1254,
+        28598 | 38598 => 1255,
+        28596 => 1256,
+        28594 | 28603 => 1257,
+        _ => return None,
+    })
+}
+
 fn charset(code_page: u32) -> String {
     let label = match code_page {
         page @ (874 | 1250..=1258) => return format!("windows-{page}"),

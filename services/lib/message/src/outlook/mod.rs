@@ -5,5 +5,5 @@ mod reader;
 pub mod rtf;
 pub mod tnef;
 
-pub use code_page::{UTF_16, decode};
+pub use code_page::{UTF_16, decode, windows_code_page};
 pub use reader::Reader;

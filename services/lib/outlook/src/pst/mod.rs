@@ -13,7 +13,7 @@ mod table;
 use std::collections::BTreeMap;
 use std::fs::File;
 
-use postino_mapi::{Context, Properties};
+use postino_mapi::{Context, Properties, windows_code_page};
 
 use crate::budget::Budget;
 use crate::names::Names;
@@ -135,7 +135,7 @@ impl Pst {
 
     /// Learns the addresses of all items, and returns their most common code page.
     fn survey<'a>(&mut self, items: impl Iterator<Item = &'a u32>) -> Option<u32> {
-        let mut counts = CODE_PAGES.map(|_| BTreeMap::<u16, u64>::new());
+        let mut counts = CODE_PAGES.map(|_| BTreeMap::<u32, u64>::new());
         for id in items {
             // The damage is reported when the item is read again.
             let Ok(Parsed { item, .. }) = self.read(*id, Extent::Envelope) else {
@@ -143,30 +143,13 @@ impl Pst {
             };
             self.context.directory.learn(&item);
             for (counts, tag) in counts.iter_mut().zip(CODE_PAGES) {
-                let page = value::integer(&item.properties, tag).and_then(windows_code_page);
-                if let Some(page) = page {
+                let page = value::integer(&item.properties, tag).and_then(|it| it.try_into().ok());
+                if let Some(page) = page.and_then(windows_code_page) {
                     *counts.entry(page).or_default() += 1;
                 }
             }
         }
         let common = counts.iter().find_map(|it| it.iter().max_by_key(|it| it.1));
-        common.map(|(page, _)| u32::from(*page))
-    }
-}
-
-/// The code page in which Windows stores the strings of a message that has this one.
-fn windows_code_page(page: i64) -> Option<u16> {
-    match page {
-        874 | 932 | 936 | 949 | 950 | 1250..=1258 => Some(page as u16),
-        50220..=50222 | 51932 => Some(932),
-        52936 | 54936 => Some(936),
-        51949 => Some(949),
-        28592 => Some(1250),
-        20866 | 21866 | 28595 => Some(1251),
-        28591 | 28605 => Some(1252),
-        28597 => Some(1253),
-        28599 => Some(1254),
-        28598 | 38598 => Some(1255),
-        _ => None,
+        common.map(|(page, _)| *page)
     }
 }
