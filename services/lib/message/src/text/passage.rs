@@ -1,5 +1,7 @@
 //! The ranges of a message that hold text, and their decoding.
 
+use std::cell::LazyCell;
+
 use super::header::{MAX_HEADER, push_header_text};
 use super::tnef::{Shown, TnefText};
 use super::{HtmlText, push_casemap};
@@ -48,6 +50,7 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
     let mut found = vec![header(ByteRange::at(0, email.header_size), Scope::Header)];
     // The only part of a message shares that message's header.
     let mut last_header = 0;
+    let has_winmail = LazyCell::new(|| names_winmail(&email.bodystructure));
     for part in &email.parts {
         if part.is_enclosed_message() {
             found.push(header(part.header, Scope::Body));
@@ -65,7 +68,9 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
                     is_html: part.content_type == "text/html",
                 },
             });
-        } else if TNEF_TYPES.contains(&part.content_type.as_str()) {
+        } else if TNEF_TYPES.contains(&part.content_type.as_str())
+            || (part.content_type == "application/octet-stream" && *has_winmail)
+        {
             let views = [
                 (Scope::Body, Shown::Body),
                 (Scope::Header, Shown::FileNames),
@@ -79,6 +84,15 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
     }
     found.retain(|passage| !passage.range.is_empty());
     found
+}
+
+/// Only BODYSTRUCTURE has the file names. A part that is not TNEF after all has no text.
+fn names_winmail(structure: &[u8]) -> bool {
+    let is_named = |name: &[u8]| {
+        let mut words = structure.windows(name.len());
+        words.any(|it| it.eq_ignore_ascii_case(name))
+    };
+    is_named(b"\"winmail.dat\"") || is_named(b"\"win.dat\"")
 }
 
 impl Passage<'_> {

@@ -171,6 +171,10 @@ fn the_body_and_the_file_names_of_winmail_dat_are_searched() {
         "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n{}\r\n",
         base64::engine::general_purpose::STANDARD.encode(stream)
     );
+    for (name, body) in [("WINMAIL.DAT", "Grüß dich"), ("other.dat", "")] {
+        let unlabelled = message.replace("ms-tnef", &format!("octet-stream; name={name}"));
+        assert_eq!(text(unlabelled.as_bytes(), Scope::Body), casemap(body));
+    }
     let message = message.as_bytes();
     assert_eq!(text(message, Scope::Body), casemap("Grüß dich"));
     assert!(text(message, Scope::Header).contains(&casemap("name: Budget.xls")));
