@@ -9,8 +9,9 @@ use crate::{decode, keys};
 pub(crate) struct Body {
     pub(crate) text: Option<String>,
     pub(crate) html: Option<String>,
-    /// The RTF, if it has pictures that the other forms lack.
-    pub(crate) illustrated: Option<Vec<u8>>,
+    /// The RTF, if it has pictures or formatting that the other forms lack.
+    pub(crate) rich: Option<Vec<u8>>,
+    pub(crate) has_pictures: bool,
 }
 
 impl Body {
@@ -18,7 +19,8 @@ impl Body {
         let mut body = Self {
             text: view.text(keys::TEXT),
             html: html(view),
-            illustrated: None,
+            rich: None,
+            has_pictures: false,
         };
         // An empty body may be only the header of 16 bytes.
         let stored = view.binary(keys::RTF).filter(|it| it.len() > 16);
@@ -35,7 +37,8 @@ impl Body {
             Format::Html => body.html = content,
             Format::Text | Format::Rtf => body.text = body.text.or(content),
         }
-        body.illustrated = read.has_pictures.then_some(document);
+        body.has_pictures = read.has_pictures;
+        body.rich = (read.has_pictures || read.is_formatted).then_some(document);
         body
     }
 

@@ -89,10 +89,11 @@ pub(super) fn files<'a>(
     omissions: &mut Vec<String>,
 ) -> Vec<File<'a>> {
     let attachments = source.item.attachments.iter();
+    let illustrated = body.rich.filter(|_| body.has_pictures);
     attachments
         .filter(|it| !super::is_exception(source, it))
         .filter_map(|it| File::read(source, it, omissions))
-        .chain(body.illustrated.map(File::rtf_body))
+        .chain(illustrated.map(File::rtf_body))
         .collect()
 }
 

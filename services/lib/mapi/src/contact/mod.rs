@@ -187,7 +187,7 @@ fn finish(source: &Source<'_>, mut card: Builder, omissions: &mut Vec<String>) -
         &[],
         &description(&body, omissions).unwrap_or_default(),
     );
-    if body.illustrated.is_some() {
+    if body.has_pictures {
         omissions.push("the pictures in the note: a contact has only text".to_owned());
     }
     let mut has_photo = false;

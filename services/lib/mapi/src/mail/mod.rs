@@ -41,7 +41,7 @@ fn entity(source: &Source<'_>, omissions: &mut Vec<String>) -> Vec<u8> {
         .filter(|it| invitation.is_none() || !calendar::is_exception(source, it))
         .filter_map(|it| File::read(source, it, omissions))
         .collect();
-    files.extend(body.illustrated.take().map(File::rtf_body));
+    files.extend(body.rich.take().map(File::rtf_body));
 
     let links = part::Links::of(body.html.as_deref().unwrap_or_default());
     let (inline, attached): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| links.show(it));

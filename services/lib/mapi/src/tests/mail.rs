@@ -5,7 +5,7 @@ const BOB: &str = "/O=ORG/OU=FIRST/CN=RECIPIENTS/CN=BOB";
 pub(super) fn sample() -> Item {
     let reply = one_off("Desk", "desk@example.org");
     let length = u32::try_from(reply.len()).unwrap().to_le_bytes();
-    let rtf = br#"{\rtf1\fromhtml1{\*\htmltag <img src="cid:logo">}}"#;
+    let html = r#"{\rtf1\fromhtml1{\*\htmltag <img src="cid:logo">}}"#;
     let categories = Value::List(vec![text("Red team"), text("$Junk"), text("é")]);
     let mut item = item(
         "IPM.Note",
@@ -18,10 +18,7 @@ pub(super) fn sample() -> Item {
             (keys::FLAG_STATUS, Value::Integer(2)),
             (keys::IN_REPLY_TO, text("<1@example.org>")),
             (keys::TEXT, text("Hello")),
-            (
-                keys::RTF,
-                binary(&[&b"\0\0\0\0\0\0\0\0MELA\0\0\0\0"[..], rtf].concat()),
-            ),
+            (keys::RTF, rtf(html)),
             (
                 keys::REPLY_ENTRIES,
                 binary(&[&[1, 0, 0, 0], &length[..], &length, &reply].concat()),
@@ -221,4 +218,12 @@ fn a_bounce_names_its_recipients() {
         &whole(&item),
         &["To: <me@example.org>", "gone@example.org", "550 5.1.1"],
     );
+}
+
+#[test]
+fn formatted_rtf_is_attached() {
+    for (document, is_attached) in [(r"{\rtf1 a}", false), (r"{\rtf1 \strike a}", true)] {
+        let message = whole(&item("IPM.Note", [(keys::RTF, rtf(document))]));
+        assert_eq!(message.contains("message.rtf"), is_attached, "{message}");
+    }
 }

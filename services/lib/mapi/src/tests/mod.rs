@@ -17,6 +17,10 @@ fn binary(bytes: &[u8]) -> Value {
     Value::Binary(bytes.to_vec())
 }
 
+fn rtf(document: &str) -> Value {
+    binary(format!("\0\0\0\0\0\0\0\0MELA\0\0\0\0{document}").as_bytes())
+}
+
 /// From `20260302T090000`.
 fn seconds(time: &str) -> i64 {
     parse_utc(&format!("{time}Z")).unwrap()

@@ -16,6 +16,8 @@ use self::tokens::{Token, Tokens};
 
 /// The text of deeper groups is read in the state of this level.
 const MAX_DEPTH: usize = 256;
+/// The formatting that may carry meaning. The parameter 0 turns each off.
+const STYLES: [&[u8]; 6] = [b"ul", b"b", b"i", b"strike", b"cf", b"highlight"];
 
 /// The format in which a body was written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +40,8 @@ pub struct Body {
     pub text: String,
     /// Whether the document has pictures, which the text lacks.
     pub has_pictures: bool,
+    /// Whether some text is bold, italic, underlined, struck out, coloured or in a table.
+    pub is_formatted: bool,
     /// The document's default code page.
     pub code_page: Option<u32>,
 }
@@ -74,6 +78,8 @@ struct Group {
     is_suppressed: bool,
     is_field: bool,
     font: Option<i32>,
+    /// A bit for each of [`STYLES`] that is on.
+    styles: u8,
     /// `\uc`: how many tokens after `\u` repeat its character for old readers.
     fallback: Option<i32>,
 }
@@ -120,6 +126,9 @@ impl Interpreter {
             Token::Symbol(_) => {}
             Token::Byte(byte) => {
                 let code_page = self.code_page();
+                if !byte.is_ascii_whitespace() {
+                    self.note_style();
+                }
                 if let Some(output) = self.target() {
                     output.bytes(&[byte], code_page);
                 }
@@ -171,13 +180,20 @@ impl Interpreter {
             b"ansicpg" => self.body.code_page = code_page,
             b"deff" => self.default_font = number,
             b"f" => self.group.font = number,
-            b"plain" => self.group.font = None,
+            b"plain" => (self.group.font, self.group.styles) = (None, 0),
+            b"ulnone" => self.group.styles &= !1,
+            b"trowd" => self.body.is_formatted |= self.body.format == Format::Rtf,
+            // A list item's bullet, which the HTML makes itself.
+            b"pntext" if self.body.format == Format::Html => {
+                self.group.destination = Destination::Hidden;
+            }
             b"fcharset" => self.define_font(number.and_then(font_code_page)),
             b"cpg" => self.define_font(code_page),
             b"htmlrtf" => self.group.is_suppressed = number != Some(0),
             b"field" => self.group.is_field = true,
             b"uc" => self.group.fallback = number,
             b"u" => {
+                self.note_style();
                 if let (Some(output), Some(unit)) = (self.target(), number) {
                     // Units from 0x8000 on are written as negative numbers.
                     output.unit(unit as u16);
@@ -197,8 +213,19 @@ impl Interpreter {
             b"rquote" => self.push("’"),
             b"ldblquote" => self.push("“"),
             b"rdblquote" => self.push("”"),
-            _ => {}
+            _ => {
+                if let Some(bit) = STYLES.iter().position(|it| *it == name) {
+                    self.group.styles &= !(1 << bit);
+                    self.group.styles |= u8::from(number != Some(0)) << bit;
+                }
+            }
         }
+    }
+
+    fn note_style(&mut self) {
+        self.body.is_formatted |= self.group.styles != 0
+            && self.group.destination == Destination::Text
+            && self.body.format == Format::Rtf;
     }
 
     fn define_font(&mut self, code_page: Option<u32>) {
