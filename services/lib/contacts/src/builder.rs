@@ -68,6 +68,14 @@ impl Builder {
         }
     }
 
+    /// Sets a parameter of the value that was added last.
+    #[doc(hidden)]
+    pub fn parameter(&mut self, name: &str, value: &str) {
+        if let Some(last) = self.properties.last_mut().filter(|_| !self.has_skipped) {
+            last.set_parameter(name, value);
+        }
+    }
+
     /// Adds `FN`, `N` and a UID that depends on the content, if they are missing.
     pub fn finish(self) -> Card {
         let mut card = Component::new("VCARD");

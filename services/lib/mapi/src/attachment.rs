@@ -68,6 +68,12 @@ impl<'a> File<'a> {
             }
             (_, Some(2..=4 | 7), None | Some([])) => {
                 let path = view.line(keys::LONG_PATH).unwrap_or_default();
+                // A file in OneDrive or SharePoint, of which Outlook, too, has only the URL.
+                if path.starts_with("https://") {
+                    let name = format!("{:.200}.url", name.as_deref().unwrap_or("link"));
+                    let shortcut = format!("[InternetShortcut]\r\nURL={path}\r\n");
+                    return Some(Self::new(name, "text/plain", shortcut.into_bytes()));
+                }
                 format!("it is only a link to a file {path:.300}")
                     .trim_end()
                     .to_owned()

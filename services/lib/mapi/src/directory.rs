@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use crate::party::{AUTHOR, Party, RECEIVER, RECIPIENT, SENDER, smtp_address};
+use crate::party::{
+    ACTUAL_RECEIVER, AUTHOR, Party, RECEIVER, RECIPIENT, SENDER, contact_roles, smtp_address,
+};
 use crate::source::View;
 use crate::{Item, mail};
 
@@ -19,16 +21,19 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Remembers the senders and recipients for which `item` has both addresses.
+    /// Remembers the senders, recipients and contacts for which `item` has both addresses.
     pub fn learn(&mut self, item: &Item) {
         let view = View {
             properties: &item.properties,
             code_page: None,
         };
-        let own = [AUTHOR, SENDER, RECEIVER].map(|role| Party::read(&view, role));
+        let roles = [AUTHOR, SENDER, RECEIVER, ACTUAL_RECEIVER].into_iter();
+        let own = roles
+            .chain(contact_roles())
+            .map(|role| Party::read(&view, role));
         let rows = item.recipients.iter();
         let recipients = rows.map(|row| Party::read(&view.of(row), RECIPIENT));
-        for party in own.into_iter().chain(recipients).flatten() {
+        for party in own.chain(recipients).flatten() {
             remember(&mut self.addresses, party.native, party.smtp);
         }
         if let Some(author) = Party::read(&view, AUTHOR).filter(|it| it.smtp.is_none()) {

@@ -11,8 +11,8 @@ const fn set(number: u32) -> Guid {
 pub(crate) const PUBLIC_STRINGS: Guid = set(0x0002_0329);
 pub(crate) const ADDRESS: Guid = set(0x0006_2004);
 const APPOINTMENT: Guid = set(0x0006_2002);
-const TASK: Guid = set(0x0006_2003);
-const COMMON: Guid = set(0x0006_2008);
+pub(crate) const TASK: Guid = set(0x0006_2003);
+pub(crate) const COMMON: Guid = set(0x0006_2008);
 const MEETING: Guid = *b"\x90\xda\xd8\x6e\x0b\x45\x1b\x10\x98\xda\x00\xaa\x00\x3f\x13\x05";
 
 // Items.
@@ -50,6 +50,7 @@ pub(crate) const REMINDER_MINUTES: Key = Key::Id(COMMON, 0x8501);
 pub(crate) const REMINDER_TIME: Key = Key::Id(COMMON, 0x8502);
 pub(crate) const HAS_REMINDER: Key = Key::Id(COMMON, 0x8503);
 pub(crate) const IS_PRIVATE: Key = Key::Id(COMMON, 0x8506);
+pub(crate) const FIELD_DEFINITIONS: Key = Key::Id(COMMON, 0x8540);
 
 // Recipients.
 pub(crate) const RECIPIENT_TYPE: Key = Key::Tag(0x0c15);
@@ -99,6 +100,12 @@ pub(crate) const TASK_START: Key = Key::Id(TASK, 0x8104);
 pub(crate) const TASK_DUE: Key = Key::Id(TASK, 0x8105);
 pub(crate) const TASK_COMPLETED: Key = Key::Id(TASK, 0x810f);
 pub(crate) const TASK_RECURRENCE: Key = Key::Id(TASK, 0x8116);
+pub(crate) const TASK_OWNER: Key = Key::Id(TASK, 0x811f);
+pub(crate) const TASK_ASSIGNER: Key = Key::Id(TASK, 0x8121);
+pub(crate) const TASK_OWNERSHIP: Key = Key::Id(TASK, 0x8129);
+
+// Contacts.
+pub(crate) const CERTIFICATES: Key = Key::Tag(0x3a70);
 
 // Contact groups.
 pub(crate) const GROUP_NAME: Key = Key::Id(ADDRESS, 0x8053);

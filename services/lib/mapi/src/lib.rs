@@ -8,6 +8,7 @@ mod body;
 mod calendar;
 mod contact;
 mod directory;
+mod extras;
 mod item;
 mod keys;
 mod mail;
@@ -15,6 +16,7 @@ mod party;
 mod source;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 pub use directory::Directory;
 pub use item::{Attachment, Guid, Item, Key, Properties, Value};
@@ -45,6 +47,8 @@ pub struct Converted {
     pub title: String,
     /// Each names a part of the item that `object` lacks, and why.
     pub omissions: Vec<String>,
+    /// Smaller losses, which a report counts.
+    pub warnings: Vec<&'static str>,
 }
 
 /// An item in a standard format.
@@ -86,8 +90,10 @@ pub struct Document {
 pub fn convert(item: &Item, context: &Context) -> Converted {
     let source = Source::new(item, context);
     let mut omissions = Vec::new();
+    let object = object(&source, &mut omissions);
     Converted {
-        object: object(&source, &mut omissions),
+        warnings: warnings::of(&source, &object),
+        object,
         title: source.title(),
         omissions,
     }

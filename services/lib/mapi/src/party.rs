@@ -3,7 +3,10 @@
 use postino_message::outlook::{Reader, UTF_16};
 
 use crate::source::{View, one_line};
-use crate::{Directory, Key, decode};
+use crate::{Directory, Key, decode, keys};
+
+/// Ends the address of a party whose SMTP address is not known.
+pub(crate) const UNKNOWN_DOMAIN: &str = "@unknown.invalid";
 
 // The providers of entry ids.
 pub(crate) const ONE_OFF: &[u8] =
@@ -29,7 +32,15 @@ pub(crate) const AUTHOR: Role = role(0x0042, 0x0065, 0x5d02, 0x0041);
 pub(crate) const SENDER: Role = role(0x0c1a, 0x0c1f, 0x5d01, 0x0c19);
 /// For whose mailbox the item was received.
 pub(crate) const RECEIVER: Role = role(0x0044, 0x0078, 0x5d08, 0x0043);
+/// Who received it, which may be a delegate.
+pub(crate) const ACTUAL_RECEIVER: Role = role(0x0040, 0x0076, 0x5d07, 0x003f);
 pub(crate) const RECIPIENT: Role = role(0x3001, 0x3003, 0x39fe, 0x0fff);
+
+/// One of a contact's three addresses. The original display name is the SMTP address, even of an Exchange user.
+pub(crate) fn contact_roles() -> [Role; 3] {
+    let role = |first: u32| [0, 3, 4, 5].map(|it| Key::Id(keys::ADDRESS, first + it));
+    [0x8080, 0x8090, 0x80a0].map(role)
+}
 
 #[derive(Clone, Default)]
 pub(crate) struct Party {
@@ -121,7 +132,7 @@ impl Party {
                 true => words.join("."),
                 false => blake3::hash(known.as_bytes()).to_hex()[..12].to_owned(),
             };
-            format!("{local}@unknown.invalid")
+            format!("{local}{UNKNOWN_DOMAIN}")
         })
     }
 }

@@ -181,11 +181,12 @@ impl<'a> Source<'a> {
         self.item.recipients.iter().map(|row| self.of(row))
     }
 
-    /// A UID for an item that has none. A copy keeps the search key, so more goes into it.
+    /// An id for an item that has none, which is the same in a later export. A copy keeps the search key, so
+    /// more goes into it; but not the creation time, which may be that of the export.
     pub(crate) fn derived_uid(&self) -> String {
         let naming = [
             keys::SEARCH_KEY,
-            keys::CREATED,
+            keys::DELIVERED,
             keys::SUBJECT,
             keys::DISPLAY_NAME,
         ];

@@ -7,14 +7,24 @@ use postino_calendar::{Component, Property, add_time_zones, escape, format_utc};
 use crate::attachment::{File, label};
 use crate::body::Body;
 use crate::source::{Source, View};
-use crate::{Document, keys};
+use crate::{Document, extras, keys};
 
 /// The store's limit of 2 MiB, less a margin for zones and later answers.
 const MAX_SIZE: usize = (2 << 20) - (64 << 10);
 const MAX_DESCRIPTION: usize = 256 << 10;
 
-pub(crate) fn description(body: &Body, omissions: &mut Vec<String>) -> Option<String> {
-    let mut text = body.plain()?;
+/// The item's text, and the fields that have no other place.
+pub(crate) fn description(
+    view: &View<'_>,
+    body: &Body,
+    omissions: &mut Vec<String>,
+) -> Option<String> {
+    let extras = Some(extras::lines(view).join("\n")).filter(|it| !it.is_empty());
+    let mut text = body
+        .plain()
+        .into_iter()
+        .chain(extras)
+        .reduce(|a, b| format!("{a}\n\n{b}"))?;
     if text.len() > MAX_DESCRIPTION {
         text.truncate(text.floor_char_boundary(MAX_DESCRIPTION));
         omissions.push("the end of the text: it is over 256 KiB".to_owned());
@@ -54,7 +64,7 @@ pub(super) fn item(
         view.stamp([keys::MODIFIED]).map(format_utc),
     );
     set_text(&mut item, "SUMMARY", view.subject());
-    set_text(&mut item, "DESCRIPTION", description(body, omissions));
+    set_text(&mut item, "DESCRIPTION", description(view, body, omissions));
     let categories: Vec<_> = view.categories().iter().map(|it| escape(it)).collect();
     if !categories.is_empty() {
         item.push(Property::new("CATEGORIES", categories.join(",")));

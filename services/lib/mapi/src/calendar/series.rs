@@ -221,7 +221,7 @@ fn add_attached<'a>(
 ) {
     set_sequence(event, item);
     let body = Body::read(item, omissions);
-    if let Some(text) = description(&body, omissions) {
+    if let Some(text) = description(item, &body, omissions).filter(|_| body.plain().is_some()) {
         set_text(event, "DESCRIPTION", Some(text));
     }
     let organizer = event

@@ -37,6 +37,10 @@ pub(crate) fn group(source: &Source<'_>, omissions: &mut Vec<String>) -> Documen
                     &[],
                     &format!("mailto:{address}"),
                 );
+                let name = parties.into_iter().rev().find_map(|it| it.name);
+                if let Some(name) = name.filter(|it| *it != address) {
+                    card.parameter("X-CN", &format!("{name:.255}"));
+                }
             }
             Some(_) => {}
             None => {
@@ -68,7 +72,7 @@ fn listed<'a>(source: &Source<'a>) -> Vec<Member<'a>> {
         .collect()
 }
 
-/// The members of a group that is too large for the lists.
+/// The members of a group that is too large for the lists (MS-OXOCNTC section 2.2.2.2.4).
 fn streamed(stream: &[u8]) -> Option<Vec<Member<'_>>> {
     let mut reader = Reader(stream);
     let (_versions_and_flags, count, _sizes) = (reader.take(12)?, reader.u32()?, reader.take(12)?);

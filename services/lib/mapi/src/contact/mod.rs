@@ -1,5 +1,6 @@
 //! A contact as a vCard (MS-OXOCNTC, MS-OXVCARD).
 
+mod certificates;
 mod group;
 
 use base64::Engine;
@@ -12,7 +13,7 @@ use crate::attachment::{File, label};
 use crate::body::Body;
 use crate::calendar::{description, nearest_midnight};
 use crate::keys::{self, ADDRESS};
-use crate::party::Party;
+use crate::party::{Party, contact_roles};
 use crate::source::{DAY, Source};
 use crate::{Document, Key};
 
@@ -135,15 +136,14 @@ pub(crate) fn person(source: &Source<'_>, omissions: &mut Vec<String>) -> Docume
             card.label(label);
         }
     }
+    certificates::add(source, &mut card, omissions);
     finish(source, card, omissions)
 }
 
 fn emails(source: &Source<'_>, card: &mut Builder, omissions: &mut Vec<String>) {
-    for first in [0x8080, 0x8090, 0x80a0] {
-        // The original display name is the SMTP address, even of an Exchange user.
-        let role = [first, first + 3, first + 4, first + 5].map(key);
+    for (role, address_type) in contact_roles().into_iter().zip([0x8082, 0x8092, 0x80a2]) {
         let is_fax = source
-            .line(key(first + 2))
+            .line(key(address_type))
             .is_some_and(|it| it.eq_ignore_ascii_case("FAX"));
         let Some(party) = Party::read(source, role).filter(|_| !is_fax) else {
             continue;
@@ -185,7 +185,7 @@ fn finish(source: &Source<'_>, mut card: Builder, omissions: &mut Vec<String>) -
     card.text(
         "NOTE",
         &[],
-        &description(&body, omissions).unwrap_or_default(),
+        &description(source, &body, omissions).unwrap_or_default(),
     );
     if body.has_pictures {
         omissions.push("the pictures in the note: a contact has only text".to_owned());

@@ -48,8 +48,10 @@ pub(super) fn write(source: &Source<'_>, entity: &[u8]) -> Vec<u8> {
 /// Whether a field describes the body's encoding, which the conversion changes.
 pub(super) fn is_mime(field: &Field<'_>) -> bool {
     let prefix = field.name.get(..8).unwrap_or_default();
-    let is_content = prefix.eq_ignore_ascii_case(b"Content-") && !field.is("Content-Language");
-    is_content || field.is("MIME-Version")
+    let is_content = prefix.eq_ignore_ascii_case(b"Content-");
+    // Outlook knows a message with restricted permission by its class.
+    let is_kept = field.is("Content-Language") || field.is("Content-Class");
+    (is_content && !is_kept) || field.is("MIME-Version")
 }
 
 /// The fields with which the message arrived, without the MIME fields.

@@ -309,6 +309,8 @@ fn a_task_keeps_its_dates_and_progress() {
         [
             (keys::TASK_DUE, time("20260302T000000")),
             (keys::TASK_STATUS, Value::Integer(1)),
+            (keys::TASK_OWNERSHIP, Value::Integer(1)),
+            (keys::TASK_OWNER, text("Bo")),
             (keys::TASK_PROGRESS, Value::Float(0.25)),
             (
                 keys::TASK_RECURRENCE,
@@ -327,6 +329,7 @@ fn a_task_keeps_its_dates_and_progress() {
         &[
             "DUE;VALUE=DATE:20260302",
             "STATUS:IN-PROCESS",
+            "DESCRIPTION:Assigned to: Bo",
             "PERCENT-COMPLETE:25",
             "RRULE:FREQ=DAILY;UNTIL=20400101",
         ],

@@ -39,6 +39,10 @@ fn a_group_keeps_the_members_that_have_an_address() {
         card.members(),
         ["mailto:a@example.org", "mailto:b@example.org"]
     );
+    assert_lines(
+        &text,
+        &["X-ADDRESSBOOKSERVER-MEMBER;X-CN=A:mailto:a@example.org"],
+    );
     assert_eq!(omissions, ["the member \"Inner\": it has no SMTP address"]);
 }
 
@@ -107,4 +111,80 @@ fn an_edited_copy_has_its_own_uid() {
     };
     assert_eq!(uid("Ann", "1"), uid("Ann", "2"));
     assert_ne!(uid("Ann", "1"), uid("Bob", "1"));
+}
+
+#[test]
+fn a_large_group_has_its_members_in_a_stream() {
+    let block =
+        |data: &[u8]| [&u32::try_from(data.len()).unwrap().to_le_bytes()[..], data].concat();
+    let contact = [&[0; 4], party::WRAPPED, &[0xc3], &[7; 70]].concat();
+    // The version, the build, the flags, the count and three sizes, which nothing needs.
+    let mut stream = [1_u32, 14, 0, 2, 0, 0, 0].map(u32::to_le_bytes).concat();
+    for ids in [
+        [one_off("C", "c@example.org"), Vec::new()],
+        [contact, one_off("D", "d@example.org")],
+    ] {
+        stream.extend([block(&ids[0]), block(&ids[1]), block(&[])].concat());
+    }
+    stream.extend([0; 8]);
+    let mut group = sample_group();
+    group
+        .properties
+        .insert(keys::MEMBER_STREAM, binary(&stream));
+    let card = Card::parse(whole(&group).as_bytes()).unwrap();
+    assert_eq!(
+        card.members(),
+        ["mailto:c@example.org", "mailto:d@example.org"]
+    );
+    group
+        .properties
+        .insert(keys::MEMBER_STREAM, binary(&stream[..99]));
+    let (_, omissions) = converted(&group, &Context::default());
+    assert_eq!(omissions[0], "some members: the list is damaged");
+}
+
+#[test]
+fn a_contact_keeps_its_certificate_and_custom_fields() {
+    let named = |name: &str| Key::Name(keys::PUBLIC_STRINGS, name.to_owned());
+    let settings = b"\x01\0\x08\0\x01\0\0\0\x03\0\x07\0\x30\x01\x02\x08\0\x07\0\x30\x01\x02";
+    let mut item = item(
+        "IPM.Contact",
+        [
+            (keys::CERTIFICATES, Value::List(vec![binary(settings)])),
+            (keys::RTF, rtf(r"{\rtf1\b Met in Oslo}")),
+            (Key::Tag(0x3a4a), text("C-7")),
+            (
+                keys::FIELD_DEFINITIONS,
+                binary(&[&[4][..], &utf16("Tier")].concat()),
+            ),
+            (named("Tier"), Value::Integer(2)),
+            (named("AddInState"), text("x")),
+        ],
+    );
+    let card = whole(&item);
+    let note = "NOTE:Met in Oslo\\n\\nCustomer ID: C-7\\nTier: 2";
+    assert_lines(&card, &["KEY;ENCODING=b;TYPE=X509:MAEC", note]);
+    assert_eq!(card.matches("\nKEY").count(), 1);
+    let warnings = |item: &Item| convert(item, &Context::default()).warnings.join("|");
+    assert!(warnings(&item).ends_with("loses its formatting"));
+    item.properties.insert(keys::CLASS, text("IPM.Note"));
+    assert_eq!(
+        warnings(&item),
+        "a message's custom fields are not imported"
+    );
+}
+
+#[test]
+fn a_later_export_keeps_the_uid() {
+    let uid = |created| {
+        let properties = [
+            (keys::SEARCH_KEY, binary(b"key")),
+            (keys::CREATED, time(created)),
+        ];
+        Card::parse(whole(&item("IPM.Contact", properties)).as_bytes())
+            .unwrap()
+            .uid()
+            .to_owned()
+    };
+    assert_eq!(uid("20260301T000000"), uid("20260401T000000"));
 }

@@ -227,3 +227,19 @@ fn formatted_rtf_is_attached() {
         assert_eq!(message.contains("message.rtf"), is_attached, "{message}");
     }
 }
+
+#[test]
+fn a_cloud_attachment_becomes_a_shortcut() {
+    let mut item = item("IPM.Note", []);
+    item.attachments.push(file("Plan.docx", b""));
+    item.attachments[0].properties.extend([
+        (keys::METHOD, Value::Integer(7)),
+        (keys::LONG_PATH, text("https://a.test/p")),
+    ]);
+    let message = whole(&item);
+    assert!(message.contains("Plan.docx.url"), "{message}");
+    assert_lines(
+        &message,
+        &["W0ludGVybmV0U2hvcnRjdXRdDQpVUkw9aHR0cHM6Ly9hLnRlc3QvcA0K"],
+    );
+}

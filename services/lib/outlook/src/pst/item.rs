@@ -13,6 +13,8 @@ use crate::value::{self, ATTACHMENT_DATA, OBJECT};
 use crate::{Omissions, Result, damaged};
 
 pub(super) const SUBJECT: u16 = 0x0037;
+/// The original header, which has the author's SMTP address, and is usually a large value.
+const HEADER: u16 = 0x007d;
 const ATTACHMENTS: u32 = 0x671;
 const RECIPIENTS: u32 = 0x692;
 
@@ -126,7 +128,9 @@ impl<'a> Reader<'a> {
                 (_, Some(..=4)) => value::single(kind, reference.to_le_bytes().to_vec()),
                 // An object, `PtypUnspecified` or `PtypNull`.
                 (OBJECT | 0 | 1, _) => continue,
-                _ if self.extent == Extent::Envelope && is_subnode(reference) => continue,
+                _ if self.extent == Extent::Envelope && is_subnode(reference) && id != HEADER => {
+                    continue;
+                }
                 _ => heap.value(kind, reference),
             };
             properties.extend(self.names.key(id).zip(self.omissions.value(id, read)?));

@@ -188,6 +188,27 @@ fn folder_names_have_the_code_page_of_the_items() {
     assert_eq!(pst.folders[1].name, "Ïî÷òà");
 }
 
+#[test]
+fn a_long_header_resolves_its_author_in_other_items() {
+    let (mut first, mut second) = (mail("first"), mail("second"));
+    let header = format!(
+        "Received: {}\r\nFrom: ann@example.org\r\n",
+        "x".repeat(5000)
+    );
+    let author = text("/o=Org/cn=ann");
+    first
+        .properties
+        .extend(tags([(0x0065, author.clone()), (0x007d, text(&header))]));
+    second.properties.extend(tags([(0x0065, author)]));
+    let pst = open(&written(UNICODE, |it| _ = it.add(TOP, &first).unwrap()));
+    assert_eq!(
+        postino_mapi::convert(&second, &pst.context).warnings,
+        [""; 0]
+    );
+    let without = postino_mapi::convert(&second, &postino_mapi::Context::default());
+    assert!(without.warnings[0].contains("unknown.invalid"));
+}
+
 /// Leaves a file for measurements, and for other readers.
 #[test]
 #[ignore = "writes $POSTINO_PST_ITEMS messages of 50 kB to $POSTINO_PST"]

@@ -59,6 +59,10 @@ impl<'a> Output<'a> {
         drop(parsed.item);
         let label = titled(&origin.label, &converted.title);
         let omissions = [parsed.omissions, converted.omissions].concat();
+        let is_left = place.is_deleted && !matches!(converted.object, Object::Mail(_));
+        for text in converted.warnings.into_iter().filter(|_| !is_left) {
+            self.warn(&label, text.to_owned())?;
+        }
         let (kind, collection, document) = match converted.object {
             Object::Unsupported(reason) => return self.leave(&label, &reason),
             Object::Mail(mail) => {
