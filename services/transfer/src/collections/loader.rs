@@ -66,6 +66,9 @@ impl<'a> Loader<'a> {
             }
         };
         tally.name.clone_from(&collection.name);
+        if kind == Kind::Calendar {
+            items = owner.join_occurrences(&collection, items, tally).await?;
+        }
         owner.import(&collection, &items, tally).await.map(drop)
     }
 

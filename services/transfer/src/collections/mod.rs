@@ -7,6 +7,7 @@ pub(crate) mod item;
 pub(crate) mod kind;
 pub(crate) mod loader;
 mod manage;
+mod occurrences;
 pub(crate) mod owner;
 pub(crate) mod recover;
 mod rooms;

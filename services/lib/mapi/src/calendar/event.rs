@@ -26,17 +26,18 @@ const DEFAULT_REMINDER: i64 = 0x5ae9_80e1;
 /// `None` if the item has no start.
 pub(crate) fn event(source: &Source<'_>, omissions: &mut Vec<String>) -> Option<Document> {
     let id = GlobalId::read(source);
-    // An occurrence without its series is an item of its own. With a shared UID, only one would be stored.
-    let uid = match id.occurrence {
-        Some(date) => format!("{}-{date}", id.uid),
-        None => id.uid,
-    };
     let body = Body::read(source, omissions);
-    let mut event = untimed(source, &uid, &body, omissions);
+    let mut event = untimed(source, &id.uid, &body, omissions);
     event.properties.extend(participants(source));
     let files = details::files(source, body, omissions);
     let mut calendar = Component::calendar();
-    let entries = timed(source, (event, files), &mut calendar, omissions)?;
+    let is_series = source
+        .binary(keys::RECURRENCE)
+        .is_some_and(|it| !it.is_empty());
+    let entries = match id.occurrence.filter(|_| !is_series) {
+        Some(date) => vec![(occurrence(source, event, &date, &mut calendar)?, files)],
+        None => timed(source, (event, files), &mut calendar, omissions)?,
+    };
     Some(details::document(calendar, entries, omissions))
 }
 
@@ -84,7 +85,9 @@ pub(crate) fn scheduling_message(
 
 fn participants(source: &Source<'_>) -> Vec<Property> {
     let organizer = people::organizer(source);
-    let attendees = people::attendees(source, organizer.as_ref());
+    let mut attendees = people::attendees(source, organizer.as_ref());
+    let unlisted = people::unlisted_receiver(source, &attendees);
+    attendees.extend(unlisted);
     match attendees.is_empty() && !source.has_bit(keys::MEETING_STATE, 0x2) {
         true => Vec::new(),
         false => organizer.into_iter().chain(attendees).collect(),

@@ -84,6 +84,19 @@ pub(super) fn attendees(source: &Source<'_>, organizer: Option<&Property>) -> Ve
     source.recipients().filter_map(attendee).collect()
 }
 
+/// A user who was invited through a group is not among the recipients, but may have answered.
+pub(super) fn unlisted_receiver(source: &Source<'_>, listed: &[Property]) -> Option<Property> {
+    let directory = &source.context.directory;
+    let answer = answer(source.integer(keys::OWN_ANSWER)?)?;
+    let receiver = Party::read(source, RECEIVER).filter(|it| it.resolved(directory).is_some())?;
+    let own = property("ATTENDEE", &receiver, directory);
+    let is_listed = listed
+        .iter()
+        .any(|it| it.value.eq_ignore_ascii_case(&own.value));
+    let is_received = source.has_bit(keys::MEETING_STATE, 0x2);
+    (is_received && !is_listed).then(|| own.with("PARTSTAT", answer))
+}
+
 /// A response goes from an attendee to the organiser.
 pub(super) fn of_response(source: &Source<'_>, answer: &str) -> Vec<Property> {
     let directory = &source.context.directory;

@@ -335,3 +335,59 @@ fn a_task_keeps_its_dates_and_progress() {
         ],
     );
 }
+
+#[test]
+fn an_occurrence_for_a_groups_member_has_the_series_uid_and_the_answer() {
+    let mut item = item(
+        "IPM.Appointment",
+        [
+            (keys::START, time("20260303T100000")),
+            (keys::REPLACED_START, time("20260302T090000")),
+            (
+                keys::GLOBAL_ID,
+                global_id([7, 0xea, 3, 2], b"vCal-Uid\x01\0\0\0one"),
+            ),
+            (keys::MEETING_STATE, Value::Integer(3)),
+            (keys::OWN_ANSWER, Value::Integer(2)),
+            (Key::Tag(0x0065), text("boss@example.org")),
+            (Key::Tag(0x0078), text("me@example.org")),
+        ],
+    );
+    item.recipients.push(recipient(1, "All", "all@example.org"));
+    let text = whole(&item);
+    let answer = "ATTENDEE;PARTSTAT=TENTATIVE:mailto:me@example.org";
+    assert_lines(
+        &text,
+        &["UID:one", "RECURRENCE-ID:20260302T090000Z", answer],
+    );
+    assert_eq!(starts(&text), "20260303T10");
+}
+
+#[test]
+fn a_mutated_pattern_or_zone_still_gives_a_calendar() {
+    let mut random = fastrand::Rng::with_seed(57);
+    let mut sample = sample();
+    sample.attachments.clear();
+    sample
+        .properties
+        .insert(keys::ZONE_RULE, Value::Binary(rule(&[0; 2])));
+    for _ in 0..150 {
+        let mut item = sample.clone();
+        for _ in 0..random.usize(1..6) {
+            let key = if random.u8(..4) == 0 {
+                keys::ZONE_RULE
+            } else {
+                keys::RECURRENCE
+            };
+            let Some(Value::Binary(bytes)) = item.properties.get_mut(&key) else {
+                panic!("the sample has both");
+            };
+            let at = random.usize(..bytes.len());
+            bytes[at] = [0, 0xff, random.u8(..16), random.u8(..)][random.usize(..4)];
+        }
+        if let Object::Event(event) = convert(&item, &Context::default()).object {
+            let calendar = Component::parse(event.text.as_bytes()).unwrap();
+            assert!(calendar.master().is_some(), "{}", event.text);
+        }
+    }
+}

@@ -63,7 +63,8 @@ impl<'a> Output<'a> {
         for text in converted.warnings.into_iter().filter(|_| !is_left) {
             self.warn(&label, text.to_owned())?;
         }
-        let (kind, collection, document) = match converted.object {
+        let (calendar, address_book) = (place.calendar.as_deref(), place.address_book.as_deref());
+        let added = match converted.object {
             Object::Unsupported(reason) => return self.leave(&label, &reason),
             Object::Mail(mail) => {
                 self.omit(&label, &omissions)?;
@@ -71,13 +72,16 @@ impl<'a> Output<'a> {
                 return self.mail(mail, &place.mailbox, origin);
             }
             _ if place.is_deleted => return self.leave(&label, DELETED),
-            Object::Event(it) | Object::Task(it) => (Kind::Calendar, &place.calendar, it),
-            Object::Card(it) => (Kind::AddressBook, &place.address_book, it),
+            Object::Event(it) => self.objects.add(Kind::Calendar, calendar, &label, it),
+            Object::Task(it) => self
+                .objects
+                .add_or_fork(Kind::Calendar, calendar, &label, it),
+            Object::Card(it) => {
+                self.objects
+                    .add_or_fork(Kind::AddressBook, address_book, &label, it)
+            }
         };
-        match self
-            .objects
-            .add(kind, collection.as_deref(), &label, document)
-        {
+        match added {
             Ok(()) => self.omit(&label, &omissions)?,
             Err(Duplicate::Exact) => self.skip(&label, COPY)?,
             Err(Duplicate::Uid) => self.leave(&label, SAME_UID)?,

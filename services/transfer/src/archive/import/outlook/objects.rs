@@ -49,20 +49,17 @@ impl Objects {
         let lines = |start: &'static str| text.lines().filter(move |it| it.starts_with(start));
         // An account has one copy of a meeting, whatever the calendar.
         let scope = lines("ORGANIZER").next().is_none().then_some(&collection);
-        let key = digest(&format!("{scope:?}{uid}"));
         let ids = Vec::from_iter(lines("RECURRENCE-ID"));
         let is_occurrence = !ids.is_empty() && ids.len() == lines("BEGIN:VEVENT").count();
-        let own = digest(&format!("{scope:?}{uid}{ids:?}"));
+        let key = digest(&format!("{scope:?}{uid}{:?}", is_occurrence.then_some(ids)));
         let group = (collection.clone(), uid);
-        let joins = is_occurrence && self.occurrences.contains_key(&group);
         let content = digest(&text);
-        match self.seen.get(if joins { &own } else { &key }) {
+        match self.seen.get(&key) {
             Some(earlier) if *earlier == content => return Err(Duplicate::Exact),
             Some(_) => return Err(Duplicate::Uid),
             None => drop(self.seen.insert(key, content)),
         }
         if is_occurrence {
-            self.seen.insert(own, content);
             let group = self.occurrences.entry(group);
             group
                 .or_insert_with(|| (label.to_owned(), String::new()))
@@ -78,6 +75,23 @@ impl Objects {
         Ok(())
     }
 
+    /// Adds a contact or a task. An edited copy of an earlier one has its UID, and gets another.
+    pub(super) fn add_or_fork(
+        &mut self,
+        kind: Kind,
+        collection: Option<&str>,
+        label: &str,
+        document: Document,
+    ) -> Result<(), Duplicate> {
+        let uid = format!("{:032x}", digest(&document.text));
+        let line = |uid: &str| format!("\nUID:{uid}\r");
+        let text = document.text.replacen(&line(&document.uid), &line(&uid), 1);
+        match self.add(kind, collection, label, document) {
+            Err(Duplicate::Uid) => self.add(kind, collection, label, Document { uid, text }),
+            outcome => outcome,
+        }
+    }
+
     pub(super) fn take_full(&mut self) -> Vec<Batch> {
         match self.size < BATCH_SIZE {
             true => Vec::new(),
@@ -85,11 +99,14 @@ impl Objects {
         }
     }
 
+    /// Occurrences come last, so that they find their series stored.
     pub(super) fn take_all(&mut self) -> Vec<Batch> {
+        let mut batches = self.take_waiting();
         for ((collection, _), item) in mem::take(&mut self.occurrences) {
             self.waiting.entry(collection).or_default().push(item);
         }
-        self.take_waiting()
+        batches.extend(self.take_waiting());
+        batches
     }
 
     fn take_waiting(&mut self) -> Vec<Batch> {
@@ -110,20 +127,35 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_edited_copy_of_a_contact_is_kept() {
+        let mut objects = Objects::default();
+        let outcomes = ["1", "2", "2"].map(|phone| {
+            let (uid, text) = ("a".to_owned(), format!("TEL:{phone}\r\nUID:a\r\n"));
+            objects.add_or_fork(Kind::AddressBook, None, "", Document { uid, text })
+        });
+        assert_eq!(outcomes, [Ok(()), Ok(()), Err(Duplicate::Exact)]);
+        let cards = objects.take_all().remove(0).items;
+        assert_eq!(
+            Vec::from_iter(cards.iter().map(|it| it.1.contains("UID:a\r"))),
+            [true, false]
+        );
+    }
+
+    #[test]
     fn no_item_replaces_another() {
         let mut objects = Objects::default();
         for (calendar, uid, lines, outcome) in [
             (None, "a", "SUMMARY:1", Ok(())),
             (None, "a", "SUMMARY:1", Err(Duplicate::Exact)),
             (None, "a", "SUMMARY:2", Err(Duplicate::Uid)),
-            (None, "a", "RECURRENCE-ID:1", Err(Duplicate::Uid)),
+            (None, "a", "RECURRENCE-ID:1", Ok(())),
             (Some("Work"), "a", "SUMMARY:1", Ok(())),
             (None, "b", "ORGANIZER:x", Ok(())),
             (Some("Work"), "b", "ORGANIZER:x", Err(Duplicate::Exact)),
             (None, "c", "RECURRENCE-ID:1", Ok(())),
             (None, "c", "RECURRENCE-ID:2", Ok(())),
             (None, "c", "RECURRENCE-ID:1", Err(Duplicate::Exact)),
-            (None, "c", "SUMMARY:1", Err(Duplicate::Uid)),
+            (None, "c", "SUMMARY:1", Ok(())),
         ] {
             let document = Document {
                 uid: uid.to_owned(),
@@ -135,10 +167,10 @@ mod tests {
                 "{uid} {lines}"
             );
         }
-        let [work, main] = &objects.take_all()[..] else {
-            panic!("there are two calendars");
+        let [work, main, occurrences] = &objects.take_all()[..] else {
+            panic!("there are three batches");
         };
         assert_eq!((work.items.len(), main.items.len()), (1, 3));
-        assert_eq!(main.items[2].1.matches("RECURRENCE-ID").count(), 2);
+        assert_eq!(occurrences.items[1].1.matches("RECURRENCE-ID").count(), 2);
     }
 }
