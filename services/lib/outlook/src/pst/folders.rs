@@ -49,6 +49,8 @@ pub enum Visibility {
     Shown,
     /// It holds Outlook's own data.
     Hidden,
+    /// In Exchange's Recoverable Items: deleted for good, or an earlier version.
+    Recoverable,
 }
 
 /// A folder. Search folders are left out: their items are in other folders.

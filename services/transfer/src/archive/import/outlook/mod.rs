@@ -1,6 +1,7 @@
 //! Outlook's PST and MSG files: their items become messages, events and contacts.
 
 mod items;
+mod layout;
 mod objects;
 mod places;
 
@@ -51,6 +52,7 @@ impl Outlook {
                 let mut pst =
                     Pst::open(File::open(&file.path)?, code_page).map_err(io::Error::other)?;
                 pst.context.directory.set_owner(&owner);
+                layout::complete(&mut pst.folders);
                 let places = places::of(&pst.folders, &file.mailbox);
                 Some((pst, places))
             }
@@ -139,7 +141,13 @@ fn read_pst(
     for (folder, _) in hidden.iter().filter(|it| !it.0.items.is_empty()) {
         let items = counted(folder.items.len() as u64, "item", "items");
         let label = format!("{}, folder {:?}", file.label, folder.name);
-        output.skip(&label, &format!("{items} in a folder that Outlook hides"))?;
+        let place = match folder.visibility {
+            Visibility::Recoverable => {
+                "Recoverable Items; to import them, rename that folder in Outlook"
+            }
+            _ => "a folder that Outlook hides",
+        };
+        output.skip(&label, &format!("{items} in {place}"))?;
     }
     // Folders that share a mailbox are adjacent. The main calendar gets a meeting that others have too.
     shown.sort_by_key(|&(_, place)| (place.calendar.is_some(), &place.mailbox));

@@ -8,6 +8,8 @@ use postino_outlook::{Folder, Role, Visibility};
 use postino_proto::collections::DEFAULT_NAME;
 use postino_types::{MailboxName, SpecialUse};
 
+use super::layout::{is_top_level, plain_name};
+
 /// Characters of a collection's name.
 const NAME_LENGTH: usize = 50;
 
@@ -42,7 +44,7 @@ impl Place {
 
 /// One place for each folder. The inbox goes to `top`; unless that is INBOX, the others go below it.
 pub(super) fn of(folders: &[Folder], top: &MailboxName) -> Vec<Place> {
-    let inbox = special(folders, Role::Inbox, |it| is_inbox_name(&it.name));
+    let inbox = special(folders, Role::Inbox, |it| is_inbox_name(&plain_name(it)));
     let calendar = special(folders, Role::Calendar, |it| it.class == "IPF.Appointment");
     let contacts = special(folders, Role::Contacts, |it| it.class == "IPF.Contact");
     let (mut mailboxes, mut collections) = (Taken::of(top.as_str()), Taken::of(DEFAULT_NAME));
@@ -103,18 +105,14 @@ pub(super) fn of(folders: &[Folder], top: &MailboxName) -> Vec<Place> {
 
 /// The folder with a role. An export declares none; then it is the fullest top-level folder that fits.
 fn special(folders: &[Folder], role: Role, fits: impl Fn(&Folder) -> bool) -> Option<usize> {
-    let is_candidate = |folder: &Folder| {
-        let is_top_level = folder
-            .parent
-            .is_some_and(|it| folders[it].role == Some(Role::Top));
-        is_top_level
+    let is_candidate = |at: usize| {
+        let folder = &folders[at];
+        is_top_level(folders, at)
             && folder.visibility == Visibility::Shown
             && folder.role.is_none()
             && fits(folder)
     };
-    let candidates = (0..folders.len())
-        .rev()
-        .filter(|it| is_candidate(&folders[*it]));
+    let candidates = (0..folders.len()).rev().filter(|it| is_candidate(*it));
     let declared = folders.iter().position(|it| it.role == Some(role));
     declared.or_else(|| candidates.max_by_key(|it| folders[*it].items.len()))
 }
