@@ -2,12 +2,13 @@
 
 use postino_client::Channel;
 use postino_proto::admin::v1::mailboxes_client::MailboxesClient;
+use postino_proto::convert;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     Account, AccountState, BodyChunk, ListMailboxesRequest, ListMessagesRequest, LookupRequest,
-    MailboxState, MessagePage, ReadMessageRequest,
+    MailboxState, MessagePage, ReadMessageRequest, UidRange,
 };
-use postino_types::{AccountId, EmailAddress, ShardId};
+use postino_types::{AccountId, EmailAddress, FlagSet, ShardId};
 use tonic::{Code, Response, Status, Streaming};
 
 use crate::target::{ANSWER, Target, patiently};
@@ -123,6 +124,25 @@ impl MailAccount {
             uids: Vec::new(),
         };
         Ok(self.mail().list_messages(request).await?.into_inner())
+    }
+
+    /// A message's flags; `None` if it has gone.
+    pub(super) async fn flags(&self, mailbox: u64, uid: u32) -> Result<Option<FlagSet>, Status> {
+        let request = ListMessagesRequest {
+            account: Some(self.account),
+            mailbox,
+            uids: vec![UidRange {
+                first: uid,
+                last: uid,
+            }],
+        };
+        let mut pages = self.mail().list_messages(request).await?.into_inner();
+        while let Some(page) = pages.message().await? {
+            if let Some(row) = page.messages.iter().find(|it| it.uid == uid) {
+                return Ok(convert::flag_set(row.system_flags, &row.keywords).ok());
+            }
+        }
+        Ok(None)
     }
 
     /// The octets of a message, which must have some; `None` if it has gone since it was listed.

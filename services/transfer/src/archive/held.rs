@@ -58,6 +58,15 @@ impl Held {
         uid < self.uid_next
     }
 
+    /// The UIDs and sizes of those that have not been taken, by arrival time.
+    pub(super) fn by_arrival(&self) -> BTreeMap<i64, Vec<(u32, u64)>> {
+        let mut found = BTreeMap::<i64, Vec<_>>::new();
+        for &(size, arrived_ms, uid) in self.messages.iter().chain(self.digests.keys()) {
+            found.entry(arrived_ms).or_default().push((uid, size));
+        }
+        found
+    }
+
     /// Whether the message with this UID has this size and date. It is then taken.
     pub(super) fn take_uid(&mut self, arrived_ms: i64, size: u64, uid: u32) -> bool {
         self.messages.remove(&(size, arrived_ms, uid))

@@ -176,6 +176,8 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
 /// What the reading thread sends.
 enum Found {
     Mail(Event),
+    /// A message that was converted, so that the mailbox may have it with other bytes.
+    Converted(Box<Message>),
     Objects(Batch),
 }
 
@@ -222,6 +224,7 @@ impl Import<'_> {
             }
             handled = match event {
                 Found::Mail(event) => self.handle(event).await,
+                Found::Converted(message) => self.add_converted(*message).await,
                 Found::Objects(batch) => loader.store(batch).await,
             };
             progress.reach(done.load(Ordering::Relaxed), total);
@@ -307,21 +310,24 @@ impl Import<'_> {
         let folder = self.open.get_mut(&message.mailbox);
         let folder = folder.expect("a mailbox is opened before its messages");
         self.pending += message.size;
-        let message = sink::Message {
-            content: message.content,
-            attributes: message.attributes,
-            date_offset: 0,
-            uid: message.uid,
-            pop3_uidl: message.pop3_uidl,
-            source: message.source,
-            label: message.label,
-        };
-        folder.add(message).await?;
+        folder.add(for_sink(message)).await?;
         if self.open.len() > 1 && self.pending > MAX_PENDING {
             self.pending = 0;
             for folder in self.open.values_mut() {
                 folder.flush().await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn add_converted(&mut self, message: Message) -> Result<(), AdminError> {
+        // A dry run opens none.
+        let Some(folder) = self.open.get_mut(&message.mailbox) else {
+            return self.handle(Event::Message(Box::new(message))).await;
+        };
+        let label = message.label.clone();
+        if let Some(text) = folder.add_version(for_sink(message)).await? {
+            self.summary.warn(label, text.to_owned());
         }
         Ok(())
     }
@@ -341,5 +347,17 @@ impl Import<'_> {
             }
         }
         Ok(())
+    }
+}
+
+fn for_sink(message: Message) -> sink::Message {
+    sink::Message {
+        content: message.content,
+        attributes: message.attributes,
+        date_offset: 0,
+        uid: message.uid,
+        pop3_uidl: message.pop3_uidl,
+        source: message.source,
+        label: message.label,
     }
 }

@@ -14,6 +14,7 @@ mod roles;
 mod room;
 mod stream;
 mod tracked;
+mod versions;
 
 use std::io::{self, Read, Seek};
 
@@ -39,6 +40,8 @@ use batch::Batches;
 use late::Late;
 use rejection::Rejection;
 use room::Room;
+pub(crate) use versions::INCOMPLETE;
+use versions::Versions;
 
 /// UIDs in one call that changes flags or expunges.
 const UIDS_PER_CALL: usize = 2_000;
@@ -186,6 +189,7 @@ impl Sink {
             room,
             late: Late::new(),
             held: Held::of(&self.account, &state).await?,
+            versions: Versions::default(),
             batches: begun.map(|_| Batches::new(self, name)),
             outcomes: None,
             report: Report {
@@ -317,6 +321,7 @@ pub struct Folder<'a> {
     room: Room,
     late: Late,
     held: Held,
+    versions: Versions,
     /// `None` below feature level 8.
     batches: Option<Batches>,
     /// Set by [`Sink::track`].

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
-use postino_mapi::{Key, Value};
+use postino_mapi::{Guid, Item, Key, Value};
 use postino_tests::imap::Imap;
 use postino_tests::status::{list, until_status};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
@@ -46,6 +46,16 @@ fn write_pst(path: &Path, width: usize) -> Result<usize> {
     let offset = pst.add(other, &with_file(mail("Report"), vec![7; 300_000]))?;
     pst.finish()?;
     Ok(usize::try_from(offset)?)
+}
+
+/// An occurrence in March 2020, without its series.
+fn occurrence(day: u8) -> Item {
+    const MEETING: Guid = *b"\x90\xda\xd8\x6e\x0b\x45\x1b\x10\x98\xda\x00\xaa\x00\x3f\x13\x05";
+    let id = [&[4; 16][..], &[7, 0xe4, 3, day], &[0; 20], &[1]].concat();
+    let mut item = meeting("Weekly");
+    item.properties
+        .insert(Key::Id(MEETING, 3), Value::Binary(id));
+    item
 }
 
 /// The exit code and the summary.
@@ -143,6 +153,70 @@ async fn outlook_files_are_imported_once_and_damage_is_listed() -> Result<()> {
     for (mailbox, count) in [("INBOX", 0), ("Old", 3), ("Old/2019_20", 1)] {
         assert_eq!(bob.count(mailbox).await?, count, "{mailbox}");
     }
+
+    // The repaired file's message replaces the partial one and keeps its flags. It never goes back.
+    let damaged = directory.path().join("damaged");
+    fs::rename(&file, &damaged)?;
+    write_pst(&file, ANSI)?;
+    bob.ok("SELECT Old/2019_20").await?;
+    bob.ok("STORE 1 +FLAGS (\\Flagged)").await?;
+    bob.ok("EXAMINE INBOX").await?;
+    for (path, expected, warning) in [
+        (&file, [1, 4, 0], "replaces"),
+        (&damaged, [0, 5, 0], "was kept"),
+    ] {
+        let (_, summary) = import(&cluster, BOB, path, &["--mailbox", "Old"]).await?;
+        assert_eq!(counts(&summary), expected.map(Some), "{summary}");
+        assert!(
+            summary["warnings"].to_string().contains(warning),
+            "{summary}"
+        );
+    }
+    let repaired = bob.messages("Old/2019_20").await?;
+    assert!(matches!(&repaired[..], [only] if only.len() > 300_000));
+    bob.ok("EXAMINE Old/2019_20").await?;
+    assert!(bob.ok("FETCH 1 FLAGS").await?.find("\\Flagged").is_some());
+
+    // A later export knows the address of a recipient, and has another occurrence of a meeting.
+    let (mut sent, mut known) = (mail("To Exchange"), mail("From Exchange"));
+    sent.recipients[0].extend(tags([(0x3003, text("/o=Org/cn=cy"))]));
+    known.properties.extend(tags([
+        (0x0065, text("/o=Org/cn=cy")),
+        (0x5d02, text("cy@example.org")),
+    ]));
+    for (items, expected, warning) in [
+        (
+            vec![sent.clone(), occurrence(2), occurrence(9)],
+            [1, 0, 1],
+            "unknown.invalid",
+        ),
+        (vec![known, sent, occurrence(16)], [1, 1, 0], "was kept"),
+    ] {
+        let mut pst = Writer::create(&file, UNICODE)?;
+        let calendar = pst.folder(TOP, "Calendar", "IPF.Appointment");
+        for item in &items {
+            let is_mail = item.properties[&Key::Tag(0x001a)] == text("IPM.Note");
+            pst.add(if is_mail { TOP } else { calendar }, item)?;
+        }
+        pst.finish()?;
+        let (code, summary) = import(&cluster, BOB, &file, &[]).await?;
+        assert_eq!(
+            (code, counts(&summary)),
+            (0, expected.map(Some)),
+            "{summary}"
+        );
+        assert!(
+            summary["warnings"].to_string().contains(warning),
+            "{summary}"
+        );
+    }
+    let path = directory.path().join("d.ics").display().to_string();
+    let export = ["calendar", "export", BOB, &path, "--from", "default"];
+    cluster.command(&export).await?.success()?;
+    assert_eq!(
+        fs::read_to_string(path)?.matches("\nRECURRENCE-ID").count(),
+        3
+    );
 
     let saved = directory.path().join("saved");
     fs::create_dir_all(saved.join("Project"))?;

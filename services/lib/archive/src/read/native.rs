@@ -20,8 +20,6 @@ pub struct OutlookFile {
     pub is_pst: bool,
     /// The mailbox of its directory.
     pub mailbox: MailboxName,
-    /// [`super::Message::source`] for the file.
-    pub source: Vec<u8>,
     /// In octets.
     pub size: u64,
     /// In Unix milliseconds.
@@ -47,7 +45,6 @@ impl Plan {
                 fs::metadata(&path).map_or((0, 0), |it| (it.len(), modified_ms(&it)));
             OutlookFile {
                 label: self.shown(&path),
-                source: self.source(&path, 0, modified_ms),
                 path,
                 is_pst,
                 mailbox,

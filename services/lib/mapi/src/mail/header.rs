@@ -23,8 +23,8 @@ const MAX_REFERENCES: usize = 1000;
 const RECIPIENT_FIELDS: [(&str, i64, u16); 3] =
     [("To", 1, 0x0e04), ("Cc", 2, 0x0e03), ("Bcc", 3, 0x0e02)];
 
-/// All fields but those of `entity`.
-pub(super) fn write(source: &Source<'_>, entity: &[u8]) -> Vec<u8> {
+/// All fields but those of the MIME entity.
+pub(super) fn write(source: &Source<'_>) -> Vec<u8> {
     let mut out = original(source);
     let was_transported = first_field(&out, "From").is_some();
     let derived = derived(source);
@@ -36,10 +36,9 @@ pub(super) fn write(source: &Source<'_>, entity: &[u8]) -> Vec<u8> {
         }
     }
     if first_field(&out, "Message-ID").is_none() {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(source.binary(keys::SEARCH_KEY).unwrap_or_default());
-        let hash = hasher.update(&out).update(entity).finalize().to_hex();
-        out.extend(format!("Message-ID: <{}@outlook.invalid>\r\n", &hash[..32]).bytes());
+        // Neither a resolved address nor a repaired attachment may change it.
+        let id = source.derived_uid();
+        out.extend(format!("Message-ID: <{id}@outlook.invalid>\r\n").bytes());
     }
     out.extend(b"MIME-Version: 1.0\r\n");
     out

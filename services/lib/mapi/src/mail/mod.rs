@@ -15,7 +15,7 @@ use crate::{Mail, calendar, keys};
 
 pub(crate) fn convert(source: &Source<'_>, omissions: &mut Vec<String>) -> Mail {
     let entity = smime::entity(source).unwrap_or_else(|| entity(source, omissions));
-    let mut bytes = header::write(source, &entity);
+    let mut bytes = header::write(source);
     bytes.extend(entity);
     if !bytes.ends_with(b"\r\n") {
         bytes.extend(b"\r\n");

@@ -38,8 +38,8 @@ pub struct Pst {
     pub folders: Vec<Folder>,
     /// For converting the items.
     pub context: Context,
-    /// The file's `PidTagRecordKey`, which copies of it share.
-    pub key: Vec<u8>,
+    /// The file's `PidTagRecordKey`, which its entry ids contain.
+    key: Vec<u8>,
     /// Damage that is not that of one item.
     pub damage: Vec<String>,
 }

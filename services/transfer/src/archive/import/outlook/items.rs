@@ -1,5 +1,6 @@
 //! Converts items, and reports whatever the conversion leaves out.
 
+use std::collections::HashMap;
 use std::io::{self, Write};
 
 use postino_archive::read::{Event, Message, Skipped, buffer};
@@ -11,6 +12,7 @@ use postino_types::MailboxName;
 use super::objects::{Duplicate, Objects};
 use super::places::Place;
 use super::{Emit, Found};
+use crate::archive::sink::INCOMPLETE;
 use crate::collections::kind::Kind;
 
 const DELETED: &str = "a deleted event, task or contact; to import it, restore it in Outlook";
@@ -20,8 +22,6 @@ const SAME_UID: &str = "another item has the same UID, and was imported";
 /// Where an item comes from.
 pub(super) struct Origin {
     pub(super) label: String,
-    /// Tells it from an item with the same content.
-    pub(super) key: Vec<u8>,
     /// The arrival time of a message that has no time at all.
     pub(super) modified_ms: i64,
 }
@@ -29,6 +29,8 @@ pub(super) struct Origin {
 pub(super) struct Output<'a> {
     emit: &'a Emit<'a>,
     open: Option<MailboxName>,
+    /// How many messages with each digest the open mailbox has got.
+    copies: HashMap<[u8; 16], u32>,
     objects: Objects,
 }
 
@@ -44,6 +46,7 @@ impl<'a> Output<'a> {
         Self {
             emit,
             open: None,
+            copies: HashMap::new(),
             objects: Objects::default(),
         }
     }
@@ -66,8 +69,11 @@ impl<'a> Output<'a> {
         let (calendar, address_book) = (place.calendar.as_deref(), place.address_book.as_deref());
         let added = match converted.object {
             Object::Unsupported(reason) => return self.leave(&label, &reason),
-            Object::Mail(mail) => {
+            Object::Mail(mut mail) => {
                 self.omit(&label, &omissions)?;
+                if !omissions.is_empty() {
+                    mail.bytes = [INCOMPLETE, mail.bytes.as_slice()].concat();
+                }
                 origin.label = label;
                 return self.mail(mail, &place.mailbox, origin);
             }
@@ -97,11 +103,16 @@ impl<'a> Output<'a> {
         content
             .write_all(&mail.bytes)
             .map_err(temporary::unwritable)?;
-        // Programs that write PST files may give each the same record key and node ids.
-        let mut source = origin.key;
-        source.extend(blake3::hash(&mail.bytes).as_bytes());
         self.open(mailbox)?;
-        self.send(Event::Message(Box::new(Message {
+        // Not the item's node id, which is another in the next export.
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&mail.arrival.unwrap_or_default().to_le_bytes());
+        let mut digest = [0; 16];
+        hasher.update(&mail.bytes).finalize_xof().fill(&mut digest);
+        let copies = self.copies.entry(digest).or_default();
+        *copies += 1;
+        let source = [&digest[..], &copies.to_le_bytes()].concat();
+        (self.emit)(Found::Converted(Box::new(Message {
             mailbox: mailbox.clone(),
             content,
             size: mail.bytes.len() as u64,
@@ -124,6 +135,7 @@ impl<'a> Output<'a> {
             return Ok(());
         }
         self.open = Some(mailbox.clone());
+        self.copies.clear();
         self.send(Event::Close)?;
         self.send(Event::Open(mailbox.clone(), None))
     }

@@ -116,7 +116,6 @@ impl Outlook {
         context.directory.learn(&parsed.item);
         let origin = Origin {
             label: file.label.clone(),
-            key: file.source.clone(),
             modified_ms: file.modified_ms,
         };
         output.item(parsed, &context, &Place::of_file(&file.mailbox), origin)
@@ -168,7 +167,6 @@ fn read_pst(
         for &id in &folder.items {
             let origin = Origin {
                 label: format!("{label}, item {id:#x}"),
-                key: [&pst.key[..], &id.to_le_bytes()].concat(),
                 modified_ms: file.modified_ms,
             };
             match pst.item(id) {
