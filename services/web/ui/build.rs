@@ -89,7 +89,11 @@ fn run(directory: &Path, program: &str, arguments: &[&str]) -> io::Result<()> {
 
 /// A `File` expression for each page and asset.
 fn table(dist: &Path) -> io::Result<String> {
-    let mut names = vec!["mail.html".to_owned(), "admin.html".to_owned()];
+    let mut names = Vec::new();
+    for entry in fs::read_dir(dist)? {
+        names.push(entry?.file_name().display().to_string());
+    }
+    names.retain(|name| name.ends_with(".html"));
     for entry in fs::read_dir(dist.join("assets"))? {
         names.push(format!("assets/{}", entry?.file_name().display()));
     }

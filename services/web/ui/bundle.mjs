@@ -1,7 +1,7 @@
 // Bundles both applications. usage: node bundle.mjs DIRECTORY
 // The directory gets mail.html, admin.html and assets/, whose names contain their hashes, except those of
 // the service worker and the licences.
-// Each file also has a .gz and a .br variant.
+// A page such as mail.de.html also preloads that language's catalogue. Each file also has a .gz and a .br variant.
 import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, relative, resolve } from "node:path";
@@ -11,6 +11,7 @@ import { build } from "esbuild";
 const out = process.argv[2];
 if (!out) throw new Error("usage: node bundle.mjs DIRECTORY");
 const TITLES = { mail: "Postino", admin: "Postino console" };
+const CATALOGUES = { mail: "src/languages", admin: "src/admin/languages" };
 const ICON = "src/shared/icon.svg";
 const mainOf = (name) => `src/${name}/main.tsx`;
 
@@ -101,12 +102,13 @@ await build({
 const preloads = ["/jmap/start", "/api/session"].map(
   (path) => `<link rel="preload" as="fetch" href="${path}" crossorigin>`,
 );
+const pages = [];
 for (const [name, title] of Object.entries(TITLES)) {
   const [, entry] = outputs.find(([, output]) => output.entryPoint === mainOf(name));
   // Web mail's entry point only imports this chunk.
   const [script] = outputs.find(([path, { inputs }]) => path.endsWith(".js") && inputs[mainOf(name)]?.bytesInOutput);
-  const page = `<!doctype html>
-<html lang="en">
+  const page = (language, preload = "") => `<!doctype html>
+<html lang="${language}">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1, viewport-fit=cover">
 <meta name="color-scheme" content="light dark">
@@ -115,13 +117,19 @@ for (const [name, title] of Object.entries(TITLES)) {
 ${name === "mail" ? installable : ""}
 <link rel="stylesheet" href="${url(entry.cssBundle)}">
 ${name === "mail" ? preloads.join("\n") : ""}
-<script type="module" src="${url(script)}"></script>
+<script type="module" src="${url(script)}"></script>${preload}
 <div id="app"></div>
 <noscript>Postino needs JavaScript.</noscript>
 </html>
 `;
-  await writeFile(join(out, `${name}.html`), page);
+  pages.push([`${name}.html`, page("en")]);
+  for (const [path, { entryPoint }] of outputs) {
+    const [, directory, language] = entryPoint?.match(/^lazy:(.*)\/(\w\w)$/) ?? [];
+    if (directory !== CATALOGUES[name]) continue;
+    pages.push([`${name}.${language}.html`, page(language, `\n<link rel="modulepreload" href="${url(path)}">`)]);
+  }
 }
+for (const [name, content] of pages) await writeFile(join(out, name), content);
 
 const packages = new Set(
   metafiles
@@ -141,7 +149,7 @@ for (const directory of [...packages].sort()) {
 await writeFile(join(out, "assets/licences.txt"), licences);
 
 const assets = (await readdir(join(out, "assets"))).map((name) => `assets/${name}`);
-for (const name of [...assets, ...Object.keys(TITLES).map((name) => `${name}.html`)]) {
+for (const name of [...assets, ...pages.map(([name]) => name)]) {
   const content = await readFile(join(out, name));
   await writeFile(join(out, `${name}.gz`), gzipSync(content, { level: 9 }));
   await writeFile(join(out, `${name}.br`), brotliCompressSync(content));

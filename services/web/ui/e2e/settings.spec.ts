@@ -95,10 +95,30 @@ test("preferences, the signature and the vacation reply are stored", async ({ pa
   await button(page, "Discard draft").click();
 
   await open(page, "General");
-  await label(page, "Language").selectOption("Italiano");
-  await expect(page.getByRole("heading", { name: "Impostazioni" })).toBeVisible();
+  await expect(label(page, "Language")).toHaveAccessibleDescription(/translated by a language model/);
+  const picker = page.getByRole("combobox").filter({ hasText: "Deutsch" });
+  const scripts: Promise<string>[] = [];
+  page.on("response", (response) => response.url().endsWith(".js") && scripts.push(response.text()));
+  /** The word for "Save" of each catalogue that has loaded. */
+  const loaded = async (): Promise<string[]> =>
+    (await Promise.all(scripts)).flatMap((text) => /\bsave:"(\w+)"/.exec(text)?.[1] ?? []);
+  for (const [language, name, catalogues] of [
+    ["Deutsch", "Einstellungen", ["Speichern"]],
+    ["English", "Settings", []],
+    ["Español", "Configuración", ["Guardar"]],
+    ["Français", "Paramètres", ["Enregistrer"]],
+    ["Italiano", "Impostazioni", ["Salva"]],
+  ] as const) {
+    scripts.length = 0;
+    await picker.selectOption(language);
+    await expect(page.getByRole("heading", { name, exact: true })).toBeVisible();
+    expect(await loaded()).toEqual(catalogues);
+  }
   await inspect(page, "general");
   await until("the language", async () => (await server.jmap(alice, "Preferences/get")).list[0].language === "it");
+  // The choice goes before the browser's language.
+  const next = await page.request.get("/", { headers: { "accept-language": "de" } });
+  expect(await next.text()).toMatch(/<html lang="it">.*"modulepreload"/s);
 });
 
 test("with TOTP, a login takes a code and a mail client an app password", async ({ page, context, server, alice }) => {

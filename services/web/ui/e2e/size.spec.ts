@@ -1,21 +1,51 @@
+import type { Route } from "@playwright/test";
 import { expect, logIn, seed, test } from "./harness";
-import { rows } from "./mailbox";
+import { button, rows } from "./mailbox";
 
-test("the first load of the inbox transfers less than 250 KiB", async ({ browser, server, alice }) => {
+/** A browser's locale, and the name of its inbox. Web mail has no Japanese. */
+const INBOXES = {
+  "ja-JP": "Inbox",
+  "de-AT": "Posteingang",
+  "es-MX": "Bandeja de entrada",
+  "fr-CA": "Boîte de réception",
+  "it-IT": "In arrivo",
+};
+
+test("the first load of the inbox transfers less than 250 KiB in each language", async ({ browser, server, alice }) => {
   await seed(server, alice);
-  // Its own context gets the binary's compressed files, also with $POSTINO_UI_DIST.
-  const page = await browser.newPage();
-  await logIn(page, alice);
-  await expect(rows(page)).toHaveCount(10);
-  const loads = await page.evaluate(() =>
-    ["navigation", "resource"]
-      .flatMap((type) => performance.getEntriesByType(type) as PerformanceResourceTiming[])
-      .map(({ name, transferSize }) => ({ name, transferSize })),
-  );
+  for (const [locale, inbox] of Object.entries(INBOXES)) {
+    // Its own context gets the binary's compressed files, also with $POSTINO_UI_DIST.
+    const page = await browser.newPage({ locale });
+    await logIn(page, alice);
+    await expect(rows(page)).toHaveCount(10);
+    await expect(page).toHaveTitle(new RegExp(inbox));
+    await expect(page.locator("link[rel=modulepreload]")).toHaveCount(inbox === "Inbox" ? 0 : 1);
+    const loads = await page.evaluate(() =>
+      ["navigation", "resource"]
+        .flatMap((type) => performance.getEntriesByType(type) as PerformanceResourceTiming[])
+        .map(({ name, transferSize }) => ({ name, transferSize })),
+    );
+    await page.close();
+    // A file from the cache would count as 0.
+    expect(loads.find(({ name }) => name.endsWith(".js"))?.transferSize).toBeGreaterThan(1000);
+    expect(loads.reduce((sum, { transferSize }) => sum + transferSize, 0)).toBeLessThan(250 * 1024);
+  }
+});
+
+test("a page waits for its catalogue, and is in English if that fails", async ({ browser, alice }) => {
+  const page = await browser.newPage({ locale: "de-DE" });
+  const html = await (await page.request.get("/", { headers: { "accept-language": "nl, de;q=0.8" } })).text();
+  const [, catalogue = "none"] = /"modulepreload" href="(.+?)"/.exec(html) ?? [];
+  const held = new Promise<Route>((resolve) => page.route(catalogue, resolve));
+  await page.request.post("/api/session", { data: alice });
+  await page.goto("/", { waitUntil: "commit" });
+  // The script has run.
+  await page.waitForFunction(() => localStorage.getItem("postino.language"));
+  await expect(page.locator("#app")).toBeEmpty();
+  await (await held).abort();
+  await expect(button(page, "Compose")).toBeVisible();
+  await expect(page.locator("html")).toHaveAttribute("lang", "en");
   await page.close();
-  // A file from the cache would count as 0.
-  expect(loads.find(({ name }) => name.endsWith(".js"))?.transferSize).toBeGreaterThan(1000);
-  expect(loads.reduce((sum, { transferSize }) => sum + transferSize, 0)).toBeLessThan(250 * 1024);
 });
 
 test("the inbox needs one script, one style sheet and two preloaded requests", async ({ browser, server, alice }) => {

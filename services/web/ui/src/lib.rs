@@ -2,7 +2,7 @@
 
 use axum::Router;
 use axum::extract::Path;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 
@@ -27,13 +27,15 @@ const ADMIN_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'se
     frame-ancestors 'none'";
 /// Has no hash in its name, unlike the assets that pages load.
 const LICENCES: &str = "assets/licences.txt";
+/// Bounds the work for a long `Accept-Language`.
+const MOST_LANGUAGES: usize = 20;
 const NOT_BUILT: &str = "This Postino binary was built without web mail and the admin console.\n\n\
     To include them, install Node.js 18 or later and npm, and build Postino again with \
     POSTINO_REQUIRE_UI=1.\nJMAP and the admin API work without them.\n";
 
 /// Web mail's page, at `/`. It needs [`assets`].
 pub fn mail() -> Router {
-    let page = |request: HeaderMap| async move { page("mail.html", MAIL_POLICY, &request) };
+    let page = |request: HeaderMap| async move { application("mail", MAIL_POLICY, &request) };
     Router::new()
         .route("/", get(page))
         .route("/service-worker.js", get(worker))
@@ -41,7 +43,7 @@ pub fn mail() -> Router {
 
 /// The console's page, at `/admin`. It needs [`assets`].
 pub fn admin() -> Router {
-    let page = |request: HeaderMap| async move { page("admin.html", ADMIN_POLICY, &request) };
+    let page = |request: HeaderMap| async move { application("admin", ADMIN_POLICY, &request) };
     Router::new()
         .route("/admin", get(page))
         .route("/admin/", get(page))
@@ -54,6 +56,35 @@ pub fn assets() -> Router {
 
 fn find(name: &str) -> Option<&'static File> {
     FILES.iter().find(|file| file.name == name)
+}
+
+/// The page that preloads the user's catalogue. The script chooses the language in the same way.
+fn application(name: &str, policy: &'static str, request: &HeaderMap) -> Response {
+    let translated = languages(request)
+        .take_while(|language| *language != "en")
+        .map(|language| format!("{name}.{language}.html"))
+        .find(|file| find(file).is_some());
+    let file = translated.unwrap_or_else(|| format!("{name}.html"));
+    let mut response = page(&file, policy, request);
+    let vary = HeaderValue::from_static("accept-encoding, accept-language, cookie");
+    response.headers_mut().insert(header::VARY, vary);
+    response
+}
+
+/// The user's choice, and then the browser's languages, which it lists by preference.
+fn languages(request: &HeaderMap) -> impl Iterator<Item = &str> {
+    let chosen = items(request, header::COOKIE, ';')
+        .filter_map(|cookie| cookie.strip_prefix("postino_language="));
+    let accepted = items(request, header::ACCEPT_LANGUAGE, ',')
+        .filter_map(|range| range.split(['-', ';']).next());
+    chosen.chain(accepted).take(MOST_LANGUAGES)
+}
+
+fn items(request: &HeaderMap, name: HeaderName, separator: char) -> impl Iterator<Item = &str> {
+    let values = request.get_all(name).into_iter();
+    values
+        .flat_map(move |value| value.to_str().unwrap_or_default().split(separator))
+        .map(str::trim)
 }
 
 fn page(name: &str, policy: &'static str, request: &HeaderMap) -> Response {

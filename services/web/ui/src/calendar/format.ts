@@ -45,7 +45,7 @@ export function describeRule(text: string, start: Local): string {
   const days = (codes: string): string =>
     t.onDays(new Intl.ListFormat(locale()).format(codes.split(",").map((code) => weekdayName(code))));
   return [
-    INTERVAL === "1" ? t.frequencies[FREQ] : `${t.every} ${INTERVAL} ${t.units[FREQ]}`,
+    INTERVAL === "1" ? t.frequencies[FREQ] : `${t.every(FREQ, Number(INTERVAL))} ${INTERVAL} ${t.units[FREQ]}`,
     BYDAY && ` ${days(BYDAY)}`,
     nthDay && ` ${t.onNth(nthDay.nth, t.dayKinds[nthDay.day as DayKind] ?? weekdayName(nthDay.day))}`,
     nthDay?.month && ` ${t.inMonth(clock(monthStart(A_SUNDAY, nthDay.month - 1), { month: "long" }))}`,

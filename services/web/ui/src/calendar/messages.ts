@@ -1,4 +1,5 @@
 import { messages } from "../shared/i18n";
+import type { Frequency } from "./rule";
 
 export const t = messages("calendar", {
   calendar: "Calendar",
@@ -49,7 +50,7 @@ export const t = messages("calendar", {
   repeat: "Repeat",
   customRule: "Repeats by a custom rule",
   frequencies: { DAILY: "Daily", WEEKLY: "Weekly", MONTHLY: "Monthly", YEARLY: "Yearly" },
-  every: "Every",
+  every: (_frequency: Frequency, _interval: number): string => "Every",
   units: { DAILY: "days", WEEKLY: "weeks", MONTHLY: "months", YEARLY: "years" },
   onDays: (days: string) => `on ${days}`,
   onNth: (n: number, day: string) => `on the ${["first", "second", "third", "fourth"][n - 1] ?? "last"} ${day}`,

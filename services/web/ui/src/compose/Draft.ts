@@ -5,7 +5,7 @@ import { errorText } from "../shared/http";
 import { type Conflict, type Content, newMessageId, randomId, type SendRequest, type Snapshot } from "./content";
 import { identityOf } from "./identities";
 import { forget, keepCopy } from "./local";
-import { t } from "./messages";
+import { reasonFor, t } from "./messages";
 import { Uploads } from "./Uploads";
 import { createVersion, destroyVersions, findVersions } from "./versions";
 
@@ -238,7 +238,7 @@ export class Draft {
       for (const { name } of attachments.filter(isLost)) this.uploads.addMissing(name);
       this.edit({ attachments: attachments.filter((file) => !isLost(file)) });
     } else {
-      this.saveProblem = { text: t.notSaved(t.reasons[failure?.type ?? ""] ?? errorText(error)) };
+      this.saveProblem = { text: t.notSaved(reasonFor(failure?.type) ?? errorText(error)) };
       this.problem.value = this.saveProblem;
     }
   }

@@ -116,5 +116,8 @@ export const t = messages("compose", {
     overQuota: "Your mailbox is full.",
     forbiddenFrom: "You may not send from this address.",
     forbiddenMailFrom: "You may not send from this address.",
-  } as Record<string, string>,
+  },
 });
+
+/** The text for a SetError's type, if there is one. */
+export const reasonFor = (type = ""): string | undefined => (t.reasons as Record<string, string>)[type];

@@ -10,7 +10,7 @@ import { isValid } from "./addresses";
 import type { Content, SendRequest } from "./content";
 import { type Draft, type Problem, RETRY_MS } from "./Draft";
 import { compose } from "./index";
-import { t } from "./messages";
+import { reasonFor, t } from "./messages";
 import { type Outcome, sendRequest, submit, type Timing } from "./submit";
 
 /** Why the draft cannot be sent as it is. */
@@ -23,7 +23,7 @@ export function obstacle({ to, cc, bcc }: Content): string | null {
 
 function problemOf({ type, description, replies, invalidRecipients }: Failure): Problem {
   const refused = Array.isArray(invalidRecipients) ? invalidRecipients.map((address) => [address, ""]) : [];
-  const text = t.notSent(t.reasons[type] ?? description ?? type);
+  const text = t.notSent(reasonFor(type) ?? description ?? type);
   return { text, replies: { ...Object.fromEntries(refused), ...(replies as object) } };
 }
 

@@ -22,6 +22,7 @@ export interface Texts extends SharedTexts {
   junk: typeof import("../junk/messages").t;
   mail: typeof import("../mail/messages").t;
   notifications: typeof import("../notifications/Notifications").t;
+  push: typeof import("../notifications/messages").t;
   recovery: typeof import("../recovery/messages").t;
   security: typeof import("../settings/security/messages").t;
   settings: typeof import("../settings/messages").t;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { purposeOf } from "./subject";
-import { blocks, fromFirstMatch, snippetPieces, splitHistory, unflow, withLinks } from "./text";
+import { blocks, fromFirstMatch, isForwardedText, snippetPieces, splitHistory, unflow, withLinks } from "./text";
 
 test("only web and mail addresses become links, and no text is lost", () => {
   const known: [string, string[]][] = [
@@ -64,4 +64,18 @@ test("Outlook's history starts at its header fields", () => {
 test("the first prefix tells a reply from a forward", () => {
   const subjects = ["AW: WG: a", "[dev] Re[2]: a", "回复：a", "I: R: a", "TR : a", "Fwd: a", "Report: a", null];
   assert.equal(subjects.map(purposeOf).join(" "), "reply reply reply forward forward forward new new");
+});
+
+test("a forward is recognised in each language of web mail", () => {
+  const lines = [
+    "Begin forwarded message:",
+    "---------- Messaggio inoltrato ----------",
+    "---------- Weitergeleitete Nachricht ----------",
+    "Anfang der weitergeleiteten Nachricht:",
+    "---------- Message transféré ----------",
+    "Début du message réexpédié :",
+    "Inicio del mensaje reenviado:",
+  ];
+  for (const line of lines) assert.ok(isForwardedText(line), line);
+  assert.ok(!isForwardedText("Danke für die weitergeleitete Nachricht"));
 });

@@ -68,9 +68,12 @@ export function blocks(text: string): Block[] {
   return runs.map(({ lines, isQuoted }) => ({ text: lines.join("\n"), isQuoted }));
 }
 
+const FORWARDED =
+  /^[\s-]*(?:(?:begin )?forwarded message|(?:inizio )?messaggio inoltrato|(?:anfang der )?weitergeleiteten? nachricht|(?:début du )?message (?:transféré|réexpédié)|(?:inicio del )?mensaje reenviado)/i;
+
 /** Whether a quote starts with Apple Mail's or Gmail's line for a forward. Other languages rely on the subject. */
 export function isForwardedText(quote: string): boolean {
-  return /^[\s-]*(?:begin forwarded message|forwarded message|(?:inizio )?messaggio inoltrato)/i.test(quote);
+  return FORWARDED.test(quote);
 }
 
 /** At least three lines such as "From: …", of which the first names a sender. */

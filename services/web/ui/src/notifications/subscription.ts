@@ -1,11 +1,14 @@
 // This browser's Web Push subscription, and its PushSubscription on the server (RFC 8620 section 7.2).
 
-import { signal } from "@preact/signals";
+import { effect, signal } from "@preact/signals";
 import { userZone } from "../calendar/time";
 import { sharedId } from "../jmap/accounts";
 import { call, session, set } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
+import { locale } from "../shared/i18n";
 import { beforeLogout, me } from "../shared/session";
+import { t } from "./messages";
+import { storeTexts } from "./pushTexts";
 
 interface Registered {
   id: string;
@@ -19,6 +22,8 @@ const OWNER = "postino.notifications";
 export const isOn = signal(false);
 export const isSupported = (): boolean =>
   "serviceWorker" in navigator && "PushManager" in window && "Notification" in window;
+
+const leaveTexts = (): Promise<void> => storeTexts({ ...t, locale: locale() }).catch(() => undefined);
 
 async function registration(): Promise<ServiceWorkerRegistration> {
   await navigator.serviceWorker.register("/service-worker.js");
@@ -64,6 +69,7 @@ async function unsubscribe(): Promise<void> {
 /** False if the user or the browser does not permit notifications. */
 export async function turnOn(): Promise<boolean> {
   if ((await Notification.requestPermission()) !== "granted") return false;
+  await leaveTexts();
   await subscribe();
   localStorage.setItem(OWNER, me.value?.address ?? "");
   isOn.value = true;
@@ -79,6 +85,9 @@ export async function turnOff(): Promise<void> {
 export async function resumeNotifications(): Promise<void> {
   if (!isSupported()) return;
   beforeLogout.add(() => (isOn.value ? unsubscribe().catch(() => undefined) : undefined));
+  effect(() => {
+    if (isOn.value) void leaveTexts();
+  });
   // The worker cannot navigate a page that it does not control.
   navigator.serviceWorker.addEventListener("message", ({ data }) => {
     if (sharedId) location.assign(`/${data}`);

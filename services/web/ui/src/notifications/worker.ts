@@ -3,6 +3,7 @@
 import type { Details } from "../calendar/api";
 import type { Email } from "../jmap/types";
 import { withoutOverrides } from "../mail/text";
+import { PUSH_TEXTS, type PushTexts, storedTexts } from "./pushTexts";
 import { isFirst, reminderTag } from "./reminders";
 
 // TypeScript has the types of either pages or workers in one project.
@@ -49,9 +50,8 @@ type Unread = Pick<Email, (typeof PROPERTIES)[number]>;
 /** The most notifications for one push. */
 const MOST = 5;
 const INBOX = "#/mailbox/inbox";
-const t = navigator.language.startsWith("it")
-  ? { on: "Le notifiche sono attive", mail: "Nuova posta", reminder: "Promemoria" }
-  : { on: "Notifications are on", mail: "New mail", reminder: "Reminder" };
+/** Read again for each push. */
+let t: PushTexts = PUSH_TEXTS;
 
 async function request<T>(path: string, body?: object): Promise<T> {
   const headers = { "X-Requested-With": "postino", "Content-Type": "application/json" };
@@ -126,7 +126,7 @@ async function pages(): Promise<Page[]> {
 }
 
 function describe({ shown: { start }, isAllDay, location }: Details): string {
-  const time = new Date(`${start}Z`).toLocaleString(navigator.language, {
+  const time = new Date(`${start}Z`).toLocaleString(t.locale, {
     dateStyle: "medium",
     timeStyle: isAllDay ? undefined : "short",
     timeZone: "UTC",
@@ -154,6 +154,7 @@ async function remind({ accountId, id, recurrenceId, when }: Alert): Promise<voi
 
 /** Browsers end a subscription whose pushes show nothing, so each path shows a notification. */
 async function onPush(push: Push | undefined): Promise<void> {
+  t = await storedTexts();
   if (push?.["@type"] === "AgendaAlert") return remind(push as Alert);
   if (push?.["@type"] === "PushVerification") {
     const update = { [push.pushSubscriptionId ?? ""]: { verificationCode: push.verificationCode } };

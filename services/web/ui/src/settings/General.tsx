@@ -6,7 +6,7 @@ import { densityChoice } from "../mail/density";
 import { Notifications } from "../notifications/Notifications";
 import { Button, IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
-import { languageChoice } from "../shared/i18n";
+import { type Language, languageChoice } from "../shared/i18n";
 import { toastError } from "../shared/overlays";
 import { themeChoice } from "../shared/theme";
 import { Choice, optionsOf } from "./Choice";
@@ -15,17 +15,25 @@ import { t } from "./messages";
 import { type Preferences, preferences, UNDO_SECONDS, updatePreferences } from "./preferences";
 import { Section } from "./Section";
 
+const LANGUAGES: Record<Language, string> = {
+  de: "Deutsch",
+  en: "English",
+  es: "Español",
+  fr: "Français",
+  it: "Italiano",
+};
+
 const update = (patch: Partial<Preferences>): Promise<void> => updatePreferences(patch).catch(toastError);
 
 export function General(): JSX.Element {
   const { undoSeconds, format, imageSenders } = preferences.value;
-  const languages = optionsOf({ auto: t.browserLanguage, en: "English", it: "Italiano" });
+  const languages = optionsOf({ auto: t.browserLanguage, ...LANGUAGES });
   const delays = UNDO_SECONDS.map((seconds) => [seconds, seconds ? t.seconds(seconds) : t.off] as const);
   return (
     <>
       <Section title={t.appearance}>
         <div class="settings-pair">
-          <Field label={t.language}>
+          <Field label={t.language} hint={t.modelTranslated}>
             {(field) => (
               <Choice
                 {...field}

@@ -4,7 +4,7 @@ import { formatList, isValid, parseList } from "../compose/addresses";
 import { exportHtml, htmlToText } from "../compose/html";
 import { loadIdentities } from "../compose/identities";
 import { fitLogos } from "../compose/logo";
-import { t as composing } from "../compose/messages";
+import { t as composing, reasonFor } from "../compose/messages";
 import { RichEditor } from "../compose/RichEditor";
 import { textToHtml } from "../compose/text";
 import { JmapError, set } from "../jmap/client";
@@ -45,7 +45,7 @@ export function IdentityDialog({ identity, onClose }: { identity?: Identity; onC
     try {
       await set("Identity", identity ? { update: { [identity.id]: fields } } : { create: { created } });
     } catch (error) {
-      const reason = error instanceof JmapError && composing.reasons[error.failure.type];
+      const reason = error instanceof JmapError && reasonFor(error.failure.type);
       throw reason ? new Error(reason) : error;
     }
     await loadIdentities();

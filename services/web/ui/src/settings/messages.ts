@@ -19,6 +19,7 @@ export const t = messages("settings", {
   appearance: "Appearance",
   language: "Language",
   browserLanguage: "Same as the browser",
+  modelTranslated: "German, Spanish and French were translated by a language model, and may have errors.",
   density: "Message list",
   densities: { comfortable: "Comfortable", compact: "Compact" },
   theme: "Theme",

@@ -25,11 +25,20 @@ function show(shown: Language, texts?: Catalogue): void {
   document.documentElement.lang = shown;
 }
 
+/** The server then sends the page that preloads this catalogue (`src/lib.rs`). */
+function tellServer(choice: string): void {
+  // biome-ignore lint/suspicious/noDocumentCookie: the Cookie Store API needs HTTPS
+  document.cookie = `postino_language=${choice}; Path=/; Max-Age=31536000; SameSite=Lax`;
+}
+
 /** Follows the user's choice. Returns the loading of the first catalogue, which English does not need. */
 export function translate(catalogues: Catalogues): Promise<void> | undefined {
   const isKnown = (tag: string): tag is Language => tag === "en" || tag in catalogues;
   let loading: Promise<void> | undefined;
+  let hasChosen = false;
   languageChoice.subscribe((choice) => {
+    hasChosen ||= choice !== "auto";
+    if (hasChosen) tellServer(choice);
     const wanted = [choice, ...navigator.languages.map((tag) => tag.split("-")[0] ?? "")].find(isKnown) ?? "en";
     const loaded = catalogues[wanted]?.().catch(() => undefined);
     loading = loaded?.then((texts) => {

@@ -109,7 +109,7 @@ export function Repetition({ fields: { rule: text, start }, edit }: Part): JSX.E
       {rule && (
         <>
           <div class="row">
-            <span>{events.every}</span>
+            <span>{events.every(rule.FREQ, Number(rule.INTERVAL ?? 1))}</span>
             <ValueInput
               kind="number"
               label={t.interval}

@@ -145,7 +145,7 @@ export const calendar: Texts["calendar"] = {
   repeat: "Ripetizione",
   customRule: "Ripetizione personalizzata",
   frequencies: { DAILY: "Ogni giorno", WEEKLY: "Ogni settimana", MONTHLY: "Ogni mese", YEARLY: "Ogni anno" },
-  every: "Ogni",
+  every: () => "Ogni",
   units: { DAILY: "giorni", WEEKLY: "settimane", MONTHLY: "mesi", YEARLY: "anni" },
   onDays: (days) => `di ${days}`,
   onNth: (n, day) => {

@@ -92,6 +92,8 @@ export const settings: Texts["settings"] = {
   appearance: "Aspetto",
   language: "Lingua",
   browserLanguage: "Come il browser",
+  modelTranslated:
+    "Tedesco, spagnolo e francese sono stati tradotti da un modello linguistico e possono contenere errori.",
   density: "Elenco dei messaggi",
   densities: { comfortable: "Normale", compact: "Compatto" },
   theme: "Tema",

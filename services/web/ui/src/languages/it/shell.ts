@@ -78,3 +78,5 @@ export const sharing: Texts["sharing"] = {
   refused: "I tuoi diritti su questa cartella non lo consentono.",
   deleting: (messages) => `Stai per eliminare ${messages} per tutti gli utenti di questa cartella.`,
 };
+
+export const push: Texts["push"] = { on: "Le notifiche sono attive", mail: "Nuova posta", reminder: "Promemoria" };
