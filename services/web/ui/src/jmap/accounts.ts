@@ -1,5 +1,6 @@
 // A page shows one account: the user's own, or the shared one in `/?account=ID`.
 import { computed, signal } from "@preact/signals";
+import { compareRoughly } from "../shared/format";
 
 export interface SharedAccount {
   id: string;
@@ -22,5 +23,5 @@ export const accountHref = ({ id }: SharedAccount): string => `/?${new URLSearch
 export function adoptAccounts(accounts: Record<string, { name: string }>, ownId: string): void {
   sharedAccounts.value = Object.entries(accounts)
     .flatMap(([id, { name }]) => (id === ownId ? [] : { id, address: name }))
-    .sort((a, b) => a.address.localeCompare(b.address));
+    .sort((a, b) => compareRoughly(a.address, b.address));
 }

@@ -6,12 +6,13 @@ import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect } from "../jmap/client";
 import { resumeNotifications } from "../notifications/subscription";
 import { loadPreferences } from "../settings/preferences";
+import { refreshPatterns } from "../shared/format";
 import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { area } from "./areas";
-import { loadMailboxes } from "./mailboxes";
+import { adoptMailboxes, loadMailboxes, mailboxes } from "./mailboxes";
 import { expectPaint, painted } from "./paint";
 import { Shell } from "./Shell";
 import { startFeeds, startSync } from "./sync";
@@ -30,6 +31,9 @@ void painted.then(() => {
   if (!sharedId) followSnoozes();
   void resumeNotifications();
   loadPreferences().catch(() => undefined);
+  // The first paint does without Intl.
+  effect(refreshPatterns);
+  adoptMailboxes(mailboxes.value);
 });
 
 // These pages work on the user's own account.

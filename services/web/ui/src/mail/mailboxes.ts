@@ -2,9 +2,10 @@ import { computed, signal } from "@preact/signals";
 import { sharedId } from "../jmap/accounts";
 import { call, inOwn, JmapError, set } from "../jmap/client";
 import type { GetResponse, Mailbox } from "../jmap/types";
-import { compareNames } from "../shared/format";
+import { compareNames, compareRoughly } from "../shared/format";
 import { messages } from "../shared/i18n";
 import { t as sharing } from "../sharing/messages";
+import { isPainted } from "./paint";
 
 /** In the order of the folder list. The values are the names that a missing mailbox gets. */
 const ROLES = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
@@ -61,8 +62,9 @@ export function adoptMailboxes(list: Mailbox[]): void {
   const order = Object.keys(ROLES);
   const rank = (mailbox: Mailbox): number =>
     isRole(mailbox.role) ? order.indexOf(mailbox.role) : isSnoozed(mailbox) ? 0.5 : order.length;
+  const compare = isPainted.peek() ? compareNames : compareRoughly;
   const sorted = withArchive(list).toSorted(
-    (a, b) => rank(a) - rank(b) || a.sortOrder - b.sortOrder || compareNames(a.name, b.name),
+    (a, b) => rank(a) - rank(b) || a.sortOrder - b.sortOrder || compare(a.name, b.name),
   );
   const under = (parentId: string | null): Mailbox[] =>
     sorted.filter((mailbox) => mailbox.parentId === parentId).flatMap((mailbox) => [mailbox, ...under(mailbox.id)]);

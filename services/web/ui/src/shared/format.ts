@@ -1,4 +1,5 @@
 import { locale } from "./i18n";
+import { learnPatterns, type Patterns, SHORT_FORMS, writeNumber, writeTime } from "./patterns";
 import { clockAt, isMisread } from "./zone";
 
 /** Unix milliseconds, or RFC 3339 text. */
@@ -23,14 +24,37 @@ export function dateTime(time: Time): string {
   return formatTime(time, { dateStyle: "medium", timeStyle: "short" });
 }
 
+const PATTERNS_KEY = "postino.patterns.1";
+
+function storedPatterns(): Patterns | undefined {
+  try {
+    return JSON.parse(localStorage.getItem(PATTERNS_KEY) ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+let known = storedPatterns();
+const patterns = (): Patterns | undefined => (known?.locale === locale() ? known : undefined);
+
+/** Asks Intl for the patterns of the present locale, and keeps them for the next visit. */
+export function refreshPatterns(): void {
+  known = learnPatterns(locale());
+  try {
+    localStorage.setItem(PATTERNS_KEY, JSON.stringify(known ?? null));
+  } catch {
+    // The browser refuses storage, so the next visit uses Intl.
+  }
+}
+
 const dayOf = (clock: Date): number => Math.floor(clock.getTime() / 86_400_000);
 
 /** For lists: the time for today, the day for this year, and otherwise the date. */
 export function shortTime(time: Time): string {
   const [date, now] = [clockAt(new Date(time).getTime()), clockAt(Date.now())];
-  if (dayOf(date) === dayOf(now)) return formatTime(time, { timeStyle: "short" });
-  if (date.getUTCFullYear() === now.getUTCFullYear()) return formatTime(time, { month: "short", day: "numeric" });
-  return formatTime(time, { dateStyle: "short" });
+  const form = dayOf(date) === dayOf(now) ? "time" : date.getUTCFullYear() === now.getUTCFullYear() ? "day" : "date";
+  const own = patterns();
+  return (own && writeTime(own, form, date)) ?? formatTime(time, SHORT_FORMS[form]);
 }
 
 let collator: Intl.Collator | undefined;
@@ -41,9 +65,22 @@ export function compareNames(a: string, b: string): number {
   return collator.compare(a, b);
 }
 
+const sortKey = (name: string): string =>
+  name
+    .normalize("NFD")
+    .toLowerCase()
+    .replace(/[\u0300-\u036f]/g, "")
+    .replace(/\d+/g, (digits) => digits.padStart(20, "0"));
+
+/** Nearly the order of `compareNames`, without Intl. */
+export function compareRoughly(a: string, b: string): number {
+  const [first, second] = [sortKey(a), sortKey(b)];
+  return Number(first > second) - Number(first < second);
+}
+
 export function count(value: number): string {
-  // These need no separator, and the first number format of a page is slow to create.
-  return Number.isInteger(value) && value < 1000 && value >= 0 ? String(value) : value.toLocaleString(locale());
+  const own = patterns();
+  return (own && writeNumber(own, value)) ?? value.toLocaleString(locale());
 }
 
 export function size(bytes: number): string {
