@@ -107,6 +107,8 @@ for (const [name, title] of Object.entries(TITLES)) {
   const [, entry] = outputs.find(([, output]) => output.entryPoint === mainOf(name));
   // Web mail's entry point only imports this chunk.
   const [script] = outputs.find(([path, { inputs }]) => path.endsWith(".js") && inputs[mainOf(name)]?.bytesInOutput);
+  // Chromium then compiles all functions while the script loads, off the main thread.
+  await writeFile(script, `//# allFunctionsCalledOnLoad\n${await readFile(script, "utf8")}`);
   const page = (language, preload = "") => `<!doctype html>
 <html lang="${language}">
 <meta charset="utf-8">

@@ -62,6 +62,17 @@ test("the inbox needs one script, one style sheet and two preloaded requests", a
   expect(requests.filter((name) => !isIcon(name)).sort()).toEqual(["/", "/api/session", "/jmap/start", "css", "js"]);
 });
 
+test("a second visit paints the same list without Intl", async ({ page, server, alice }) => {
+  await seed(server, alice);
+  await logIn(page, alice);
+  await expect(rows(page)).toHaveCount(10);
+  const times = await page.locator(".row-time").allTextContents();
+  await page.waitForFunction(() => localStorage.getItem("postino.patterns.1"));
+  await page.addInitScript("window.setTimeout = () => 0; Intl = Number.prototype.toLocaleString = undefined");
+  await page.reload();
+  await expect(page.locator(".row-time")).toHaveText(times);
+});
+
 test("the inbox opens through a process that lacks /jmap/start", async ({ page, server, alice }) => {
   await seed(server, alice);
   await page.route("/jmap/start", (route) => route.fulfill({ status: 404 }));
