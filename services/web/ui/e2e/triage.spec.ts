@@ -23,7 +23,7 @@ test("rows are sorted, filtered and triaged where they are", async ({ page, serv
   }
 
   await row(page, "Lunch").hover();
-  await button(page, "Archive: Lunch").click();
+  await button(page, "Archive: Lunch").dblclick({ delay: 100 });
   await expect.poll(() => emailsIn(server, alice, "inbox")).toHaveLength(2);
   await button(page, "Undo").click();
   await row(page, "Lunch").click({ button: "right" });

@@ -25,7 +25,8 @@ export function HoverActions({ row, subject }: { row: Row; subject: string }): J
               label={it.label}
               aria-label={`${it.label}: ${subject}`}
               tabIndex={-1}
-              onClick={it.run}
+              // The second click of a double click would act on the row that has moved under the pointer.
+              onClick={({ detail }) => detail === 2 || it.run()}
             />
           ),
       )}

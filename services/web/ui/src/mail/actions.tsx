@@ -192,5 +192,5 @@ export async function moveOne(email: Filed, role: Role): Promise<void> {
     const sources = Object.keys(mailboxIds).filter((id) => isDiscarded(to) || isDiscarded(mailboxOf(id)));
     return { mailboxIds: { ...Object.fromEntries(sources.map((id) => [id, false])), [to.id]: true } };
   };
-  await change(moved, changeOf, t.moved(t.messages(1), nameOf(to)));
+  await change(moved, changeOf, t.moved(t.messages(moved.length), nameOf(to)));
 }

@@ -22,6 +22,7 @@ import {
 } from "./actions";
 import { type Area, area, t as areas, isOffered } from "./areas";
 import { undoLast } from "./changes";
+import { isDraft } from "./emails";
 import { listing, type Row } from "./listing";
 import { moveTarget } from "./MoveDialog";
 import { t } from "./messages";
@@ -78,8 +79,10 @@ const stepMessage = (by: number) => (): void => {
 
 /** A row's own email is not its newest in every order. */
 function newestOf(row: Row | undefined): Row["email"] | undefined {
-  const id = listing.value?.mailboxId;
-  return row?.emails.findLast(({ mailboxIds }) => id && mailboxIds[id]) ?? row?.email;
+  const list = listing.value;
+  if (!list || list.order === "newest") return row?.email;
+  const id = list.mailboxId;
+  return row?.emails.findLast((email) => (id ? email.mailboxIds[id] : !isDraft(email))) ?? row?.email;
 }
 
 function showMenu(): void {

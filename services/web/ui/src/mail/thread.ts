@@ -1,7 +1,7 @@
 import { computed, signal, untracked } from "@preact/signals";
 import { JmapError } from "../jmap/client";
 import { likelyCopies } from "./copies";
-import { isDraft, isUnread, type Extra, type Summary, shownIn, withThreads } from "./emails";
+import { type Extra, isDraft, isUnread, type Summary, shownIn, withThreads } from "./emails";
 import { Feed } from "./feed";
 import { listing, type Row } from "./listing";
 import { currentMailbox, openThreadId } from "./view";
