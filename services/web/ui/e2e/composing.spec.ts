@@ -15,7 +15,7 @@ function paste(editor: Locator, html: string): Promise<void> {
 
 test("a reply opens below its message, and keeps its text and remote images", async ({ page, server, alice, bob }) => {
   await setUndo(server, alice, 0);
-  const html = '<p>Your ticket</p><img src="https://far.test/code.png" width="80" height="80">';
+  const html = '<p>Your ticket</p><img src="http://far.test/code.png" width="80" height="80">';
   const ticket = { from: bob.address, subject: "Ticket", id: "ticket@remote.test", html };
   await deliver(server, alice, ticket);
   await deliver(server, alice, { from: bob.address, subject: "Lunch", text: "Noon?" });
@@ -45,8 +45,50 @@ test("a reply opens below its message, and keeps its text and remote images", as
   await expect(page.locator(".dock .compose-body")).toContainText("Thanks a lot");
   await button(page, "Send").click();
   const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
-  expect(reply.html).toMatch(/src="https:..far.test.map.png".*src="https:..far.test.code.png"/s);
+  expect(reply.html).toMatch(/src="https:..far.test.map.png".*src="http:..far.test.code.png"/s);
   expect(reply.html).not.toMatch(/data[:-]/);
+});
+
+test("an inline reply hides no other draft, and outlasts its page", async ({ page, server, alice, bob }) => {
+  const plan = { from: bob.address, subject: "Plan", id: "plan@remote.test", text: "Monday?" };
+  await deliver(server, alice, plan);
+  await logIn(page, alice);
+  await row(page, "Plan").click();
+  await button(page, "Forward").last().click();
+  await field(page, "Message").pressSequentially("For Carol");
+  await button(page, "Save and close").click();
+  await expect(button(page, "Edit draft")).toBeVisible();
+  await button(page.getByRole("article").first(), "Reply").click();
+  await expect(page.locator(".thread .composer .compose-body")).toBeFocused();
+  await page.keyboard.type("Yes");
+  await expect(status(page)).toHaveText("Saved");
+  await expect(folder(page, "Drafts")).toContainText("2");
+  await expect(page.getByRole("article")).toHaveCount(2);
+  await expect(page.frameLocator("iframe").getByText("For Carol")).toBeAttached();
+  await screenshots(page, "inline-reply-and-draft");
+
+  // From here on, only the browser has the changes.
+  await page.route("/jmap/api", (route) => {
+    return route.request().postData()?.includes('"create":{"draft"') ? route.abort() : route.fallback();
+  });
+  await page.keyboard.type(", at nine");
+  await field(page, "To").fill("carol@remote.test");
+  const conversation = page.url();
+  await page.evaluate("location.hash = '#/settings/general'");
+  await expect(page.locator(".dock .minimised")).toBeVisible();
+  await page.goto(conversation);
+  await button(page, "Continue writing").click();
+  await page.locator(".thread .composer .compose-body").getByText("Yes, at nine").click();
+  await page.keyboard.press("End");
+  await page.keyboard.type(" sharp");
+  await field(page, "To").fill("dave@remote.test");
+  const next = await page.context().newPage();
+  await Promise.all([page.waitForEvent("close"), page.close({ runBeforeUnload: true })]);
+  await next.goto(conversation);
+  await expect(field(next, "Message")).toContainText("Yes, at nine sharp");
+  await expect(composer(next).locator(".recipient")).toHaveText([/bob/, /carol@/, /dave@/]);
+  await expect(status(next)).toHaveText("Saved");
+  expect(await emailsIn(server, alice, "drafts")).toHaveLength(2);
 });
 
 test("a signature's logo is scaled down, and sent once as a part", async ({ page, server, alice, bob }) => {
@@ -89,7 +131,7 @@ test("the author's colours are sent, and the theme's are not", async ({ page, se
   await deliver(server, alice, {
     from: bob.address,
     subject: "Rich",
-    html: '<p>One <b style="color:#008">navy</b> word</p>',
+    html: '<p>One <b style="color:#008">navy</b> word</p><div><i style="color:#060">green</i></div>',
   });
   await page.emulateMedia({ colorScheme: "dark" });
   await logIn(page, alice);
@@ -109,6 +151,16 @@ test("the author's colours are sent, and the theme's are not", async ({ page, se
     await button(page, "Minimise").click();
   }
   await button(page, "Continue writing").click();
+  await page.frameLocator("iframe").locator("i").selectText();
+  // Playwright's own drag waits for a timer in each frame, which a sandbox never runs.
+  await field(page, "Message").evaluate((editor) => {
+    const { right, bottom } = editor.getBoundingClientRect();
+    const drag = { bubbles: true, dataTransfer: new DataTransfer(), clientX: right - 40, clientY: bottom - 20 };
+    const text = document.querySelector("iframe")?.contentDocument?.querySelector("i")?.firstChild;
+    text?.dispatchEvent(new DragEvent("dragstart", drag));
+    editor.dispatchEvent(new DragEvent("drop", drag));
+  });
+  await expect(field(page, "Message")).toContainText("green");
   await field(page, "Message").press("Control+End");
   await page.keyboard.type("\nurgent");
   await page.keyboard.press("Shift+Home");
@@ -130,7 +182,7 @@ test("the author's colours are sent, and the theme's are not", async ({ page, se
   await expect(page.getByText("Scheduled for")).toBeVisible();
   const [{ html, text }] = await emailsIn(server, alice, "sent");
   expect(text).toMatch(/First line.*One navy word.*urgent/s);
-  for (const kept of ["rgb(0, 0, 136)", "rgb(204, 0, 0)", "18px"]) expect(html).toContain(kept);
+  for (const kept of ["rgb(0, 0, 136)", "rgb(0, 102, 0)", "rgb(204, 0, 0)", "18px"]) expect(html).toContain(kept);
   expect(html).not.toMatch(/background|230, 233, 240/);
 });
 

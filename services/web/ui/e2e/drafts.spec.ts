@@ -78,9 +78,8 @@ test("keys after r are text, and Reply reopens the draft", async ({ page, server
 
 test("a forward stays readable, and can carry the original", async ({ page, server, alice, bob }) => {
   await setUndo(server, alice, 0);
-  const html = `<style>.hero{background:#000}</style><div style="display:none">Preheader</div>
-    <p class="hero" style="color:#fff">Sale</p><p style="background:#000;color:#ff0">Today</p>
-    <img src="http://track.test/i">`;
+  const html = `<style>.hero{background:#000 url(http://track.test/i)}</style><div style="display:none">Preheader</div>
+    <p class="hero" style="color:#fff">Sale</p><p style="background:#000;color:#ff0">Today</p>`;
   await deliver(server, alice, { from: "news@remote.test", subject: "Offers", html });
   await logIn(page, alice);
   await row(page, "Offers").click();

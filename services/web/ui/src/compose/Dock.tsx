@@ -16,7 +16,7 @@ function minimise(): void {
 effect(() => {
   const { draft, emailId } = anchored.value ?? {};
   const view = draft && <Composer key={draft.writer} draft={draft} isInline />;
-  inline.value = view && emailId ? { emailId, view, onLeave: minimise } : null;
+  inline.value = draft && view && emailId ? { emailId, draft, view, onLeave: minimise } : null;
 });
 
 /** The other open composers, along the bottom of the window. */

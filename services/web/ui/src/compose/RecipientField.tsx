@@ -54,6 +54,12 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
 
   const commit = (): void => add(parseList(input.current?.value ?? ""));
 
+  // The draft's copy in the browser gets an address that is being typed when the tab closes.
+  useEffect(() => {
+    addEventListener("pagehide", commit);
+    return () => removeEventListener("pagehide", commit);
+  });
+
   function remove(address: Address, keptText = input.current?.value ?? ""): void {
     onChange((old) => old.filter((other) => other !== address));
     setText(keptText);

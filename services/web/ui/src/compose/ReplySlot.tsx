@@ -3,10 +3,18 @@ import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
+interface Inline {
+  emailId: string;
+  /** Its saved versions have this Message-ID. */
+  draft: { readonly messageId: string };
+  view: JSX.Element;
+  onLeave: () => void;
+}
+
 /** The ids of the emails that have a slot. */
 export const slots = signal<string[]>([]);
 /** The composer that is shown below an email. */
-export const inline = signal<{ emailId: string; view: JSX.Element; onLeave: () => void } | null>(null);
+export const inline = signal<Inline | null>(null);
 
 export function ReplySlot({ emailId }: { emailId: string }): JSX.Element | null {
   const root = useRef<HTMLDivElement>(null);

@@ -26,7 +26,7 @@ function restrictStyle({ style }: HTMLElement): void {
 
 /**
  * Sanitises HTML from any source. The result belongs to an inert document.
- * An image stays if it is embedded, or if `imageUrl` knows its Content-ID. An `https:` image becomes a placeholder
+ * An image stays if it is embedded, or if `imageUrl` knows its Content-ID. A remote image becomes a placeholder
  * until `exportHtml`. `onLost` is called for any other.
  */
 export function sanitise(

@@ -43,9 +43,9 @@ async function fetchOriginal({ kind, emailId }: Exclude<ComposeRequest, { kind: 
   return { ...email, safeHtml: found?.list[0]?.safeHtmlWithImages ?? email.safeHtml };
 }
 
-/** Whether a forward lacks remote images: those without TLS, backgrounds, or all in plain text. */
+/** Whether a forward lacks remote images: backgrounds, or all in plain text. */
 function losesImages({ hasRemoteImages, safeHtml }: Original, format: Content["format"]): boolean {
-  const keepsAll = format === "html" && safeHtml.includes(' src="https:') && !/ src="http:|url\(/.test(safeHtml);
+  const keepsAll = format === "html" && / src="https?:/.test(safeHtml) && !safeHtml.includes("url(");
   return hasRemoteImages && !keepsAll;
 }
 

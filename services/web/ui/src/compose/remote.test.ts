@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRemote, placeholder } from "./remote";
 
-test("only an https image is kept, and its placeholder takes only numbers from it", () => {
+test("only an image on the web is kept, and its placeholder takes only numbers from it", () => {
   assert.deepEqual(["HTTPS://x.test/a", "http://x.test/a", "/jmap/a", "file:///a"].map(isRemote), [
     true,
-    false,
+    true,
     false,
     false,
   ]);

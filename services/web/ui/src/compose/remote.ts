@@ -1,6 +1,6 @@
 // Images on other hosts. The recipient gets them; the editor shows a placeholder, so that the host learns nothing.
 
-export const isRemote = (url: string): boolean => /^https:\/\/[^\s/]/i.test(url);
+export const isRemote = (url: string): boolean => /^https?:\/\/[^\s/]/i.test(url);
 
 /** An icon in the shape that the image's attributes give. */
 export function placeholder(width: string | null, height: string | null): string {

@@ -51,7 +51,8 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
   }, [Boolean(target)]);
 
   // The saved versions of the reply would repeat it.
-  const all = (emails ?? []).filter((email) => !inline.value || !isDraft(email));
+  const replyId = inline.value?.draft.messageId;
+  const all = (emails ?? []).filter((email) => !(replyId && isDraft(email) && email.messageId?.[0] === replyId));
   // Between the first message and the one before the first expanded message.
   const firstExpanded = all.findIndex(({ id }, at) => at > 0 && expanded.has(id));
   const hidden = showsAll ? 0 : (firstExpanded < 0 ? all.length : firstExpanded) - 2;

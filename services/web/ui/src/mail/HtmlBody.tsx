@@ -3,6 +3,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { sharedId } from "../jmap/accounts";
 import { isDark } from "../shared/theme";
 import { darken } from "./dark";
+import { draggedHtml } from "./dragged";
 import { fit, onAnchorClick } from "./frame";
 import { history } from "./history";
 import { onLinkClick } from "./mailto";
@@ -58,9 +59,16 @@ export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): J
         styles = darken(page);
       });
     };
+    // The browser has filled in the drag's data before this event.
+    const onDrag = ({ dataTransfer, target }: DragEvent): void => {
+      onCopy();
+      dataTransfer?.setData("text/html", draggedHtml(page, target as Node));
+    };
     page.addEventListener("copy", onCopy);
+    page.addEventListener("dragstart", onDrag);
     return () => {
       page.removeEventListener("copy", onCopy);
+      page.removeEventListener("dragstart", onDrag);
       cancelAnimationFrame(request);
       styles?.undo();
     };
