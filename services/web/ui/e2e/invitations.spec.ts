@@ -54,6 +54,24 @@ test("an outside invitation is answered, updated and canceled", async ({ page, s
   await button(page, "Add to my calendar").click();
   await expectStored(server, alice).toContain("13T08:00-10:00 Train");
 
+  const shared = (sequence: number): string =>
+    meeting("REQUEST", sequence, 16 + sequence)
+      .replace("UID:review", "UID:shared\r\nLOCATION Room 9")
+      .replace(`ORGANIZER:mailto:${from}`, "ORGANIZER:mailto:team@remote.test");
+  await receive("Shared", shared(0));
+  await expect(card(page)).toContainText(/left out.*LOCATION Room 9.*sent this for team@remote.test/);
+  await button(page, "Accept").click();
+  const trust = card(page).getByRole("checkbox", { name: `Apply later updates from ${from} automatically` });
+  const saved = page.waitForResponse((it) => Boolean(it.request().postData()?.includes("AgendaInvitation/trust")));
+  await trust.check();
+  await saved;
+  await receive("Moved", shared(1));
+  // Nothing confirms this sender's mail, so it still needs a click.
+  await expect(card(page)).toContainText(/Updated invitation.*Its sender may be forged/);
+  await expect(trust).toBeChecked();
+  await expectAccessible(page);
+  await screenshots(page, "invitation-agent");
+
   const forged = { from: "boss@strict.test", subject: "Forged", files: filesOf(meeting("REQUEST", 0, 12)) };
   await server.deliver({ from: forged.from, to: [alice.address], source: "127.0.0.2" }, compose(forged));
   await folder(page, "Junk").click();

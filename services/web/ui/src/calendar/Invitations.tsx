@@ -1,5 +1,6 @@
 import { CalendarCheck, TriangleAlert } from "lucide-preact";
 import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { mailboxesOf, type Summary } from "../mail/emails";
 import { Button } from "../shared/Button";
 import { useAction } from "../shared/hooks";
@@ -48,6 +49,28 @@ function Conflicts({ conflicts }: Invitation): JSX.Element {
   );
 }
 
+function Trust({ email, blobId, address, isTrusted }: Props & NonNullable<Invitation["trust"]>): JSX.Element {
+  const [action, [isChecked, setChecked]] = [useAction(), useState(isTrusted)];
+  useEffect(() => setChecked(isTrusted), [isTrusted, action.error]);
+  const choose = (wanted: boolean) =>
+    action.run(() => {
+      setChecked(wanted);
+      return change("AgendaInvitation/trust", { emailId: email.id, blobId, isTrusted: wanted });
+    });
+  return (
+    <>
+      <label class="row invitation-trust">
+        <input type="checkbox" checked={isChecked} onChange={({ currentTarget }) => choose(currentTarget.checked)} />
+        <span>
+          {t.trust(address)}
+          <small class="muted">{t.trustHint}</small>
+        </span>
+      </label>
+      {action.error && <Notice tone="danger">{action.error}</Notice>}
+    </>
+  );
+}
+
 function Actions({ email, blobId, invitation }: Props): JSX.Element {
   const { method, state, participation, event, count, problem, isUnconfirmed, agent, replaces } = invitation;
   const action = useAction();
@@ -88,7 +111,7 @@ function Actions({ email, blobId, invitation }: Props): JSX.Element {
 
 function Card(props: Props): JSX.Element {
   const { invitation, email } = props;
-  const { event, method, state, count, isOccurrence } = invitation;
+  const { event, method, state, count, isOccurrence, skippedLine, trust } = invitation;
   const [kind, isJunk] = [kindOf(invitation), isIn(email, "junk")];
   const isProposed = ["request", "publish", "counter"].includes(method) && state !== "outdated";
   return (
@@ -108,8 +131,14 @@ function Card(props: Props): JSX.Element {
         </div>
       </div>
       <Facts event={event} hasLinks={!isJunk && method !== "cancel"} />
+      {skippedLine && (
+        <Notice tone="warning">
+          {t.skippedLine} <bdi>{skippedLine}</bdi>
+        </Notice>
+      )}
       {isProposed && !isJunk && <Conflicts {...invitation} />}
       {isJunk ? <Notice tone="warning">{t.inJunk}</Notice> : <Actions {...props} />}
+      {trust && !isJunk && <Trust {...props} {...trust} />}
     </section>
   );
 }

@@ -167,6 +167,10 @@ export interface Invitation {
   isUnconfirmed: boolean;
   /** The sender of a pending message, if they write for another organiser or attendee. */
   agent: { address: string; principal: string } | null;
+  /** Such a sender, once the user can choose to apply their later messages about the meeting without a click. */
+  trust: { address: string; isTrusted: boolean } | null;
+  /** The first line that is left out, since it cannot be read. */
+  skippedLine: string | null;
   /** The stored event that a pending "publish" would replace. */
   replaces: Details | null;
   /** "pending": the user's calendar does not reflect it. "outdated": the calendar has a later revision. */
@@ -253,6 +257,7 @@ interface Methods {
   "AgendaInvitation/read": [Part & Zoned, { invitation: Invitation | null }];
   /** Applies a pending message, or imports a plain file into the default calendar. Then sends the answer, if any. */
   "AgendaInvitation/apply": [Part & { answer: Answer | null }, object];
+  "AgendaInvitation/trust": [Part & { isTrusted: boolean }, object];
 }
 
 export const agenda = <M extends keyof Methods>(method: M, given: Methods[M][0]): Promise<Methods[M][1]> =>

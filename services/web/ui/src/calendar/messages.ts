@@ -87,6 +87,9 @@ export const t = messages("calendar", {
   unconfirmed:
     "This message would change an event in your calendar, but was not applied automatically. Its sender may be forged: check with them first.",
   sentFor: (sender: string, principal: string) => `${sender} sent this for ${principal}.`,
+  trust: (address: string) => `Apply later updates from ${address} automatically`,
+  trustHint: "This sender can then change or cancel this meeting in your calendar.",
+  skippedLine: "Part of this calendar file cannot be read and is left out. The first such line is:",
   replaces: "Replaces",
   refused: "This message cannot be applied to your calendar:",
   unreadable: "The calendar file in this message cannot be shown:",

@@ -186,6 +186,9 @@ export const calendar: Texts["calendar"] = {
   unconfirmed:
     "Questo messaggio modificherebbe un evento del tuo calendario, ma non è stato applicato automaticamente. Il mittente potrebbe essere falso: verifica prima di procedere.",
   sentFor: (sender, principal) => `${sender} lo ha inviato per conto di ${principal}.`,
+  trust: (address) => `Applica automaticamente i prossimi aggiornamenti di ${address}`,
+  trustHint: "Questo mittente potrà modificare o annullare questa riunione nel tuo calendario.",
+  skippedLine: "Una parte di questo file di calendario è illeggibile e viene omessa. La prima riga omessa è:",
   replaces: "Sostituisce",
   refused: "Impossibile applicare questo messaggio al tuo calendario:",
   unreadable: "Impossibile mostrare il file di calendario di questo messaggio:",
