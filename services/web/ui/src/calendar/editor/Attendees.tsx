@@ -31,11 +31,7 @@ function FindTime({ fields, edit, host, query }: Part & { host: Person; query: Q
   async function find(): Promise<void> {
     const period = lasting(fields.start, SEARCHED);
     const busy = await query([host, ...fields.attendees.filter(({ isOptional }) => !isOptional)], period);
-    const found = nextFree(
-      fields,
-      [...busy.values()].flatMap(({ periods }) => periods),
-      period.end,
-    );
+    const found = nextFree(fields, [...busy.values()].flat(), period.end);
     if (!found) throw new Error(t.noFreeTime);
     edit(found);
   }
