@@ -79,7 +79,7 @@ function onDragged({ event, revert }: { event: Calendar.Event; revert: () => voi
   const occurrence = occurrenceOf(event);
   const time = { ...periodOf(event), isAllDay: event.allDay, timeZone: userZone() };
   if (!occurrence || (time.start === occurrence.start && time.end === occurrence.end)) return;
-  const move = (scope: Scope) => moveEvent({ ...targetOf(occurrence, scope), ...time });
+  const move = (scope: Scope) => moveEvent(occurrence, { ...targetOf(occurrence, scope), ...time });
   // A slip of the mouse must not send mail.
   if (occurrence.recurrenceId || occurrence.hasAttendees) {
     revert();

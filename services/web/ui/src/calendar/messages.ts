@@ -25,6 +25,7 @@ export const t = messages("calendar", {
   guestsDeclined: (n: number) => `${n} declined`,
   moved: "Event moved.",
   moveUndone: "The event has its earlier time again.",
+  askedAgain: "The attendees are asked to answer again.",
   changedSince: "The event has been changed since. The move was not undone.",
   online: "Online meeting",
   join: "Join the meeting",

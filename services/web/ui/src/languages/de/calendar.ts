@@ -26,6 +26,7 @@ export const calendar: Texts["calendar"] = {
   guestsDeclined: (n) => (n === 1 ? "1 Absage" : `${n} Absagen`),
   moved: "Termin verschoben.",
   moveUndone: "Der Termin hat wieder seine vorherige Zeit.",
+  askedAgain: "Die Teilnehmer werden erneut um eine Antwort gebeten.",
   changedSince: "Der Termin wurde inzwischen geändert. Das Verschieben wurde nicht rückgängig gemacht.",
   online: "Online-Besprechung",
   join: "An der Besprechung teilnehmen",
@@ -89,6 +90,9 @@ export const calendar: Texts["calendar"] = {
   unconfirmed:
     "Diese Nachricht würde einen Termin in Ihrem Kalender ändern, wurde aber nicht automatisch übernommen. Der Absender könnte gefälscht sein: Fragen Sie zuerst nach.",
   sentFor: (sender, principal) => `${sender} hat dies im Auftrag von ${principal} gesendet.`,
+  trust: (address) => `Spätere Änderungen von ${address} automatisch übernehmen`,
+  trustHint: "Dieser Absender kann diesen Termin dann in Ihrem Kalender ändern oder absagen.",
+  skippedLine: "Ein Teil dieser Kalenderdatei ist nicht lesbar und wird ausgelassen. Die erste solche Zeile lautet:",
   replaces: "Ersetzt",
   refused: "Diese Nachricht kann nicht in Ihren Kalender übernommen werden:",
   unreadable: "Die Kalenderdatei in dieser Nachricht kann nicht angezeigt werden:",

@@ -25,6 +25,7 @@ export const calendar: Texts["calendar"] = {
   guestsDeclined: (n) => (n === 1 ? "1 rechazo" : `${n} rechazos`),
   moved: "Evento movido.",
   moveUndone: "El evento vuelve a tener su horario anterior.",
+  askedAgain: "Se pide a los asistentes que respondan de nuevo.",
   changedSince: "El evento se modificó después. No se deshizo el cambio de horario.",
   online: "Reunión en línea",
   join: "Unirse a la reunión",
@@ -87,6 +88,9 @@ export const calendar: Texts["calendar"] = {
   unconfirmed:
     "Este mensaje cambiaría un evento de tu calendario, pero no se aplicó automáticamente. El remitente podría ser falso: confírmalo antes con esa persona.",
   sentFor: (sender, principal) => `${sender} lo envió en nombre de ${principal}.`,
+  trust: (address) => `Aplicar automáticamente las próximas actualizaciones de ${address}`,
+  trustHint: "Este remitente podrá cambiar o cancelar esta reunión en tu calendario.",
+  skippedLine: "Una parte de este archivo de calendario no se puede leer y se omite. La primera línea omitida es:",
   replaces: "Reemplaza a",
   refused: "No se puede aplicar este mensaje a tu calendario:",
   unreadable: "No se puede mostrar el archivo de calendario de este mensaje:",

@@ -26,6 +26,7 @@ export const calendar: Texts["calendar"] = {
   guestsDeclined: (n) => `${n} refus`,
   moved: "Événement déplacé.",
   moveUndone: "L’événement a retrouvé son horaire précédent.",
+  askedAgain: "Les participants sont invités à répondre de nouveau.",
   changedSince: "L’événement a été modifié entre-temps. Le déplacement n’a pas été annulé.",
   online: "Réunion en ligne",
   join: "Rejoindre la réunion",
@@ -93,6 +94,9 @@ export const calendar: Texts["calendar"] = {
   unconfirmed:
     "Ce message modifierait un événement de votre agenda, mais n’a pas été appliqué automatiquement. Son expéditeur est peut-être usurpé : vérifiez d’abord auprès de lui.",
   sentFor: (sender, principal) => `${sender} l’a envoyé de la part de ${principal}.`,
+  trust: (address) => `Appliquer automatiquement les prochaines mises à jour de ${address}`,
+  trustHint: "Cet expéditeur pourra alors modifier ou annuler cette réunion dans votre agenda.",
+  skippedLine: "Une partie de ce fichier d’agenda est illisible et a été omise. Première ligne concernée :",
   replaces: "Remplace",
   refused: "Impossible d’appliquer ce message à votre agenda :",
   unreadable: "Impossible d’afficher le fichier d’agenda de ce message :",

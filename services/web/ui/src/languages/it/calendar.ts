@@ -120,6 +120,7 @@ export const calendar: Texts["calendar"] = {
   guestsDeclined: (n) => (n === 1 ? "1 rifiuto" : `${n} rifiuti`),
   moved: "Evento spostato.",
   moveUndone: "L’evento ha di nuovo l’orario precedente.",
+  askedAgain: "Ai partecipanti viene chiesto di rispondere di nuovo.",
   changedSince: "L’evento è stato modificato nel frattempo. Lo spostamento non è stato annullato.",
   online: "Riunione online",
   join: "Partecipa alla riunione",
