@@ -5,7 +5,7 @@ use postino_credential::{GivenPassword, check_strength};
 use postino_types::EmailAddress;
 
 use super::{Account, AccountOptions};
-use crate::table::{Table, bare_address, looks_hashed};
+use crate::table::{Record, Table, bare_address, looks_hashed};
 use crate::{Notes, Problem, Remedy, quota, status};
 
 /// The first column from `start` on that is in use and is not mapped.
