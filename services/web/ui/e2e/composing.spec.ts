@@ -1,4 +1,4 @@
-import type { Locator } from "@playwright/test";
+import type { Locator, Page } from "@playwright/test";
 import { composer, emailsIn, field, setUndo, status, write } from "./composer";
 import { deliver, expect, expectAccessible, logIn, PASSWORD, png, screenshots, test, until } from "./harness";
 import { button, folder, item, row } from "./mailbox";
@@ -13,9 +13,20 @@ function paste(editor: Locator, html: string): Promise<void> {
   }, html);
 }
 
+/** Stores an image. Returns its account and blob, as in a download's path. */
+function upload(page: Page): Promise<string> {
+  const store = async (bytes: number[]): Promise<string> => {
+    const [account] = Object.keys((await (await fetch("/.well-known/jmap")).json()).accounts);
+    const request = { method: "POST", headers: { "X-Requested-With": "postino" }, body: Uint8Array.from(bytes) };
+    return `${account}/${(await (await fetch(`/jmap/upload/${account}`, request)).json()).blobId}`;
+  };
+  return page.evaluate(store, [...png(20, 20)]);
+}
+
 test("a reply opens below its message, and keeps its text and remote images", async ({ page, server, alice, bob }) => {
   await setUndo(server, alice, 0);
-  const html = '<p>Your ticket</p><img src="http://far.test/code.png" width="80" height="80">';
+  const html = `<p>Your ticket</p><img src="http://far.test/code.png" width="80" height="80">
+    <img src="https://far.test/pixel.gif" width="1" height="1">`;
   const ticket = { from: bob.address, subject: "Ticket", id: "ticket@remote.test", html };
   await deliver(server, alice, ticket);
   await deliver(server, alice, { from: bob.address, subject: "Lunch", text: "Noon?" });
@@ -43,10 +54,15 @@ test("a reply opens below its message, and keeps its text and remote images", as
   await button(page, "Continue writing").click();
   await button(page, "Open in a window").click();
   await expect(page.locator(".dock .compose-body")).toContainText("Thanks a lot");
+  // An image of another message, as the browser copies it.
+  const blobs = `/jmap/download/${await upload(page)}`;
+  await paste(editor, `<img src="${new URL(blobs, page.url())}/image?type=image/png">`);
+  await expect(editor.locator("img[data-cid]")).toHaveCount(1);
   await button(page, "Send").click();
   const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
   expect(reply.html).toMatch(/src="https:..far.test.map.png".*src="http:..far.test.code.png"/s);
-  expect(reply.html).not.toMatch(/data[:-]/);
+  expect(reply.html).not.toMatch(/data[:-]|pixel|jmap/);
+  expect(reply.attachments).toMatchObject([{ type: "image/png", disposition: "inline" }]);
 });
 
 test("an inline reply hides no other draft, and outlasts its page", async ({ page, server, alice, bob }) => {
@@ -75,11 +91,8 @@ test("an inline reply hides no other draft, and outlasts its page", async ({ pag
   await field(page, "To").fill("carol@remote.test");
   const conversation = page.url();
   await page.evaluate("location.hash = '#/settings/general'");
-  await expect(page.locator(".dock .minimised")).toBeVisible();
-  await page.goto(conversation);
-  await button(page, "Continue writing").click();
-  await page.locator(".thread .composer .compose-body").getByText("Yes, at nine").click();
-  await page.keyboard.press("End");
+  // It had the focus, so it stays open, with its caret.
+  await expect(page.locator(".dock .expanded .compose-body")).toBeFocused();
   await page.keyboard.type(" sharp");
   await field(page, "To").fill("dave@remote.test");
   const next = await page.context().newPage();
@@ -89,6 +102,12 @@ test("an inline reply hides no other draft, and outlasts its page", async ({ pag
   await expect(composer(next).locator(".recipient")).toHaveText([/bob/, /carol@/, /dave@/]);
   await expect(status(next)).toHaveText("Saved");
   expect(await emailsIn(server, alice, "drafts")).toHaveLength(2);
+
+  await button(next, "Minimise").click();
+  await button(next.locator(".answers"), "Reply").click();
+  await expect(next.locator(".thread .composer .compose-body")).toBeFocused();
+  await button(next, "Discard draft").click();
+  await expect(next.locator(".thread")).toBeFocused();
 });
 
 test("a signature's logo is scaled down, and sent once as a part", async ({ page, server, alice, bob }) => {

@@ -144,6 +144,7 @@ test("a shared mailbox shows its unread count, and who answered", async ({ page,
   await button(page.locator(".answers"), "Reply").click();
   await button(composer(page), "Send").click();
   await expect(page.locator(".sent-by")).toHaveText([`Sent by ${alice.address}`]);
+  await expect(page.locator(".thread")).toBeFocused();
   await expect(folder(page, desk.address)).not.toContainText("unread");
   await screenshots(page, "sent-by");
 });

@@ -4,6 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../shared/Button";
 import { isPhone } from "../shared/theme";
 import { ComposerForm } from "./ComposerForm";
+import { hasCaret, noteCaret, restoreCaret } from "./caret";
 import type { Draft } from "./Draft";
 import { close, expanded, focusRequests, popOut } from "./drafts";
 import { t } from "./messages";
@@ -24,14 +25,27 @@ export function Composer({ draft, isInline }: { draft: Draft; isInline?: boolean
 
   useLayoutEffect(() => {
     if (!isExpanded) return;
-    const first = draft.content.value.to.length ? ".compose-body" : ".recipient-field input";
-    const target = root.current?.querySelector<HTMLElement>(first);
-    if (target instanceof HTMLTextAreaElement) target.setSelectionRange(0, 0);
+    const isInBody = draft.content.value.to.length > 0 || hasCaret(draft);
+    const target = root.current?.querySelector<HTMLElement>(isInBody ? ".compose-body" : ".recipient-field input");
     target?.focus({ preventScroll: isInline });
+    if (target && isInBody) restoreCaret(draft, target);
     if (isInline) root.current?.scrollIntoView({ block: "nearest" });
     // The editor ignores changes until it has observed its first content.
     queueMicrotask(typeHeldKeys);
   }, [isExpanded, focusRequests.value]);
+
+  useLayoutEffect(() => {
+    const note = (): void => {
+      const body = root.current?.querySelector<HTMLElement>(".compose-body");
+      if (body) noteCaret(draft, body);
+    };
+    // `selectionchange` may come after the next render.
+    const events = ["selectionchange", "input"];
+    for (const name of events) document.addEventListener(name, note);
+    return () => {
+      for (const name of events) document.removeEventListener(name, note);
+    };
+  }, [draft]);
 
   function onKeyDown(event: KeyboardEvent): void {
     // The mailbox's shortcuts do not apply here.

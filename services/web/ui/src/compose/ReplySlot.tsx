@@ -8,7 +8,7 @@ interface Inline {
   /** Its saved versions have this Message-ID. */
   draft: { readonly messageId: string };
   view: JSX.Element;
-  onLeave: () => void;
+  onLeave: (hadFocus: boolean) => void;
 }
 
 /** The ids of the emails that have a slot. */
@@ -22,8 +22,9 @@ export function ReplySlot({ emailId }: { emailId: string }): JSX.Element | null 
     slots.value = [...slots.value, emailId];
     return () => {
       // An address that is being typed becomes a recipient when its field loses the focus.
-      root.current?.querySelector<HTMLElement>(":focus")?.blur();
-      if (inline.value?.emailId === emailId) inline.value.onLeave();
+      const focused = root.current?.querySelector<HTMLElement>(":focus");
+      focused?.blur();
+      if (inline.value?.emailId === emailId) inline.value.onLeave(Boolean(focused));
       slots.value = slots.value.filter((id) => id !== emailId);
     };
   }, [emailId]);

@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import Squire from "squire-rte";
 import { errorText } from "../shared/http";
 import { Notice } from "../shared/Status";
+import { hasCopiedImages, withCopiedImages } from "./copiedImages";
 import { FormatBar } from "./FormatBar";
 import { sanitise } from "./html";
 import { logoOf } from "./logo";
@@ -49,9 +50,10 @@ export function RichEditor(props: Props): JSX.Element {
             hasLostImage = true;
           },
         );
-        // The editor finds the colour that it replaces by this class.
+        // The editor finds the colour or size that it replaces by these classes.
         for (const span of fragment.querySelectorAll("span")) {
           if (span.style.length === 1 && span.style.color) span.className = "color";
+          if (span.style.length === 1 && span.style.fontSize) span.className = "size";
         }
         return document.importNode(fragment, true);
       },
@@ -102,11 +104,18 @@ export function RichEditor(props: Props): JSX.Element {
     }
   }
 
+  function insertCopied(html: string): void {
+    withCopiedImages(html)
+      .then((html) => editor?.insertHTML(html, true))
+      .catch((error) => setProblem(errorText(error)));
+  }
+
   function onPaste(event: ClipboardEvent): void {
     const data = event.clipboardData;
     if (!data || !root.current?.contains(event.target as Node)) return;
     const [text, html] = [data.getData("text/plain"), data.getData("text/html")];
     if (hasOnlyFiles(data)) insertImages([...data.files]);
+    else if (hasCopiedImages(html)) insertCopied(html);
     else if (/<table\b/i.test(html)) editor?.insertHTML(withTableStyles(html), true);
     else if (!html && keepIndent(text) !== text)
       editor?.insertPlainText(keepIndent(text).replace(/\r\n?/g, "\n"), true);
@@ -117,7 +126,9 @@ export function RichEditor(props: Props): JSX.Element {
 
   function onDrop(event: DragEvent): void {
     const files = [...(event.dataTransfer?.files ?? [])];
-    if (!files.length) return;
+    const html = event.dataTransfer?.getData("text/html") ?? "";
+    // The editor moves its own images, which have a Content-ID.
+    if (!files.length && (!hasCopiedImages(html) || html.includes("data-cid"))) return;
     event.preventDefault();
     event.stopPropagation();
     const caret = document.caretPositionFromPoint?.(event.clientX, event.clientY);
@@ -126,7 +137,8 @@ export function RichEditor(props: Props): JSX.Element {
       range.setStart(caret.offsetNode, caret.offset);
       editor?.setSelection(range);
     }
-    insertImages(files);
+    if (files.length) insertImages(files);
+    else insertCopied(html);
   }
 
   return (

@@ -32,8 +32,18 @@ export function plainText(email: Original): string {
   return email.textBody.flatMap(({ partId }) => email.bodyValues[partId ?? ""]?.value ?? []).join("\n");
 }
 
-const richText = (email: Original): string =>
-  hasHtml(email) ? parse(email.safeHtml).innerHTML : textToHtml(plainText(email).trimEnd());
+/** A remote image of at most 2 pixels shows nothing, and would tell its host when the next recipient reads. */
+function isTracker(image: HTMLElement): boolean {
+  const sizes = [image.getAttribute("width"), image.getAttribute("height"), image.style.width, image.style.height];
+  return sizes.some((size) => /^[0-2](?:px)?$/.test(size?.trim() ?? ""));
+}
+
+function richText(email: Original): string {
+  if (!hasHtml(email)) return textToHtml(plainText(email).trimEnd());
+  const root = parse(email.safeHtml);
+  for (const image of root.querySelectorAll<HTMLElement>("img[data-remote]")) if (isTracker(image)) image.remove();
+  return root.innerHTML;
+}
 
 const readable = (list: Address[] | null): string =>
   (list ?? []).map(({ name, email }) => (name ? `${name} <${email}>` : email)).join(", ");

@@ -77,7 +77,9 @@ function remove(draft: Draft): void {
   entries.value = entries.value.filter((other) => other !== entry);
   if (expanded.value === draft) expanded.value = null;
   popOut(draft);
-  if (!expanded.value && hasFocus && entry?.opener instanceof HTMLElement) entry.opener.focus();
+  // An inline reply replaces the button that opened it.
+  const opener = entry?.opener?.isConnected ? entry.opener : entry && document.querySelector(".thread");
+  if (!expanded.value && hasFocus && opener instanceof HTMLElement) opener.focus();
 }
 
 /** The unsent reply to this message that a composer or the server has. */

@@ -1,6 +1,7 @@
 // HTML bodies: what may enter the editor, and what leaves it.
 import DOMPurify from "dompurify";
 import { dropThemeColours, dropUnreadableColours } from "./colours";
+import { isOwnUrl } from "./copiedImages";
 import { isRemote, placeholder } from "./remote";
 import { quoteText } from "./text";
 
@@ -64,7 +65,7 @@ export function sanitise(
     if (url) {
       image.dataset.cid = cid;
       image.setAttribute("src", url);
-    } else if (!cid && isRemote(remote)) {
+    } else if (!cid && isRemote(remote) && !isOwnUrl(remote)) {
       image.dataset.remote = remote;
       image.setAttribute("src", placeholder(image.getAttribute("width"), image.getAttribute("height")));
     } else if (!/^data:image\/(?:png|jpeg|gif|webp);/i.test(source)) {
