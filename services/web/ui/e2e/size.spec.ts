@@ -6,8 +6,8 @@ import { button, rows } from "./mailbox";
 const INBOXES = {
   "ja-JP": "Inbox",
   "de-AT": "Posteingang",
-  "es-MX": "Bandeja de entrada",
-  "fr-CA": "Boîte de réception",
+  "es-MX": "Recibidos",
+  "fr-CA": "Réception",
   "it-IT": "In arrivo",
 };
 

@@ -8,7 +8,7 @@ export const calendar: Texts["calendar"] = {
   view: "Ansicht",
   previousMonth: "Vorheriger Monat",
   nextMonth: "Nächster Monat",
-  allDay: "Ganztägig",
+  allDay: "Ganzer Tag",
   noEvents: "Keine Termine in diesem Zeitraum.",
   more: (n) => (n === 1 ? "+1 weiterer" : `+${n} weitere`),
   truncated:
@@ -106,7 +106,7 @@ export const eventEditor: Texts["eventEditor"] = {
   changedElsewhere:
     "Dieselben Angaben wurden inzwischen an anderer Stelle geändert. Speichern Sie erneut, um sie durch Ihre zu ersetzen.",
   onlyOrganizer: "Nur der Organisator kann Zeit, Ort und Teilnehmer ändern.",
-  start: { name: "Beginn", date: "Startdatum", time: "Startzeit" },
+  start: { name: "Start", date: "Startdatum", time: "Startzeit" },
   end: { name: "Ende", date: "Enddatum", time: "Endzeit" },
   endsEarly: "Der Termin endet vor seinem Beginn.",
   timeZone: "Zeitzone",

@@ -165,7 +165,7 @@ export const mail: Texts["mail"] = {
   open: "Abrir la conversación",
   nextMessage: "Mensaje siguiente",
   previousMessage: "Mensaje anterior",
-  goInbox: "Ir a la bandeja de entrada",
+  goInbox: "Ir a Recibidos",
   goStarred: "Ir a Destacados",
   goSent: "Ir a Enviados",
   goDrafts: "Ir a Borradores",

@@ -17,7 +17,7 @@ export const areas: Texts["areas"] = {
 };
 
 export const folders: Texts["folders"] = {
-  inbox: "Bandeja de entrada",
+  inbox: "Recibidos",
   drafts: "Borradores",
   sent: "Enviados",
   archive: "Archivo",

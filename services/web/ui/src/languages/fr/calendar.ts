@@ -173,7 +173,7 @@ export const calendars: Texts["calendars"] = {
   restore: "Restaurer",
   restored: "Restauré",
   older: "Afficher les événements plus anciens",
-  setup: "Téléphones et applications",
+  setup: "Téléphones et applis",
   subscribe: "Afficher sur mes appareils",
   unsubscribe: "Retirer de mes appareils",
   aboutSetup: "Ajoutez un compte CalDAV à votre téléphone ou à votre application d’agenda, avec ces informations.",
@@ -186,7 +186,7 @@ export const calendars: Texts["calendars"] = {
 };
 
 export const eventSearch: Texts["eventSearch"] = {
-  search: "Rechercher des événements",
+  search: "Rechercher",
   results: "Résultats de la recherche",
   none: "Aucun événement ne correspond dans les agendas affichés.",
   more: "Certains résultats ne sont pas affichés. Ajoutez un mot à votre recherche.",

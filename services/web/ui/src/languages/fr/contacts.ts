@@ -12,7 +12,7 @@ export const contacts: Texts["contacts"] = {
   book: "Carnet d’adresses",
   groups: "Groupes",
   newContact: "Nouveau contact",
-  newBook: "Nouveau carnet d’adresses",
+  newBook: "Nouveau carnet",
   newGroup: "Nouveau groupe",
   listActions: "Autres actions",
   search: "Rechercher des contacts",

@@ -17,7 +17,7 @@ export const areas: Texts["areas"] = {
 };
 
 export const folders: Texts["folders"] = {
-  inbox: "Boîte de réception",
+  inbox: "Réception",
   drafts: "Brouillons",
   sent: "Envoyés",
   archive: "Archives",
