@@ -152,7 +152,7 @@ export const calendars: Texts["calendars"] = {
   },
   counts: "Seine Termine gelten als belegte Zeit",
   aboutDeleting:
-    "Damit löschen Sie den Kalender und alle seine Termine für alle, die ihn nutzen. Teilnehmer werden nicht benachrichtigt, und Räume bleiben gebucht: Sagen Sie Ihre Besprechungen zuerst ab.",
+    "Damit löschen Sie den Kalender und alle seine Termine für alle, die ihn nutzen. Räume werden freigegeben, aber Teilnehmer werden nicht benachrichtigt: Sagen Sie Ihre Besprechungen zuerst ab.",
   aboutSharing: "Von privaten Terminen sehen andere nur die Zeiten.",
   import: "Importieren",
   importInto: (name) => `In ${name} importieren`,

@@ -150,7 +150,7 @@ export const calendars: Texts["calendars"] = {
   },
   counts: "Sus eventos cuentan como tiempo ocupado",
   aboutDeleting:
-    "Vas a eliminar el calendario y todos sus eventos, para todos los que lo usan. No se avisa a los asistentes y las salas siguen reservadas: cancela primero tus reuniones.",
+    "Vas a eliminar el calendario y todos sus eventos, para todos los que lo usan. Las salas se liberan, pero no se avisa a los asistentes: cancela primero tus reuniones.",
   aboutSharing: "Los demás solo ven el horario de los eventos privados.",
   import: "Importar",
   importInto: (name) => `Importar en ${name}`,

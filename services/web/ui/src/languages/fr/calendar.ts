@@ -156,7 +156,7 @@ export const calendars: Texts["calendars"] = {
   },
   counts: "Ses événements comptent comme temps occupé",
   aboutDeleting:
-    "Vous allez supprimer l’agenda et tous ses événements, pour tous ses utilisateurs. Les participants ne sont pas prévenus et les salles restent réservées : annulez d’abord vos réunions.",
+    "Vous allez supprimer l’agenda et tous ses événements, pour tous ses utilisateurs. Les salles sont libérées, mais les participants ne sont pas prévenus : annulez d’abord vos réunions.",
   aboutSharing: "Les autres ne voient que les horaires des événements privés.",
   import: "Importer",
   importInto: (name) => `Importer dans ${name}`,

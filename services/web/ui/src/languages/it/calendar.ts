@@ -67,7 +67,7 @@ export const calendars: Texts["calendars"] = {
   },
   counts: "I suoi eventi contano come impegni",
   aboutDeleting:
-    "Stai per eliminare il calendario e tutti i suoi eventi, per chiunque lo usi. I partecipanti non vengono avvisati e le sale restano prenotate: annulla prima le tue riunioni.",
+    "Stai per eliminare il calendario e tutti i suoi eventi, per chiunque lo usi. Le sale vengono liberate, ma i partecipanti non vengono avvisati: annulla prima le tue riunioni.",
   aboutSharing: "Degli eventi privati gli altri vedono solo gli orari.",
   import: "Importa",
   importInto: (name) => `Importa in ${name}`,
