@@ -2,8 +2,8 @@
 """Imports each PST and MSG file of a directory into `postino dev`, twice, and checks the result.
 
 A PST file is compared with the output of pffexport (Debian's pff-tools): folders, counts, subjects, arrival
-times, text bodies and the bytes of attachments. pffexport reads no MSG files, so each of those must only give one
-item. No second import may add anything.
+times, read states, text bodies, the bytes of attachments, events' starts, and contacts' addresses and numbers.
+pffexport reads no MSG files, so each of those must only give one item. No second import may add anything.
 """
 
 import argparse
@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from zoneinfo import ZoneInfo
 
 LISTENERS = "smtp submission submissions imap imaps pop3 pop3s managesieve account web http admin".split()
 # pffexport makes a directory for each item, and names it after the item's class.
@@ -37,13 +38,14 @@ class Mail:
     folder: str
     subject: str
     arrival: int | None
+    is_read: bool
     body: str
     attachments: Counter[str] = field(default_factory=Counter)
 
     def covers(self, theirs: "Mail") -> bool:
         """Whether this imported message has everything that pffexport found."""
         return (
-            (self.folder, self.subject) == (theirs.folder, theirs.subject)
+            (self.folder, self.subject, self.is_read) == (theirs.folder, theirs.subject, theirs.is_read)
             and theirs.arrival in (None, self.arrival)
             and theirs.body in ("", self.body)
             and theirs.attachments <= self.attachments
@@ -64,15 +66,43 @@ def stated(item: Path, name: str) -> str:
     return ""
 
 
+def stated_time(item: Path, name: str) -> int | None:
+    """Returns a time of one of pffexport's items, in Unix seconds."""
+    text = stated(item, name).split(".")[0]
+    return int(datetime.strptime(text, "%b %d, %Y %H:%M:%S").replace(tzinfo=UTC).timestamp()) if text else None
+
+
+def event_faults(item: Path, calendars: str) -> list[str]:
+    """Looks for the subject of an event or task, and for the starts of an event and its changed occurrences."""
+    faults = [] if f"SUMMARY:{stated(item, 'Subject')}" in calendars else ["its subject"]
+    starts = set[int]()
+    for zone, time_of_day in re.findall(r"^DTSTART(?:;TZID=(\w+/[^:]+))?:(\d{8}T\d{6})", calendars, re.M):
+        starts.add(int(datetime.fromisoformat(time_of_day).replace(tzinfo=ZoneInfo(zone or "UTC")).timestamp()))
+    # An all-day event starts at midnight in a zone that neither output names.
+    days = [datetime.fromisoformat(f"{it}T00Z") for it in re.findall(r"^DTSTART;VALUE=DATE:(\d{8})", calendars, re.M)]
+    for event in sorted(item.glob("**/Appointment.txt")):
+        start = stated_time(event.parent, "Start time")
+        if start and start not in starts and all(abs(day.timestamp() - start) > 14 * 3600 for day in days):
+            faults.append(f"the start {stated(event.parent, 'Start time')}")
+    return faults
+
+
+def card_faults(item: Path, cards: str) -> list[str]:
+    """Looks for a contact's SMTP addresses and phone numbers."""
+    text = "".join(file.read_text(errors="replace") for file in item.glob("Contact.txt"))
+    values = re.findall(r"^(?:Email address|[\w ]+ (?:phone|fax) number)(?: \d)?:\t+([^/\s].*)", text, re.M)
+    return [value for value in values if f":{value.strip()}\n" not in cards]
+
+
 def their_mail(item: Path, folder: str) -> Mail:
     """Reads a message that pffexport wrote. The files of attached messages count as its own."""
-    delivered, body = stated(item, "Delivery time").split(".")[0], item / "Message.txt"
-    arrival = datetime.strptime(delivered, "%b %d, %Y %H:%M:%S").replace(tzinfo=UTC) if delivered else None
+    body = item / "Message.txt"
     files = [path for path in item.glob("**/Attachments/*") if path.is_file()]
     return Mail(
         folder,
         stated(item, "Subject"),
-        int(arrival.timestamp()) if arrival else None,
+        stated_time(item, "Delivery time"),
+        bool(int(stated(item, "Flags").partition(" ")[0] or "0", 16) & 1),
         words(body.read_text(errors="replace")) if body.exists() else "",
         Counter(hashlib.sha256(path.read_bytes()).hexdigest() for path in files),
     )
@@ -87,6 +117,7 @@ def our_mail(file: Path, folder: str) -> Mail:
         folder,
         words(message["Subject"] or ""),
         int(file.stat().st_mtime),
+        "S" in file.name.rpartition(":2,")[2],
         words(body.get_content()) if body else "",
         Counter(hashlib.sha256(part).hexdigest() for part in parts),
     )
@@ -136,16 +167,16 @@ def compare(account: Account, file: Path, counts: Counter[str]) -> list[str]:
     target = account.scratch / "pff"
     subprocess.run(["pffexport", "-q", "-f", "all", "-t", target, file], check=True, capture_output=True)
     root, faults, expected = target.with_suffix(".export"), [], Counter[str]()
-    ours, calendars = account.mail(), account.objects("calendar")
+    ours, calendars, cards = account.mail(), account.objects("calendar"), account.objects("contacts")
     for item in sorted(root.glob("**/*")):
         levels = item.relative_to(root).parts
         if not (match := ITEM.fullmatch(item.name)) or "Attachments" in levels or "Freebusy Data" in levels:
             continue
         expected["calendar" if match[1] in EVENTS else "address_book" if match[1] in CARDS else "mail"] += 1
-        if match[1] in EVENTS:
-            if f"SUMMARY:{stated(item, 'Subject')}" not in calendars:
-                faults.append(f"no event for {item.relative_to(root)}")
-        elif match[1] not in CARDS:
+        if match[1] in EVENTS + CARDS:
+            missing = event_faults(item, calendars) if match[1] in EVENTS else card_faults(item, cards)
+            faults += [f"{item.relative_to(root)} lacks {it}" for it in missing]
+        else:
             # The top folder's messages go to INBOX, and so do the inbox's, whatever its name.
             folders = [item.parent.name] + ["INBOX"] * (len(levels) <= 3)
             theirs = [their_mail(item, folder) for folder in folders]
