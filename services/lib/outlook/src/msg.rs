@@ -19,6 +19,8 @@ const NAMES: &str = "/__nameid_version1.0";
 const RECIPIENT: &str = "__recip_version1.0_#";
 const ATTACHMENT: &str = "__attach_version1.0_#";
 const ATTACHED_ITEM: &str = "__substg1.0_3701000D";
+const SIGNATURE: &[u8] = b"\xd0\xcf\x11\xe0";
+const NOT_COMPOUND: &str = "not an MSG file; if it is compressed, decompress it first";
 const NOT_MSG: &str = "an Office document, but not an Outlook item";
 
 /// The sizes of a property stream's header (MS-OXMSG section 2.4.1).
@@ -30,6 +32,12 @@ const PART_HEADER: usize = 8;
 pub fn read_msg(mut source: impl Read + Seek) -> Result<Parsed> {
     if source.seek(SeekFrom::End(0))? > MAX_ITEM as u64 {
         return Err(Error::TooLarge);
+    }
+    source.rewind()?;
+    let mut start = Vec::new();
+    source.by_ref().take(4).read_to_end(&mut start)?;
+    if start != SIGNATURE {
+        return Err(Error::Unsupported(NOT_COMPOUND));
     }
     source.rewind()?;
     let file = CompoundFile::open(source).map_err(failed)?;

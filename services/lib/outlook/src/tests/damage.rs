@@ -155,3 +155,9 @@ fn an_msg_file_without_an_attachments_data_keeps_the_rest() {
     );
     assert!(is_same(&parsed.item, &mail("a")));
 }
+
+#[test]
+fn a_compressed_msg_file_gets_advice() {
+    let error = read_msg(Cursor::new(b"\x1f\x8b\x08")).unwrap_err();
+    assert!(error.to_string().ends_with("decompress it first"));
+}
