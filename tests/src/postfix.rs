@@ -157,6 +157,16 @@ impl Postfix {
         Ok(())
     }
 
+    /// Restarts the daemons, which cache tables and routes.
+    pub async fn reload(&self) -> Result<()> {
+        let reloads = || self.log().matches("reload -- version").count();
+        let before = reloads();
+        let pid = fs::read_to_string(self.path("spool/pid/master.pid"))?;
+        crate::process::signal(pid.trim().parse()?, rustix::process::Signal::HUP)?;
+        let is_done = async || (reloads() > before).then_some(());
+        until("Postfix has reloaded", seconds(30), is_done).await
+    }
+
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address

@@ -233,6 +233,7 @@ async fn loops_end(both: &Move) -> Result<()> {
 
 async fn the_state_follows_the_account(both: &Move) -> Result<()> {
     both.forward("").await?;
+    both.postfix.reload().await?;
     for line in [
         "account switch u1@split.test --back",
         "account rename u1@split.test renamed@split.test",
