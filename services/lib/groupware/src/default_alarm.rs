@@ -86,6 +86,15 @@ impl Home {
         retry(|| Box::pin(attempt())).await
     }
 
+    pub(crate) async fn default_alarms(&self, calendar: u64) -> Result<Defaults, Error> {
+        let whole = self.whole();
+        let listing = whole.list().await?;
+        Ok(Defaults {
+            timed: minutes(&listing, calendar),
+            all_day: setting(&listing, calendar, ALL_DAY).unwrap_or_default(),
+        })
+    }
+
     /// `new` with the owner's default reminder where they have just accepted; `None` if that changes
     /// nothing. A new object goes into `calendar`.
     pub(crate) async fn with_default_alarm(
@@ -101,11 +110,8 @@ impl Home {
         };
         let mut defaults = Defaults::default();
         if rule::needs_defaults(&own, new) {
-            let whole = self.whole();
-            let listing = whole.list().await?;
             let calendar = old.map_or(calendar, |it| it.collection);
-            defaults.timed = minutes(&listing, calendar);
-            defaults.all_day = setting(&listing, calendar, ALL_DAY).unwrap_or_default();
+            defaults = self.default_alarms(calendar).await?;
         } else if old.is_none() {
             return Ok(None);
         }

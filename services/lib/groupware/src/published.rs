@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use postino_calendar::{Component, Property};
+use postino_itip::default_alarm::Defaults;
 use postino_itip::{Addresses, Fit, Plain};
 use postino_proto::collections::{MAX_CHANGES, MAX_KEYS};
 use postino_proto::store::v1::collection_change::Change;
@@ -35,6 +36,19 @@ impl Offer {
             stored: None,
             change: None,
             event: None,
+        }
+    }
+
+    /// Gives a new event the default reminders. One at the size limit stays as it is.
+    fn remind(&mut self, defaults: &Defaults) {
+        if let (None, Some((content, _))) = (&self.stored, &mut self.change)
+            && let Some(changed) = content
+                .calendar
+                .as_ref()
+                .and_then(|it| defaults.for_plain(it, now()))
+            && let Ok(changed) = Content::of(changed)
+        {
+            *content = changed;
         }
     }
 
@@ -101,11 +115,19 @@ impl Home {
         author: &str,
         into: &Collection,
     ) -> Result<(), Error> {
-        let (offers, owner) = (self.offers(data, author).await?, self.owner().await?);
+        let (mut offers, owner) = (self.offers(data, author).await?, self.owner().await?);
         match Offer::summary(&offers) {
             Standing::Refused(reason) => return Err(Error::Invalid(reason)),
             Standing::Outdated => return Err(Error::Invalid("the message is out of date".into())),
             _ => {}
+        }
+        if !owner.room {
+            let defaults = self.default_alarms(into.id).await?;
+            offers = compute(move || {
+                offers.iter_mut().for_each(|it| it.remind(&defaults));
+                Ok(offers)
+            })
+            .await?;
         }
         let (mut batch, mut size) = (Vec::new(), 0);
         for Offer { stored, change, .. } in offers {

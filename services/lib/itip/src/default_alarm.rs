@@ -19,6 +19,31 @@ pub struct Defaults {
     pub all_day: BTreeSet<i32>,
 }
 
+impl Defaults {
+    /// A new event that asks for no answer, such as a ticket, with these reminders where it has none. `None` if
+    /// that changes nothing.
+    pub fn for_plain(&self, calendar: &Component, now: i64) -> Option<Component> {
+        if Meeting::new(calendar).is_over(now) {
+            return None;
+        }
+        let mut copy = calendar.clone();
+        for item in copy.items_mut() {
+            if item.is("VEVENT") && !is_cancelled(item) && !has_alarm(item) {
+                self.add_to(item);
+            }
+        }
+        (copy != *calendar).then_some(copy)
+    }
+
+    fn add_to(&self, item: &mut Component) {
+        let minutes = match item.time("DTSTART").is_some_and(|it| it.is_date()) {
+            true => &self.all_day,
+            false => &self.timed,
+        };
+        item.components.extend(minutes.iter().copied().map(alarm));
+    }
+}
+
 /// A `DISPLAY` alarm, this many minutes before the start.
 pub fn alarm(minutes: i32) -> Component {
     let sign = if minutes > 0 { "-" } else { "" };
@@ -66,11 +91,7 @@ pub fn apply(
                 item.push(Property::new(NO_ALARM, "TRUE"));
             }
             prior if attends(own, item) && !prior.as_ref().is_some_and(|it| attends(own, it)) => {
-                let minutes = match item.time("DTSTART").is_some_and(|it| it.is_date()) {
-                    true => &defaults.all_day,
-                    false => &defaults.timed,
-                };
-                item.components.extend(minutes.iter().copied().map(alarm));
+                defaults.add_to(item);
             }
             _ => {}
         }
