@@ -63,6 +63,8 @@ pub use postino_itip::{Answer, Conflict, MAX_ATTENDEES};
 pub use preferences::{Preferences, Subscription, SubscriptionChange};
 #[doc(hidden)]
 pub use privacy::is_read_only;
+#[doc(hidden)]
+pub use published::plain_events;
 
 /// The current time.
 pub fn now() -> i64 {

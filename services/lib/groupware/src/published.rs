@@ -174,6 +174,12 @@ impl Home {
     }
 }
 
+/// The readable events of a calendar part that asks for no answer, as a click would add them.
+pub fn plain_events(data: &[u8]) -> Result<Vec<Component>, Error> {
+    let events = read(data, "")?.1.into_iter().flatten();
+    Ok(events.map(|it| it.calendar).collect())
+}
+
 /// Whether the part cancels, and its events.
 fn read(data: &[u8], author: &str) -> Result<(bool, Vec<Result<Event, Error>>), Error> {
     let mut calendar = Component::parse(data)?;

@@ -53,6 +53,13 @@ test("an outside invitation is answered, updated and canceled", async ({ page, s
   await receive("Ticket", ics("PUBLISH", ["UID:train", "SUMMARY:Train", "DTSTART:20380113T070000Z", "DURATION:PT2H"]));
   await button(page, "Add to my calendar").click();
   await expectStored(server, alice).toContain("13T08:00-10:00 Train");
+  const back = ["END:VEVENT", "BEGIN:VEVENT", "UID:back", "SUMMARY:Return", "DTSTART:20380115T070000Z"];
+  await receive(
+    "Rebooked",
+    ics("PUBLISH", ["UID:train", "SEQUENCE:1", "SUMMARY:Train", "DTSTART:20380114T070000Z", ...back]),
+  );
+  await expect(card(page)).toContainText(/Return.*15 January.*Apply it if you expect the change.*Replaces Train/);
+  await screenshots(page, "invitation-tickets");
 
   const shared = (sequence: number): string =>
     meeting("REQUEST", sequence, 16 + sequence)

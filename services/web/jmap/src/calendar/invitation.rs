@@ -1,8 +1,8 @@
 //! The calendar part of an email.
 
 use bytes::Bytes;
-use postino_calendar::{Component, Period, Zone, edit, skipped_line, split};
-use postino_groupware::{Invitation, Standing, decode_part};
+use postino_calendar::{Component, Period, Zone, edit, skipped_line, split, with_whole_days};
+use postino_groupware::{Invitation, Standing, decode_part, plain_events};
 use postino_jmap::{Arguments, MethodError, id};
 use postino_jmap_email::find_part;
 use postino_message::{AddressItem, addresses, first_field};
@@ -18,6 +18,8 @@ use crate::{blob, failure};
 
 /// Characters of an unreadable line that are shown.
 const MAX_LINE: usize = 200;
+/// The events that are listed after the first.
+const MAX_OTHERS: usize = 20;
 
 struct Part {
     data: Bytes,
@@ -66,8 +68,26 @@ fn without_event(status: &Invitation) -> Outcome {
 fn replaced(status: &Invitation, zone: &Zone) -> Option<Value> {
     let is_update = status.standing == Standing::New && status.method == "PUBLISH";
     let calendar = Component::parse(&status.stored.as_ref().filter(|_| is_update)?.data).ok()?;
-    let item = edit::opened(&calendar, None).ok()??;
-    details::describe(&calendar, &item, zone, &Deliveries::new()).ok()
+    first_of(&calendar, zone)
+}
+
+fn first_of(calendar: &Component, zone: &Zone) -> Option<Value> {
+    let item = edit::opened(calendar, None).ok()??;
+    details::describe(calendar, &item, zone, &Deliveries::new()).ok()
+}
+
+/// The objects in a calendar part, as they would be stored.
+fn objects_in(data: &[u8], status: &Invitation) -> Result<Vec<Component>, MethodError> {
+    if status.method == "PUBLISH"
+        && let Ok(events) = plain_events(data)
+    {
+        return Ok(events);
+    }
+    let objects = split(data).map_err(bad_data)?.objects.into_iter();
+    let readable = objects.flat_map(|(_, object)| object);
+    Ok(readable
+        .map(|it| with_whole_days(&it).unwrap_or(it))
+        .collect())
 }
 
 /// The first line that is left out of the event, since it cannot be read.
@@ -79,11 +99,7 @@ fn unreadable_line(data: &[u8]) -> Option<String> {
 }
 
 fn describe(Part { data, author }: &Part, status: &Invitation, zone: &Zone) -> Outcome {
-    let objects = split(data)
-        .map_err(bad_data)?
-        .objects
-        .into_iter()
-        .flat_map(|(_, object)| object);
+    let objects = objects_in(data, status)?.into_iter();
     let mut events = objects.filter(|it| it.items().all(|it| it.is("VEVENT")));
     let mut calendar = events.next().unwrap_or_else(Component::calendar);
     let Some(mut item) = edit::opened(&calendar, None).map_err(bad_data)? else {
@@ -128,11 +144,17 @@ fn describe(Part { data, author }: &Part, status: &Invitation, zone: &Zone) -> O
         .principal
         .as_ref()
         .filter(|_| status.standing == Standing::New);
+    let others: Vec<_> = events.collect();
+    let listed = others
+        .iter()
+        .take(MAX_OTHERS)
+        .filter_map(|it| first_of(it, zone));
     let agent = principal.map(|it| json!({"address": author, "principal": it}));
     Ok(json!({
         "method": status.method.to_lowercase(),
         "event": event,
-        "count": 1 + events.count(),
+        "count": 1 + others.len(),
+        "others": Value::from_iter(listed),
         "isUpdate": item.sequence() > 0,
         "isOccurrence": item.property("RECURRENCE-ID").is_some(),
         "state": state,

@@ -1,4 +1,4 @@
-import { CalendarCheck, TriangleAlert } from "lucide-preact";
+import { CalendarCheck, CalendarPlus, TriangleAlert } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { mailboxesOf, type Summary } from "../mail/emails";
@@ -8,7 +8,7 @@ import { errorText } from "../shared/http";
 import { Notice } from "../shared/Status";
 import { type Answer, agenda, type Invitation } from "./api";
 import { Answers, Fact, Facts } from "./Facts";
-import { clock, range, titleOf } from "./format";
+import { clock, range, titleOf, when } from "./format";
 import { change, useLive } from "./live";
 import { t } from "./messages";
 import { calendarHref } from "./route";
@@ -78,13 +78,17 @@ function Actions({ email, blobId, invitation }: Props): JSX.Element {
     action.run(() => change("AgendaInvitation/apply", { emailId: email.id, blobId, answer }));
   if (problem && !isIn(email, "sent")) return <Notice tone="warning">{`${t.refused} ${problem}`}</Notice>;
   const mayAnswer = method === "request" && state !== "outdated" && !event.isCancelled;
+  // A ticket's update always waits for a click, which says nothing about its sender.
+  const isTicket = method === "publish" || (method === "cancel" && !event.organizer);
   const isUpdate = isUnconfirmed || (method === "request" && event.isCancelled);
   const isNews = (method === "cancel" || method === "reply" || isUpdate) && !isIn(email, "sent");
   const label = method === "publish" && !isUnconfirmed ? t.addEvents(count) : isNews && t.updateCalendar;
   return (
     <>
       {state === "outdated" && <Notice>{t.outdated}</Notice>}
-      {isUnconfirmed && <Notice tone="warning">{t.unconfirmed}</Notice>}
+      {isUnconfirmed && (
+        <Notice tone={isTicket ? "info" : "warning"}>{isTicket ? t.changesEvent : t.unconfirmed}</Notice>
+      )}
       {agent && <Notice>{t.sentFor(agent.address, agent.principal)}</Notice>}
       {replaces && (
         <Notice>
@@ -111,7 +115,7 @@ function Actions({ email, blobId, invitation }: Props): JSX.Element {
 
 function Card(props: Props): JSX.Element {
   const { invitation, email } = props;
-  const { event, method, state, count, isOccurrence, skippedLine, trust } = invitation;
+  const { event, method, state, count, isOccurrence, others, skippedLine, trust } = invitation;
   const [kind, isJunk] = [kindOf(invitation), isIn(email, "junk")];
   const isProposed = ["request", "publish", "counter"].includes(method) && state !== "outdated";
   return (
@@ -131,6 +135,16 @@ function Card(props: Props): JSX.Element {
         </div>
       </div>
       <Facts event={event} hasLinks={!isJunk && method !== "cancel"} />
+      {others.length > 0 && (
+        <Fact icon={CalendarPlus} label={t.calendar}>
+          {others.map((other, at) => (
+            <p key={at}>
+              <bdi>{titleOf(other)}</bdi> <span class="muted">{when(other.shown, other.isAllDay)}</span>
+            </p>
+          ))}
+          {count > others.length + 1 && <p>…</p>}
+        </Fact>
+      )}
       {skippedLine && (
         <Notice tone="warning">
           {t.skippedLine} <bdi>{skippedLine}</bdi>

@@ -159,6 +159,8 @@ export interface Invitation {
   event: Details;
   /** The number of UIDs. */
   count: number;
+  /** Up to 20 events after the first. */
+  others: Details[];
   /** SEQUENCE is above 0. */
   isUpdate: boolean;
   /** It has a RECURRENCE-ID and no master. */

@@ -87,6 +87,7 @@ export const t = messages("calendar", {
     "This message is in Junk. An answer would confirm your address to the sender. If you trust it, move it out of Junk first.",
   unconfirmed:
     "This message would change an event in your calendar, but was not applied automatically. Its sender may be forged: check with them first.",
+  changesEvent: "This message changes an event in your calendar. Apply it if you expect the change.",
   sentFor: (sender: string, principal: string) => `${sender} sent this for ${principal}.`,
   trust: (address: string) => `Apply later updates from ${address} automatically`,
   trustHint: "This sender can then change or cancel this meeting in your calendar.",

@@ -147,8 +147,18 @@ pub(super) async fn tickets_and_agents_are_offered(site: &Site) -> Result<()> {
 
     let back = "END:VEVENT\r\nBEGIN:VEVENT\r\nUID:trip\r\nDTSTART:20910612T080000Z\r\nEND:VEVENT";
     let trip = meeting("trip", "0610T08", CARLA, BOB).replace("END:VEVENT", back);
-    click(&jmap, &arrive(site, &jmap, CARLA, "REQUEST", &trip).await?).await?;
-    shows(&bob, "trip-2", "0612T08").await?;
+    let both = click(&jmap, &arrive(site, &jmap, CARLA, "REQUEST", &trip).await?).await?;
+    assert_eq!(both["event"]["shown"]["start"], "2091-06-10T08:00:00");
+    assert_eq!(both["others"][0]["shown"]["start"], "2091-06-12T08:00:00");
+    let added = shows(&bob, "trip-2", "0612T08").await?.1;
+    assert_eq!(added.matches("TRIGGER:-PT10M").count(), 1, "{added}");
+
+    let day = "DTSTART;TZID=Eastern Standard Time:20910615T000000\n\
+        DTEND;TZID=Eastern Standard Time:20910616T000000\nX-MICROSOFT-CDO-ALLDAYEVENT:TRUE";
+    let people = format!("ORGANIZER:mailto:{EVE}\nATTENDEE:mailto:{BOB}");
+    let holiday = event("holiday", &format!("{day}\n{people}"));
+    let holiday = arrive(site, &jmap, EVE, "REQUEST", &holiday).await?;
+    assert_eq!(card(&jmap, &holiday).await?["event"]["isAllDay"], true);
 
     let shared = |start: &str, sequence: u32| {
         with(

@@ -89,6 +89,8 @@ export const calendar: Texts["calendar"] = {
     "Diese Nachricht liegt im Spam-Ordner. Eine Antwort würde dem Absender Ihre Adresse bestätigen. Wenn Sie ihr vertrauen, verschieben Sie sie zuerst in einen anderen Ordner.",
   unconfirmed:
     "Diese Nachricht würde einen Termin in Ihrem Kalender ändern, wurde aber nicht automatisch übernommen. Der Absender könnte gefälscht sein: Fragen Sie zuerst nach.",
+  changesEvent:
+    "Diese Nachricht ändert einen Termin in Ihrem Kalender. Übernehmen Sie die Änderung, wenn Sie sie erwartet haben.",
   sentFor: (sender, principal) => `${sender} hat dies im Auftrag von ${principal} gesendet.`,
   trust: (address) => `Spätere Änderungen von ${address} automatisch übernehmen`,
   trustHint: "Dieser Absender kann diesen Termin dann in Ihrem Kalender ändern oder absagen.",

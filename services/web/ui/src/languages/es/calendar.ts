@@ -87,6 +87,7 @@ export const calendar: Texts["calendar"] = {
     "Este mensaje está en Spam. Una respuesta confirmaría tu dirección al remitente. Si confías en él, sácalo primero de Spam.",
   unconfirmed:
     "Este mensaje cambiaría un evento de tu calendario, pero no se aplicó automáticamente. El remitente podría ser falso: confírmalo antes con esa persona.",
+  changesEvent: "Este mensaje cambia un evento de tu calendario. Aplícalo si esperabas el cambio.",
   sentFor: (sender, principal) => `${sender} lo envió en nombre de ${principal}.`,
   trust: (address) => `Aplicar automáticamente las próximas actualizaciones de ${address}`,
   trustHint: "Este remitente podrá cambiar o cancelar esta reunión en tu calendario.",

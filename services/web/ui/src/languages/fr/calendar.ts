@@ -93,6 +93,7 @@ export const calendar: Texts["calendar"] = {
     "Ce message est dans les indésirables. Une réponse confirmerait votre adresse à l’expéditeur. Si vous lui faites confiance, sortez-le d’abord des indésirables.",
   unconfirmed:
     "Ce message modifierait un événement de votre agenda, mais n’a pas été appliqué automatiquement. Son expéditeur est peut-être usurpé : vérifiez d’abord auprès de lui.",
+  changesEvent: "Ce message modifie un événement de votre agenda. Appliquez-le si vous attendiez cette modification.",
   sentFor: (sender, principal) => `${sender} l’a envoyé de la part de ${principal}.`,
   trust: (address) => `Appliquer automatiquement les prochaines mises à jour de ${address}`,
   trustHint: "Cet expéditeur pourra alors modifier ou annuler cette réunion dans votre agenda.",

@@ -186,6 +186,7 @@ export const calendar: Texts["calendar"] = {
     "Questo messaggio è nella posta indesiderata. Una risposta confermerebbe il tuo indirizzo al mittente. Se ti fidi, spostalo prima in un’altra cartella.",
   unconfirmed:
     "Questo messaggio modificherebbe un evento del tuo calendario, ma non è stato applicato automaticamente. Il mittente potrebbe essere falso: verifica prima di procedere.",
+  changesEvent: "Questo messaggio modifica un evento del tuo calendario. Applicalo se ti aspettavi la modifica.",
   sentFor: (sender, principal) => `${sender} lo ha inviato per conto di ${principal}.`,
   trust: (address) => `Applica automaticamente i prossimi aggiornamenti di ${address}`,
   trustHint: "Questo mittente potrà modificare o annullare questa riunione nel tuo calendario.",
