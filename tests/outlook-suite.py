@@ -165,7 +165,9 @@ def added(summary: Any) -> Counter[str]:
 def compare(account: Account, file: Path, counts: Counter[str]) -> list[str]:
     """Returns the differences from pffexport's reading of a PST file."""
     target = account.scratch / "pff"
-    subprocess.run(["pffexport", "-q", "-f", "all", "-t", target, file], check=True, capture_output=True)
+    done = subprocess.run(["pffexport", "-q", "-f", "all", "-t", target, file], check=False, capture_output=True)
+    if done.returncode != 0:
+        return [f"pffexport cannot read it: {words(done.stderr.decode(errors='replace'))}"]
     root, faults, expected = target.with_suffix(".export"), [], Counter[str]()
     ours, calendars, cards = account.mail(), account.objects("calendar"), account.objects("contacts")
     for item in sorted(root.glob("**/*")):

@@ -225,6 +225,9 @@ fn write_a_large_file() {
             Key::Tag(0x0e06),
             Value::Time(writer::TIME + number as i64 * 10_000_000),
         );
+        // pffexport refuses a file without named properties.
+        item.properties
+            .insert(Key::Name([7; 16], "a".to_owned()), text("b"));
         pst.add(folders[number % 3_usize], &item).unwrap();
     }
     pst.finish().unwrap();
