@@ -1,12 +1,12 @@
 //! Stores the events and contacts that `postino import` finds among mail, one batch at a time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use postino_proto::store::v1::CollectionProperties;
 
 use super::item::Contents;
 use super::kind::Kind;
-use super::owner::Owner;
+use super::owner::{Owner, uid};
 use super::tally::Tally;
 use crate::AdminError;
 use crate::target::Target;
@@ -18,6 +18,8 @@ pub(crate) struct Batch {
     pub(crate) collection: String,
     /// Each item's label, and its iCalendar or vCard text.
     pub(crate) items: Vec<(String, String)>,
+    /// The labels of those that were read in part. They replace no stored object.
+    pub(crate) damaged: HashSet<String>,
 }
 
 pub(crate) struct Loader<'a> {
@@ -66,6 +68,14 @@ impl<'a> Loader<'a> {
             }
         };
         tally.name.clone_from(&collection.name);
+        let damaged = items.iter().filter(|it| batch.damaged.contains(&it.label));
+        let uids = Vec::from_iter(damaged.map(|it| it.uid.clone()));
+        let mut stored = owner.with_uids(kind, &uids).await?;
+        stored.retain(|it| kind == Kind::Calendar || it.collection == collection.id);
+        let stored: HashSet<&str> = stored.iter().map(uid).collect();
+        let count = items.len();
+        items.retain(|it| !stored.contains(it.uid.as_str()));
+        tally.unchanged += (count - items.len()) as u64;
         if kind == Kind::Calendar {
             items = owner.join_occurrences(&collection, items, tally).await?;
         }

@@ -218,6 +218,39 @@ async fn outlook_files_are_imported_once_and_damage_is_listed() -> Result<()> {
         3
     );
 
+    // A damaged contact replaces no whole one. A message that still has its attachment is not dropped.
+    let mut card = contact("Di");
+    card.properties.extend(tags([
+        (0x300b, Value::Binary(vec![1])),
+        (0x1000, text(&"note ".repeat(2000))),
+    ]));
+    for (message, is_damaged) in [
+        (mail("Stripped"), false),
+        (with_file(mail("Stripped"), vec![7; 9000]), true),
+    ] {
+        let mut pst = Writer::create(&file, UNICODE)?;
+        let contacts = pst.folder(TOP, "Contacts", "IPF.Contact");
+        pst.add(TOP, &message)?;
+        // The block after that of the empty recipient table is in the note.
+        let offset = usize::try_from(pst.add(contacts, &card)?)? + 4000;
+        pst.finish()?;
+        let mut bytes = fs::read(&file)?;
+        bytes[offset] ^= u8::from(is_damaged);
+        fs::write(&file, bytes)?;
+        let (code, summary) = import(&cluster, ALICE, &file, &[]).await?;
+        let expected = [1, 0, u64::from(!is_damaged)].map(Some);
+        assert_eq!(
+            (code, counts(&summary)),
+            (i32::from(is_damaged), expected),
+            "{summary}"
+        );
+        assert_eq!(
+            summary["collections"][0]["unchanged"],
+            u64::from(is_damaged),
+            "{summary}"
+        );
+    }
+
     let saved = directory.path().join("saved");
     fs::create_dir_all(saved.join("Project"))?;
     let mut note = mail("Saved");

@@ -161,7 +161,8 @@ impl Pst {
         let properties = self.properties(id).unwrap_or_else(|error| {
             self.damage
                 .push(format!("the name of {unnamed:?}: {error}"));
-            Properties::new()
+            // Not a mail folder, so it gets a mailbox only if it has a message.
+            Properties::from([(Key::Tag(0x3613), Value::Text("Unknown".to_owned()))])
         });
         let mut items = nodes.items.remove(&id).unwrap_or_default();
         if nodes.is_damaged {

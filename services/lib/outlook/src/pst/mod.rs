@@ -42,6 +42,8 @@ pub struct Pst {
     key: Vec<u8>,
     /// Damage that is not that of one item.
     pub damage: Vec<String>,
+    /// Whether the named properties are lost, so that no item has them.
+    pub lacks_names: bool,
 }
 
 impl Pst {
@@ -55,6 +57,7 @@ impl Pst {
             context: Context::default(),
             key: Vec::new(),
             damage: Vec::new(),
+            lacks_names: true,
         };
         let Database {
             size, stated_size, ..
@@ -66,7 +69,7 @@ impl Pst {
         }
         let nodes = pst.scan();
         match pst.read_names() {
-            Ok(names) => pst.names = names,
+            Ok(names) => (pst.names, pst.lacks_names) = (names, false),
             Err(error) => pst.damage.push(format!(
                 "the named properties, which hold the times of events and the addresses of contacts: {error}"
             )),

@@ -13,6 +13,10 @@ use crate::AdminError;
 pub(crate) const INCOMPLETE: &[u8] = b"X-Postino-Import: incomplete\r\n";
 const KEPT: &str = "the mailbox has another version of this message, which was kept";
 const REPLACED: &str = "this message replaces its copy that was imported in part";
+const BESIDE: &str =
+    "the mailbox has another version of this message, which may lack a part; both are kept";
+/// The difference in bytes that resolved addresses may explain.
+const SLACK: u64 = 4 << 10;
 /// Bytes that are read for the header.
 const START: u64 = 128 << 10;
 
@@ -67,14 +71,16 @@ impl Folder<'_> {
         else {
             return self.send(message, size).await.map(|()| None);
         };
-        let mark = if start.starts_with(INCOMPLETE) {
-            0
-        } else {
-            INCOMPLETE.len()
-        };
-        let is_fuller = old.is_incomplete && size + mark as u64 > old.size;
+        let is_incomplete = start.starts_with(INCOMPLETE);
+        let is_repaired =
+            old.is_incomplete && !is_incomplete && size + INCOMPLETE.len() as u64 > old.size;
+        // Each may have an attachment that the other lacks.
+        let may_add = size > old.size || (is_incomplete && old.is_incomplete);
+        if !is_repaired && may_add && size.abs_diff(old.size) > SLACK {
+            return self.send(message, size).await.map(|()| Some(BESIDE));
+        }
         // Below feature level 8, an import cannot expunge.
-        if !is_fuller || self.batches.is_none() {
+        if !is_repaired || self.batches.is_none() {
             self.report.known += 1;
             return Ok(Some(KEPT));
         }

@@ -16,12 +16,16 @@ use crate::archive::sink::INCOMPLETE;
 use crate::collections::kind::Kind;
 
 const DELETED: &str = "a deleted event, task or contact; to import it, restore it in Outlook";
+const NO_NAMES: &str = "the named properties, such as its dates or addresses: they are damaged";
+const NO_TIMES: &str = "the event's times and UID are in the damaged named properties";
 const COPY: &str = "an exact copy of another item";
 const SAME_UID: &str = "another item has the same UID, and was imported";
 
 /// Where an item comes from.
 pub(super) struct Origin {
     pub(super) label: String,
+    /// Whether its file has lost the named properties.
+    pub(super) lacks_names: bool,
     /// The arrival time of a message that has no time at all.
     pub(super) modified_ms: i64,
 }
@@ -61,7 +65,14 @@ impl<'a> Output<'a> {
         let converted = convert(&parsed.item, context);
         drop(parsed.item);
         let label = titled(&origin.label, &converted.title);
-        let omissions = [parsed.omissions, converted.omissions].concat();
+        let mut damage = parsed.omissions;
+        if origin.lacks_names && !matches!(converted.object, Object::Mail(_)) {
+            damage.push(NO_NAMES.to_owned());
+        }
+        if !damage.is_empty() && !matches!(converted.object, Object::Mail(_)) {
+            self.objects.damaged.insert(label.clone());
+        }
+        let omissions = [damage, converted.omissions].concat();
         let is_left = place.is_deleted && !matches!(converted.object, Object::Mail(_));
         for text in converted.warnings.into_iter().filter(|_| !is_left) {
             self.warn(&label, text.to_owned())?;
@@ -78,6 +89,7 @@ impl<'a> Output<'a> {
                 return self.mail(mail, &place.mailbox, origin);
             }
             _ if place.is_deleted => return self.leave(&label, DELETED),
+            Object::Event(_) if origin.lacks_names => return self.leave(&label, NO_TIMES),
             Object::Event(it) => self.objects.add(Kind::Calendar, calendar, &label, it),
             Object::Task(it) => self
                 .objects

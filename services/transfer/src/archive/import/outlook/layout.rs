@@ -105,6 +105,13 @@ pub(super) fn complete(folders: &mut [Folder]) {
     for (special_use, role) in USES {
         assign(folders, &children, special_use, role);
     }
+    // An old archive's empty folder must not take a special use from the mailbox that is imported next.
+    for (folder, children) in folders.iter_mut().zip(&children) {
+        let has_use = USES.iter().any(|it| folder.role == Some(it.1));
+        if has_use && folder.items.is_empty() && children.is_empty() {
+            folder.visibility = Visibility::Hidden;
+        }
+    }
 }
 
 pub(super) fn is_top_level(folders: &[Folder], at: usize) -> bool {
@@ -146,7 +153,7 @@ mod tests {
     use super::super::places;
     use super::*;
 
-    /// The mailboxes for a file with these paths below its top folder, beside its own Deleted Items.
+    /// The mailboxes for a file with these paths below its top folder, beside its own empty Deleted Items.
     fn mailboxes(paths: &str) -> String {
         let paths = Vec::from_iter(["", "Deleted Items"].into_iter().chain(paths.split('|')));
         let folder = |(index, path): (usize, &&str)| {
@@ -158,7 +165,7 @@ mod tests {
                 class: String::new(),
                 role: [Role::Top, Role::Trash].get(index).copied(),
                 visibility: Visibility::Shown,
-                items: Vec::new(),
+                items: vec![0; usize::from(index != 1)],
             }
         };
         let mut folders = Vec::from_iter(paths.iter().enumerate().map(folder));
@@ -181,7 +188,7 @@ mod tests {
             (
                 "Top-of-Information-Store|Top-of-Information-Store/Inbox|\
                  Top-of-Information-Store/Sent-Items|SubstrateFiles|SubstrateFiles/a",
-                "Deleted Items\\Trash|INBOX|Sent-Items\\Sent",
+                "INBOX|Sent-Items\\Sent",
             ),
             (
                 "a (Primary)|a (Primary)/Haut|a (Primary)/Haut/Boîte de réception|\
@@ -192,7 +199,7 @@ mod tests {
             ),
             (
                 "Inbox|Recoverable Items|Top of Information Store|Top of Information Store/Inbox",
-                "Deleted Items\\Trash|INBOX|Recoverable Items|Top of Information Store|\
+                "INBOX|Recoverable Items|Top of Information Store|\
                  Top of Information Store/Inbox",
             ),
         ] {

@@ -116,6 +116,7 @@ impl Outlook {
         context.directory.learn(&parsed.item);
         let origin = Origin {
             label: file.label.clone(),
+            lacks_names: false,
             modified_ms: file.modified_ms,
         };
         output.item(parsed, &context, &Place::of_file(&file.mailbox), origin)
@@ -167,6 +168,7 @@ fn read_pst(
         for &id in &folder.items {
             let origin = Origin {
                 label: format!("{label}, item {id:#x}"),
+                lacks_names: pst.lacks_names,
                 modified_ms: file.modified_ms,
             };
             match pst.item(id) {

@@ -1,6 +1,6 @@
 //! Collects events and contacts into batches, so that none replaces another that has its UID.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::mem;
 
 use postino_mapi::Document;
@@ -27,6 +27,8 @@ pub(super) struct Objects {
     /// Labels and texts.
     waiting: BTreeMap<Collection, Vec<(String, String)>>,
     size: usize,
+    /// The labels of those that were read in part.
+    pub(super) damaged: HashSet<String>,
     /// By UID. Who is invited to single occurrences of a series has an item for each, and they form one object.
     occurrences: BTreeMap<(Collection, String), (String, String)>,
 }
@@ -116,6 +118,10 @@ impl Objects {
             .map(|((kind, collection), items)| Batch {
                 kind,
                 collection,
+                damaged: items
+                    .iter()
+                    .filter_map(|it| self.damaged.take(&it.0))
+                    .collect(),
                 items,
             })
             .collect()
