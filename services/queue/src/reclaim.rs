@@ -6,7 +6,6 @@
 use postino_message::rewrite::HeaderEdits;
 use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::{Envelope, LocalTarget};
-use postino_proto::split::means_unknown;
 use postino_proto::store::v1::{Letter, NewLetter, PrincipalEntry};
 use postino_types::{EnhancedStatus, Reply};
 
@@ -30,12 +29,27 @@ fn account(letter: &Letter, index: u32) -> Option<u64> {
 
 /// Whether the mailbox gets a message that has failed like this; `None`: no attempt was made.
 fn belongs_here(account: &PrincipalEntry, failure: Option<&Attempted>) -> bool {
-    let is_unknown = |it: &Attempted| {
-        let mut words = it.reply.split_whitespace();
-        let code = words.next().and_then(|code| code.parse().ok());
-        !it.remote.is_empty() && means_unknown(code.unwrap_or(0), words.next().unwrap_or(""))
+    !account.waits || failure.is_some_and(names_no_mailbox)
+}
+
+/// The reply may be to `MAIL` or to the content, so it must itself say that the recipient is unknown.
+fn names_no_mailbox(failure: &Attempted) -> bool {
+    /// RFC 3463 section 3.2. Exchange uses the last two.
+    const STATUSES: [&str; 5] = ["5.1.1", "5.1.3", "5.1.6", "5.1.10", "5.4.1"];
+    const PHRASES: [&str; 5] = [
+        "unrouteable address",
+        "user unknown",
+        "unknown user",
+        "no such user",
+        "no mailbox",
+    ];
+    let reply = failure.reply.to_ascii_lowercase();
+    let status = reply.split_whitespace().nth(1).unwrap_or("");
+    let says_so = match status.parse::<EnhancedStatus>() {
+        Ok(_) => STATUSES.contains(&status),
+        Err(_) => !reply.contains("sender") && PHRASES.iter().any(|it| reply.contains(it)),
     };
-    !account.waits || failure.is_some_and(is_unknown)
+    says_so && failure.outcome == Outcome::Permanent && !failure.remote.is_empty()
 }
 
 fn result_of(end: &GroupEnd, index: u32) -> Option<&Attempted> {
@@ -147,6 +161,23 @@ mod tests {
             (Outcome::Permanent, "550 5.1.1 User unknown", true),
             (Outcome::Permanent, "550 Unrouteable address", true),
             (Outcome::Permanent, "550 5.7.1 Spam", false),
+            (
+                Outcome::Permanent,
+                "550 This message contains a virus",
+                false,
+            ),
+            (
+                Outcome::Permanent,
+                "550 Unrouteable address Sender verify failed",
+                false,
+            ),
+            (
+                Outcome::Permanent,
+                "550 5.1.0 Sender address rejected: User unknown",
+                false,
+            ),
+            (Outcome::Permanent, "550 5.2.3 Too large", false),
+            (Outcome::Permanent, "550 5.6.0 Invalid content", false),
             (Outcome::Permanent, "552 5.2.2 Mailbox full", false),
             (Outcome::Temporary, "450 4.1.1 Unverified address", false),
         ] {
