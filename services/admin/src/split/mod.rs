@@ -66,6 +66,12 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
             }
         );
     }
+    if arguments.state == Some(State::Off) {
+        warnings.push(format!(
+            "group members and targets of aliases or forwarding in {domain} that have no account here now \
+             get no mail, and senders may get no bounce"
+        ));
+    }
     output::warnings(&warnings);
     let result = json!({
         "domain": domain,
