@@ -13,7 +13,7 @@ pub(crate) const DISABLED: &str = "disabled suspended blocked locked inactive de
 pub(crate) const STATUS: &str = "status accountstatus userstatus signinstatus loginstatus \
     accountstate newstatus kontostatus statut";
 pub(crate) const DELETED: &str = "deleted isdeleted deletedat deleteddatetime softdeletiontimestamp \
-    disabledat suspendedat lockedat whensoftdeleted";
+    disabledat suspendedat lockedat whensoftdeleted isinactivemailbox";
 const YES: &str = "1 true t yes y on x ja wahr oui vrai si verdadero vero sim verdadeiro waar \
     prawda pravda sant sand sann tosi igaz doğru истина";
 const NO: &str = "0 false f no n off nein falsch non faux falso nao nee onwaar \
@@ -60,6 +60,16 @@ pub(crate) fn columns(table: &Table) -> impl Iterator<Item = (usize, Field)> {
     ];
     let columns = table.columns.iter().map(|it| (it.index, it.field));
     columns.filter(move |(_, field)| fields.contains(field))
+}
+
+/// Whether a column says that the row's user was deleted.
+pub(crate) fn is_deleted(table: &Table, row: &Record) -> bool {
+    let values = table
+        .all(Field::Deleted)
+        .filter_map(|it| crate::table::optional(row, it));
+    values
+        .map(normalised)
+        .any(|word| yes_or_no(&word).unwrap_or(!word.is_empty()))
 }
 
 /// Whether any column disables the row. Fails for a value that is not understood.

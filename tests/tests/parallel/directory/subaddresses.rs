@@ -53,7 +53,7 @@ pub(super) async fn a_hyphen_gives_nobody_anothers_mail(cluster: &Cluster) -> Re
     run(cluster, "domain add tags.test").await?;
     for account in [ANNE, MARIE] {
         let file = cluster.path().join("accounts.csv");
-        std::fs::write(&file, format!("{account},{PASSWORD}\n"))?;
+        std::fs::write(&file, format!("{account}:{{PLAIN}}{PASSWORD}\n"))?;
         run(cluster, &format!("account import {}", file.display())).await?;
         activate(cluster, account, SCRIPT).await?;
     }

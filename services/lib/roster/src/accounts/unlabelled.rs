@@ -104,7 +104,11 @@ impl Doubts {
     /// Fails if at least half of the accounts are in doubt. Any real list has some weak passwords.
     pub(super) fn check(&self, accounts: usize) -> Result<(), Problem> {
         match self.first.filter(|_| self.count * 2 >= accounts) {
-            Some((line, column)) => Err(refusal(line, column)),
+            Some((line, column)) => {
+                let mut problem = refusal(line, column);
+                problem.reason += " (its values are easy to guess, or are addresses)";
+                Err(problem)
+            }
             None => Ok(()),
         }
     }

@@ -89,6 +89,8 @@ impl Columns {
             }
         }
         let (directory, mut entries) = (self.directory(&recipients), Vec::new());
+        // Other columns may name a list, with a row for each member.
+        let has_proxies = table.headed(exchange::PROXIES).next().is_some();
         for recipient in &recipients {
             let entry = |name: &String, targets, kind| AliasEntry {
                 line: recipient.row.line,
@@ -97,6 +99,11 @@ impl Columns {
                 kind,
             };
             for other in &recipient.others {
+                if has_proxies && matches!(directory.get(&other.to_lowercase()), Some(None)) {
+                    let why = "an address that another row has too is not imported";
+                    notes.skip(recipient.row.line, why);
+                    continue;
+                }
                 let targets = vec![recipient.address.clone()];
                 entries.push(entry(other, targets, AliasKind::Address));
             }
@@ -161,6 +168,8 @@ impl Columns {
         let external = self.external.and_then(|it| optional(row, it));
         let omission = match (kind, external) {
             _ if exchange::is_guest(&address) => Some("a guest is left out"),
+            // Its addresses may have a new holder.
+            _ if status::is_deleted(table, row) => Some("a deleted mailbox is left out"),
             (Kind::Group, _) => return Err(problem(kind.omission())),
             (Kind::System, _) => Some(kind.omission()),
             (Kind::Contact, None) => Some("a contact without ExternalEmailAddress is left out"),

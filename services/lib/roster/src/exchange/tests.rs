@@ -268,3 +268,17 @@ fn a_shared_mailbox_needs_and_gets_no_password() {
         assert!(file.unwrap().accounts[0].password.is_none());
     }
 }
+
+#[test]
+fn an_address_has_one_living_holder() {
+    let text = "PrimarySmtpAddress,EmailAddresses,ForwardingSmtpAddress,WhenSoftDeleted\n\
+                ann@example.org,smtp:sales@example.org,smtp:home@far.test,2026-01-02\n\
+                ann@example.org,smtp:info@example.org,,\n\
+                ben@example.org,smtp:sales@example.org smtp:info@example.org,,";
+    let twice = "skipped: an address that another row has too is not imported";
+    let deleted = "warning: a deleted mailbox is left out";
+    assert_eq!(
+        aliases(text),
+        ["Address sales@ -> ben@", twice, twice, deleted]
+    );
+}
