@@ -78,7 +78,7 @@ fn notice(room: &str, incoming: &IncomingItip, now: i64) -> String {
          Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n\
          A message with the details of a private event was deleted from this mailbox.\r\n\
          The room's calendar shows whether it is booked. If in doubt, ask the sender.\r\n\
-         An administrator can recover the message.\r\n\r\n\
+         An administrator can recover it within the recovery period, unless recovery is off.\r\n\r\n\
          Sender: {author:.320}{doubt}\r\nQueue id: {id}\r\n"
     )
 }
