@@ -1010,6 +1010,8 @@ export interface components {
                 shared?: boolean;
                 state: components["schemas"]["AccountState"];
                 usage?: components["schemas"]["Amount"] | null;
+                /** @description Its mail goes to the old server of a split domain. Left out if false. */
+                waiting?: boolean;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
