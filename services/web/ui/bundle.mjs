@@ -145,7 +145,7 @@ const NOTICES = {
 let licences = "";
 for (const directory of [...packages].sort()) {
   const { name, version } = JSON.parse(await readFile(join(directory, "package.json"), "utf8"));
-  const file = (await readdir(directory)).find((own) => /^license(?:\.md)?$/i.test(own)) ?? "LICENSE";
+  const file = (await readdir(directory)).find((own) => /^license(?:\.md|\.txt)?$/i.test(own)) ?? "LICENSE";
   licences += `== ${name} ${version} ==\n\n${NOTICES[name] ?? (await readFile(join(directory, file), "utf8"))}\n\n`;
 }
 await writeFile(join(out, "assets/licences.txt"), licences);

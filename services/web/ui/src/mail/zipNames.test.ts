@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32, uniqueNames } from "./zip";
+import { uniqueNames } from "./zipNames";
 
 test("names in an archive are safe and unique", () => {
   const known = [
@@ -18,8 +18,4 @@ test("names in an archive are safe and unique", () => {
     uniqueNames(known.map(([given]) => given)),
     known.map(([, expected]) => expected),
   );
-});
-
-test("the checksum has CRC-32's check value", () => {
-  assert.equal(crc32(new TextEncoder().encode("123456789")), 0xcbf43926);
 });
