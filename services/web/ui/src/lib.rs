@@ -74,7 +74,7 @@ fn application(name: &str, policy: &'static str, request: &HeaderMap) -> Respons
 /// The user's choice, and then the browser's languages, which it lists by preference.
 fn languages(request: &HeaderMap) -> impl Iterator<Item = &str> {
     let chosen = items(request, header::COOKIE, ';')
-        .filter_map(|cookie| cookie.strip_prefix("postino_language="));
+        .filter_map(|cookie| cookie.strip_prefix("postino-language="));
     let accepted = items(request, header::ACCEPT_LANGUAGE, ',')
         .filter_map(|range| range.split(['-', ';']).next());
     chosen.chain(accepted).take(MOST_LANGUAGES)

@@ -28,7 +28,7 @@ function show(shown: Language, texts?: Catalogue): void {
 /** The server then sends the page that preloads this catalogue (`src/lib.rs`). */
 function tellServer(choice: string): void {
   // biome-ignore lint/suspicious/noDocumentCookie: the Cookie Store API needs HTTPS
-  document.cookie = `postino_language=${choice}; Path=/; Max-Age=31536000; SameSite=Lax`;
+  document.cookie = `postino-language=${choice}; Path=/; Max-Age=31536000; SameSite=Lax`;
 }
 
 /** Follows the user's choice. Returns the loading of the first catalogue, which English does not need. */
