@@ -329,8 +329,12 @@ impl Totals<'_> {
                 all.iter().map(|it| it.added).sum::<u64>()
             ),
         };
+        let updated = match self.collections.iter().map(|it| it.updated).sum::<u64>() {
+            0 => String::new(),
+            count => format!(", and {count} updated"),
+        };
         format!(
-            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{objects}{scripts}{shares}",
+            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{objects}{updated}{scripts}{shares}",
             self.messages, self.mailboxes
         )
     }
