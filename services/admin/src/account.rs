@@ -281,12 +281,28 @@ async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), Adm
     loop {
         let (entries, more) = pages::accounts_after(admin, &domain, after).await?;
         let next = entries.last().filter(|_| more).map(|it| it.address.clone());
-        printed.add(&with_usage(admin, entries).await);
+        let mut rows = with_usage(admin, entries).await;
+        if !json {
+            for row in &mut rows {
+                row.state = table_state(row);
+            }
+        }
+        printed.add(&rows);
         let Some(next) = next else {
             printed.end();
             return Ok(());
         };
         after = next;
+    }
+}
+
+/// The table lacks the fields that tell a waiting account from others.
+fn table_state(row: &Row) -> &'static str {
+    match row.state {
+        "disabled" if !row.old_address.is_empty() => "disabled,waiting",
+        "waiting" if row.room => "room,waiting",
+        "waiting" if row.shared => "shared,waiting",
+        state => state,
     }
 }
 

@@ -99,6 +99,7 @@ pub(crate) async fn rename_account(
         &sentence,
         &json!({ "address": new, "old_address": old }),
     );
+    crate::split::renames::note_rename(target, new).await;
     Ok(())
 }
 

@@ -81,7 +81,7 @@ impl Survey {
         })
     }
 
-    async fn start(
+    pub(super) async fn start(
         admin: &AdminClient,
         filter: QueueFilter,
         count: bool,

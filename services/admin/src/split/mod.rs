@@ -1,6 +1,9 @@
 //! `postino domain split`.
 
 mod forwarding;
+mod queued;
+pub(crate) mod renames;
+mod stranded;
 pub(crate) mod switch;
 
 use clap::{Args, ValueEnum};
@@ -22,6 +25,9 @@ pub struct SplitArgs {
     domain: Domain,
     /// Without this, the command shows the state and checks the old server.
     state: Option<State>,
+    /// Turn it off although groups, aliases or forwarding name addresses that do not exist here.
+    #[arg(long, requires = "state")]
+    force: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -41,6 +47,10 @@ pub(crate) fn waits(entry: &AccountEntry) -> bool {
 
 pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), AdminError> {
     let (admin, domain) = (target.admin()?, arguments.domain.as_str());
+    let mut warnings = Vec::new();
+    if arguments.state == Some(State::Off) {
+        warnings = check_off(arguments, target).await?;
+    }
     if let Some(state) = arguments.state {
         let request = SetSplitRequest {
             domain: domain.to_owned(),
@@ -54,7 +64,7 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
     let accounts = pages::accounts(&admin, domain).await?;
     let waiting = accounts.iter().filter(|it| waits(it)).count();
     let here = accounts.len() - waiting;
-    let (mut warnings, mut sentence) = (Vec::new(), format!("split delivery is off for {domain}"));
+    let mut sentence = format!("split delivery is off for {domain}");
     if on {
         warnings = problems(domain, &server, found.entry.is_some());
         sentence = format!(
@@ -65,12 +75,6 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
                 &server.route
             }
         );
-    }
-    if arguments.state == Some(State::Off) {
-        warnings.push(format!(
-            "group members and targets of aliases or forwarding in {domain} that have no account here now \
-             get no mail, and senders may get no bounce"
-        ));
     }
     output::warnings(&warnings);
     let result = json!({
@@ -83,6 +87,34 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
     });
     output::done(target.json, &sentence, &result);
     Ok(())
+}
+
+/// Refuses to leave targets without their mail. With `--force`, returns them as warnings.
+async fn check_off(arguments: &SplitArgs, target: &Target) -> Result<Vec<String>, AdminError> {
+    let (admin, domain) = (target.admin()?, arguments.domain.as_str());
+    let found = details::lookup(target, format!("@{domain}")).await?;
+    if !is_on(&found, domain) {
+        return Ok(Vec::new());
+    }
+    let accounts = pages::accounts(&admin, domain).await?;
+    if accounts.iter().any(waits) {
+        // The store refuses, and names an account.
+        return Ok(Vec::new());
+    }
+    let targets = match stranded::find(target, domain, &accounts).await {
+        Err(error) if arguments.force => vec![format!("the targets were not checked: {error}")],
+        targets => targets?,
+    };
+    if targets.is_empty() || arguments.force {
+        return Ok(targets);
+    }
+    let error = Box::new(AdminError::Input(format!(
+        "split delivery stays on: these addresses would get no mail, and senders no bounce\n  {}",
+        targets.join("\n  ")
+    )));
+    let next =
+        "create these addresses or remove them as targets; --force turns it off all the same";
+    Err(AdminError::Known { error, next })
 }
 
 async fn old_server(

@@ -12,7 +12,7 @@ use postino_types::{Domain, EmailAddress};
 use serde_json::json;
 
 use super::forwarding::{Direction, Mailbox, Server};
-use super::{is_on, old_server, waits};
+use super::{is_on, old_server, queued, renames, waits};
 use crate::target::Target;
 use crate::{AdminError, details, output, pages};
 
@@ -45,6 +45,11 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
     let admin = target.admin()?;
     let (mut changed, mut unchanged) = (Vec::new(), Vec::new());
     let (mut mailboxes, mut warnings) = (Vec::new(), Vec::new());
+    let mut domains = Vec::new();
+    let aliases = match arguments.back {
+        true => pages::aliases(&admin).await?,
+        false => Vec::new(),
+    };
     for (domain, addresses) in by_domain(&arguments)? {
         let found = details::lookup(target, format!("@{domain}")).await?;
         if !is_on(&found, &domain) {
@@ -62,12 +67,19 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
             }
             warnings.push(why);
         }
-        for entry in accounts(&admin, &domain, &addresses).await? {
-            mailboxes.push(Mailbox::new(&entry, &host, via.as_deref()));
-            match waits(&entry) == arguments.back {
-                true => unchanged.push(entry.address),
-                false => changed.push(entry.address),
+        let entries = accounts(&admin, &domain, &addresses).await?;
+        for entry in &entries {
+            mailboxes.push(Mailbox::new(entry, &host, via.as_deref()));
+            match waits(entry) == arguments.back {
+                true => unchanged.push(entry.address.clone()),
+                false => changed.push(entry.address.clone()),
             }
+        }
+        if arguments.back {
+            warnings.extend(renames::at_switch_back(&domain, &entries, &aliases));
+        } else {
+            warnings.extend(entries.iter().filter_map(renames::at_switch));
+            domains.push((domain, entries));
         }
     }
     let back = arguments.back;
@@ -75,6 +87,10 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
         let addresses = batch.to_vec();
         let request = SwitchAccountsRequest { addresses, back };
         admin.switch_accounts(request).await?;
+    }
+    for (domain, entries) in &domains {
+        let found = details::optional("queue", queued::warnings(&admin, domain, entries)).await;
+        warnings.extend(found.unwrap_or_default());
     }
     output::warnings(&warnings);
     let (direction, place) = match back {
@@ -97,6 +113,7 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
         "dry_run": arguments.dry_run,
         "changed": changed,
         "unchanged": unchanged,
+        "warnings": warnings,
     });
     for server in [Server::Exchange, Server::Postfix] {
         let lines = Vec::from_iter(mailboxes.iter().filter_map(|it| it.line(server, direction)));

@@ -1,6 +1,7 @@
 //! Split delivery on three stores, with Postfix and Dovecot as the old server.
 
 mod batches;
+mod commands;
 mod paths;
 
 use std::fs;

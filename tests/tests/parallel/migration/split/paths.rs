@@ -9,6 +9,9 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD};
 use serde_json::Value;
 
+use super::commands::{
+    off_names_the_targets_that_would_lose_mail, renames_name_what_the_old_server_needs, warnings,
+};
 use super::{ALL, Move, NAMESAKE, OUTSIDER, STAYER, inbox, message, subjects};
 
 const WAITING: &str = "u0@split.test";
@@ -288,11 +291,15 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
     until("the message is deferred", seconds(30), deferred).await?;
 
     // A switch brings the account's deferred mail here.
-    site.run(&["account", "switch", WAITING]).await?;
+    let printed = warnings(&site, &format!("account switch {WAITING}")).await?;
+    assert!(printed.contains("1 message is still queued"), "{printed}");
     site.run(&["queue", "retry", &id]).await?;
     let arrived = async || {
         let messages = inbox(site.cluster.imap().ok()?, WAITING).await.ok()?;
         subjects(&messages).contains(&"later").then_some(())
     };
-    until("the message is delivered here", seconds(30), arrived).await
+    until("the message is delivered here", seconds(30), arrived).await?;
+
+    renames_name_what_the_old_server_needs(&site).await?;
+    off_names_the_targets_that_would_lose_mail(&site).await
 }

@@ -1,0 +1,63 @@
+//! The warnings and refusals at the end of a move. These steps continue the test in `paths`.
+
+use anyhow::Result;
+use postino_tests::BOB;
+use postino_tests::dav::Site;
+
+use super::{ALL, STAYER};
+
+/// Runs a command that must succeed, and returns its warnings.
+pub(super) async fn warnings(site: &Site, line: &str) -> Result<String> {
+    let words = Vec::from_iter(line.split_whitespace());
+    let output = site.cluster.command(&words).await?;
+    assert_eq!(output.code, 0, "{line}: {}", output.stderr);
+    Ok(output.stderr)
+}
+
+pub(super) async fn renames_name_what_the_old_server_needs(site: &Site) -> Result<()> {
+    for (line, expected) in [
+        (
+            "account rename renamed@split.test karl@split.test",
+            "still goes to u1@split.test",
+        ),
+        (
+            "account switch karl@split.test",
+            "karl@split.test is u1@split.test at the old server",
+        ),
+        (
+            "account switch karl@split.test --back --dry-run",
+            "renamed@split.test (now karl@split.test)",
+        ),
+    ] {
+        let printed = warnings(site, line).await?;
+        assert!(printed.contains(expected), "{line}: {printed}");
+    }
+    Ok(())
+}
+
+pub(super) async fn off_names_the_targets_that_would_lose_mail(site: &Site) -> Result<()> {
+    warnings(site, "account disable new@split.test").await?;
+    let listed = site.run(&["account", "list"]).await?;
+    assert!(listed.contains("disabled,waiting"), "{listed}");
+    for line in [
+        "account switch new@split.test hire@split.test",
+        "alias add far@example.org u0+a@split.test info@in.split.test postmaster@split.test u9+a@in.split.test",
+    ] {
+        warnings(site, line).await?;
+    }
+    let off = ["domain", "split", "split.test", "off"];
+    let refused = site.cluster.command(&off).await?;
+    assert_ne!(refused.code, 0);
+    let forced = warnings(site, "domain split split.test off --force").await?;
+    let stayer = format!(
+        "{STAYER} does not exist here, and is a target of account {BOB}, alias info@split.test, group {ALL}"
+    );
+    for printed in [refused.stderr, forced] {
+        assert!(printed.contains(&stayer), "{printed}");
+        assert!(printed.contains("u9+a@in.split.test does not"), "{printed}");
+        assert_eq!(printed.matches("not exist here").count(), 2, "{printed}");
+    }
+    let shown = site.run(&off[..3]).await?;
+    assert!(shown.contains("is off"), "{shown}");
+    Ok(())
+}
