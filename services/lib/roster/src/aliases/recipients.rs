@@ -152,7 +152,7 @@ impl Columns {
             let cell = row.cell(column);
             table.swallows_rows(cell) && (row.has_open_quote || !self.aliases.contains(&column))
         };
-        if row.filled().any(|it| swallows_rows(it)) {
+        if row.filled().any(swallows_rows) {
             return Err(problem(accounts::SWALLOWED));
         }
         let (mut address, mut others) = (self.identity.address(row), Vec::new());
