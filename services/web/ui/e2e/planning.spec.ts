@@ -13,7 +13,9 @@ const person = (page: Page, text: string): Locator =>
 test("a series names a room's taken dates, and a group its members' times", async ({ page, server, alice, bob }) => {
   const [room, team] = [`room.${alice.address}`, `team.${alice.address}`];
   await server.command(["account", "add", room, "--room", "--name", "Library"]);
-  await server.command(["group", "add", team, alice.address, bob.address]);
+  // The times of a group with one other member would be that member's.
+  const carol = await server.addAccount("carol");
+  await server.command(["group", "add", team, alice.address, bob.address, carol.address]);
   const attendees = [{ email: room, isRoom: true }];
   await addEvent(server, bob, { title: "Rival", start: "2038-02-16T09:00:00", end: "2038-02-16T10:00:00", attendees });
   await addEvent(server, bob, { title: "Busy", start: at(12, "09:00"), end: at(12, "10:00") });
@@ -26,7 +28,8 @@ test("a series names a room's taken dates, and a group its members' times", asyn
   await control(page, "Invite people and rooms").fill(`${team}, ${room}`);
   await page.keyboard.press("Enter");
   await expect(person(page, "Library")).toContainText(/Busy on 1 of 53 dates.*16 Feb 2038/);
-  await expect(dialog(page).getByRole("list", { name: team }).getByRole("listitem")).toHaveText([/Busy/]);
+  await expect(person(page, team)).toContainText(/Busy on 2 of 53 dates.*12 Jan 2038.*16 Feb 2038/);
+  await expect(dialog(page)).not.toContainText(bob.address);
   await expectAccessible(page);
   await screenshots(page, "event-conflicts");
   await finish(page, "Save and send");

@@ -79,7 +79,8 @@ test("a reply and a forward quote the message, and its markup stays inert", asyn
     subject: "Floor plan",
     id: "second@remote.test",
     references: ["first@remote.test"],
-    html: `<p style="position:fixed;color:#222">Room 2${MARKUP}</p><img src="cid:map@x"><img src="http://track.test/i">`,
+    html: `<p style="position:fixed;color:#222">Room 2${MARKUP}</p><img src="cid:map@x">
+      <img src="http://far.test/i"><img src="http://track.test/i" width="1" height="1">`,
     files: [
       { name: "map.png", type: "image/png", content: png(120, 60), cid: "map@x" },
       { name: "notes.txt", type: "text/plain", content: "keys" },
@@ -93,7 +94,10 @@ test("a reply and a forward quote the message, and its markup stays inert", asyn
   await expect(field(page, "Message")).toBeFocused();
   await page.keyboard.type("Agreed");
   await expect(field(page, "Message")).toContainText(MARKUP);
-  await expect(field(page, "Message").locator("img")).toHaveJSProperty("naturalWidth", 120);
+  const images = field(page, "Message").locator("img");
+  await expect(images).toHaveCount(2);
+  await expect(images.first()).toHaveJSProperty("naturalWidth", 120);
+  await expect(images.last()).toHaveAttribute("src", /^data:/);
   await expect(field(page, "Message").locator(ACTIVE)).toHaveCount(0);
   await expectAccessible(page);
   await screenshots(page, "reply");
@@ -108,6 +112,7 @@ test("a reply and a forward quote the message, and its markup stays inert", asyn
   expect([addresses(reply.to), addresses(reply.cc)]).toEqual([[bob.address], ["team@remote.test"]]);
   expect(reply.text).toMatch(/^Agreed\n\n-- \nAlicesite\n\nOn .* wrote:\n> Room 2/);
   expect(reply.html).toContain('src="cid:map@x"');
+  expect(reply.html).toContain('src="http://far.test/i"');
   expect(reply.html).not.toMatch(/<script|<img src="x|javascript:|position|track\.test|data-/);
   await until("the mark", async () =>
     (await emailsIn(server, alice, "inbox")).some(({ keywords }) => keywords.$answered),
