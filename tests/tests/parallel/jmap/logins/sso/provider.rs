@@ -1,5 +1,6 @@
 //! An OpenID provider that signs whatever a test asks for. The browser tests use a real one.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -25,8 +26,8 @@ pub(super) struct State {
     pub(super) user_info: Value,
     /// What introspection and Google's tokeninfo say about these tokens.
     pub(super) active: Vec<(String, Value)>,
-    /// The PKCE challenge and the ID token of the unused code.
-    code: Option<(String, String)>,
+    /// The ID tokens of the unused codes, by their PKCE challenges. Several logins may be under way.
+    codes: HashMap<String, String>,
 }
 
 #[derive(Clone)]
@@ -109,7 +110,8 @@ impl Provider {
             changes["nonce"] = parameter(url, "nonce").into();
         }
         let token = self.token(address, &changes);
-        self.state().code = Some((parameter(url, "code_challenge").to_owned(), token));
+        let challenge = parameter(url, "code_challenge").to_owned();
+        self.state().codes.insert(challenge, token);
         format!("/api/sso/callback?code=c&state={}", parameter(url, "state"))
     }
 
@@ -164,12 +166,8 @@ impl Provider {
             "/token" => {
                 let proof =
                     BASE64.encode(digest(&SHA256, parameter(form, "code_verifier").as_bytes()));
-                match state
-                    .code
-                    .take()
-                    .filter(|(challenge, _)| *challenge == proof)
-                {
-                    Some((_, token)) => json!({"id_token": token, "access_token": "opaque"}),
+                match state.codes.remove(&proof) {
+                    Some(token) => json!({"id_token": token, "access_token": "opaque"}),
                     None => return (400, json!({"error": "invalid_grant"})),
                 }
             }
