@@ -84,6 +84,8 @@ async fn a_hundred_users_move_in_three_batches_and_get_each_message_once() -> Re
         };
         tokio::try_join!(both.traffic(round), switch)?;
         both.until_quiet().await?;
+        // Postfix takes up to 10 s to notice a changed table.
+        both.postfix.reload().await?;
     }
     both.migrate("").await?;
     both.done("domain split split.test off").await?;
