@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { messages } from "../shared/i18n";
 import { Badge, type Tone } from "../shared/Status";
 
-/** Each state of the API with its tone, in English and in Italian. */
+/** Each state of the API with its tone. */
 const STATES = {
   accepted: "info",
   active: "success",
