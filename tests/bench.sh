@@ -75,7 +75,9 @@ echo "memory at rest: $(awk '/VmRSS/{print int($2 / 1024)}' "/proc/$postino_pid/
 "$bin/postino" domain add peer.test --data "$dir/postino" >/dev/null
 echo address,password >"$dir/accounts.csv"
 for n in $(seq 0 $((accounts - 1))); do echo "u$n@peer.test,pw"; done >>"$dir/accounts.csv"
-"$bin/postino" account import "$dir/accounts.csv" --data "$dir/postino"
+# It warns of each weak password.
+"$bin/postino" account import "$dir/accounts.csv" --data "$dir/postino" >"$dir/import.log" 2>&1 ||
+    { cat "$dir/import.log" >&2; exit 1; }
 
 # The peers.
 read -r peer_smtp peer_imap peer_lmtp < <(exec python3 tests/chart/ports.py 3)
