@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -106,10 +106,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -168,10 +168,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -255,10 +255,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -317,10 +317,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -389,10 +389,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -476,10 +476,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -568,10 +568,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -680,10 +680,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -703,10 +703,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -728,10 +728,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -753,10 +753,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -778,10 +778,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -803,10 +803,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -820,10 +820,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/backup
 automountServiceAccountToken: false
@@ -839,10 +839,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1160,10 +1160,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1373,10 +1373,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1399,10 +1399,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   selector:
@@ -1424,10 +1424,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -1449,8 +1449,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1479,8 +1479,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1509,8 +1509,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1536,8 +1536,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1566,8 +1566,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1586,7 +1586,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: fda4dae67a46f8e57c484e1473eb6cec83df80850324d0c409ac79813f253663
     spec:
@@ -1626,7 +1626,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1712,8 +1712,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1732,7 +1732,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 24bf7fcd9a59d0457e3ae07aaa4b2753f5b733ffde8f9c8e824ef818062544f7
     spec:
@@ -1772,7 +1772,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1858,8 +1858,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1878,7 +1878,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 916909253298d33008a7c19860f37e42b8af63262a338dceb557390e3fc65254
     spec:
@@ -1918,7 +1918,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1999,8 +1999,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -2019,7 +2019,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: bfa56370d93bb5c333a160740a7bd878af93ec7218ff1d0e1552148e02c7ab03
     spec:
@@ -2059,7 +2059,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2141,8 +2141,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   serviceName: mail-postino-store
   replicas: 3
@@ -2171,7 +2171,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: a5c045e59a8a8b013cac9f135e8e76ae7fdde22938c30fa8ce3c0decc01ece56
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
@@ -2212,7 +2212,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2484,10 +2484,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2499,7 +2499,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-postino-backup
@@ -2515,7 +2515,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cluster-init
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/cluster-init.sh]
           securityContext:
@@ -2593,10 +2593,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -2619,7 +2619,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: postino
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.3.0
+            app.kubernetes.io/version: 0.4.0
         spec:
           restartPolicy: Never
           serviceAccountName: mail-postino-backup
@@ -2635,7 +2635,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: "localhost/postino:0.3.0"
+              image: "localhost/postino:0.4.0"
               imagePullPolicy: IfNotPresent
               command: [bash, /scripts/backup.sh]
               securityContext:
@@ -2715,10 +2715,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-authority
   issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
@@ -2744,10 +2744,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -2776,10 +2776,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -2808,10 +2808,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -2840,10 +2840,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -2872,10 +2872,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -2904,10 +2904,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -2937,10 +2937,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selfSigned: {}
 ---
@@ -2955,10 +2955,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   ca:
     secretName: mail-postino-grpc-authority
@@ -2974,10 +2974,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2998,7 +2998,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.3.0"
+      image: "localhost/postino:0.4.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -3055,10 +3055,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -3080,7 +3080,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.3.0"
+      image: "localhost/postino:0.4.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash

@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -172,10 +172,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -231,10 +231,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -324,10 +324,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -383,10 +383,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -498,10 +498,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -603,10 +603,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -713,10 +713,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -836,10 +836,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -930,10 +930,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -963,10 +963,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -995,10 +995,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -1018,10 +1018,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1043,10 +1043,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1068,10 +1068,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1093,10 +1093,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1118,10 +1118,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -1141,10 +1141,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     example.org/role: mail
 automountServiceAccountToken: false
@@ -1160,10 +1160,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1686,10 +1686,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1900,9 +1900,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     grafana_dashboard: "1"
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   postino.json: |
     {
@@ -2309,10 +2309,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   jaeger.yaml: |
     service:
@@ -2355,10 +2355,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   actions.conf: reject = 20;
   classifier-bayes.conf: expire = 8640000;
@@ -2377,10 +2377,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   logging.inc: |
     type = "console";
@@ -2425,10 +2425,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # `helm uninstall` leaves it, and Argo CD once the chart no longer makes it: it may be all that is left.
     argocd.argoproj.io/sync-options: Prune=false
@@ -2453,10 +2453,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
@@ -2479,10 +2479,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -2505,10 +2505,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   selector:
@@ -2530,10 +2530,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2554,10 +2554,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2579,8 +2579,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2607,8 +2607,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
     protocol: imap
 spec:
   type: LoadBalancer
@@ -2639,8 +2639,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2667,8 +2667,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2698,8 +2698,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     example.org/address: 192.0.2.25
 spec:
@@ -2731,8 +2731,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2762,8 +2762,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2787,10 +2787,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2814,10 +2814,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2838,10 +2838,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2862,10 +2862,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2887,8 +2887,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   strategy:
     type: RollingUpdate
@@ -2906,7 +2906,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
         checksum/config: 077aa5bd0b7076256f3747500e3c35bb3390a24ea1c764a0994aae7b5fd00864
@@ -3042,8 +3042,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   strategy:
     type: RollingUpdate
@@ -3061,7 +3061,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
         checksum/config: 9f083c99fb97aa8411adf3137b414a6b1e40efb1e853fee2d18f7ee8b3a47574
@@ -3197,9 +3197,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     edge: "yes"
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     example.org/owner: edge
 spec:
@@ -3219,7 +3219,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
         checksum/config: 732cbacae3814c65ee55e319e96d3a424ff0a7f4e23e9901b495d4c6efac2a18
@@ -3372,8 +3372,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   strategy:
     type: RollingUpdate
@@ -3391,7 +3391,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
         checksum/config: 9f9b9040ad0f52a60a34b41114e3763e4c218c7c4e1a968d2242496f4789247f
@@ -3540,10 +3540,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3560,7 +3560,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 60734f174b2035e5b2ba85fef8c648cc0cb18c5995b419d3cd1c025c5b09d0c7
     spec:
@@ -3621,10 +3621,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -3643,7 +3643,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 13a33b6c76583d942ca980edb684f15973907808156ca12f364dfcace8cb9b0e
     spec:
@@ -3749,10 +3749,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3769,7 +3769,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/password: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
     spec:
@@ -3838,8 +3838,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
   name: mail-postino-store
   namespace: post
 spec:
@@ -3867,7 +3867,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
     spec:
       affinity:
@@ -4181,10 +4181,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -4196,7 +4196,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
     spec:
       restartPolicy: OnFailure
@@ -4280,10 +4280,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   activeDeadlineSeconds: 600
   template:
@@ -4294,7 +4294,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         team: mail
     spec:
       restartPolicy: Never
@@ -4346,10 +4346,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   schedule: "17 2 * * *"
   timeZone: Europe/Vienna
@@ -4373,7 +4373,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: postino
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.3.0
+            app.kubernetes.io/version: 0.4.0
             team: mail
         spec:
           restartPolicy: Never
@@ -4468,10 +4468,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     example.org/owner: mail
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
@@ -4529,10 +4529,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-tls
   issuerRef:
@@ -4569,10 +4569,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -4601,10 +4601,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -4633,10 +4633,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -4665,10 +4665,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -4697,10 +4697,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -4729,10 +4729,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -4763,8 +4763,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
     release: prometheus
 spec:
   selector:
@@ -4795,8 +4795,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
     release: prometheus
 spec:
   groups:
@@ -5404,10 +5404,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   scaleTargetRef:
     name: mail-postino-routing
@@ -5444,10 +5444,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   scaleTargetRef:
     name: mail-postino-queue
@@ -5484,10 +5484,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   scaleTargetRef:
     name: mail-postino-ingress
@@ -5530,10 +5530,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   scaleTargetRef:
     name: mail-postino-access
@@ -5570,10 +5570,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5594,10 +5594,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5618,10 +5618,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5642,10 +5642,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5666,10 +5666,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5690,10 +5690,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5714,10 +5714,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5738,10 +5738,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5762,10 +5762,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -5786,10 +5786,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -5876,10 +5876,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

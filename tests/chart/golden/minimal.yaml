@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -106,10 +106,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -193,10 +193,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -252,10 +252,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -324,10 +324,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -411,10 +411,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -503,10 +503,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -607,10 +607,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -630,10 +630,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -655,10 +655,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -680,10 +680,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -705,10 +705,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -730,10 +730,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -747,10 +747,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1052,10 +1052,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1265,10 +1265,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1291,10 +1291,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   selector:
@@ -1316,10 +1316,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -1341,8 +1341,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1371,8 +1371,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1401,8 +1401,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1428,8 +1428,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1458,8 +1458,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1478,7 +1478,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: fda4dae67a46f8e57c484e1473eb6cec83df80850324d0c409ac79813f253663
     spec:
@@ -1518,7 +1518,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1604,8 +1604,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1624,7 +1624,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 24bf7fcd9a59d0457e3ae07aaa4b2753f5b733ffde8f9c8e824ef818062544f7
     spec:
@@ -1664,7 +1664,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1750,8 +1750,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1770,7 +1770,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 916909253298d33008a7c19860f37e42b8af63262a338dceb557390e3fc65254
     spec:
@@ -1810,7 +1810,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1891,8 +1891,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1911,7 +1911,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: bfa56370d93bb5c333a160740a7bd878af93ec7218ff1d0e1552148e02c7ab03
     spec:
@@ -1951,7 +1951,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2033,8 +2033,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   serviceName: mail-postino-store
   replicas: 3
@@ -2063,7 +2063,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 9d8f2c68c4afa65c2f59c7b2b98205782948e6f73c13779dfabfdf240490cd52
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
@@ -2104,7 +2104,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2349,10 +2349,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2364,7 +2364,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-postino
@@ -2380,7 +2380,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cluster-init
-          image: "localhost/postino:0.3.0"
+          image: "localhost/postino:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/cluster-init.sh]
           securityContext:
@@ -2438,10 +2438,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-authority
   issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
@@ -2467,10 +2467,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -2499,10 +2499,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -2531,10 +2531,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -2563,10 +2563,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -2595,10 +2595,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -2627,10 +2627,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -2660,10 +2660,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selfSigned: {}
 ---
@@ -2678,10 +2678,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   ca:
     secretName: mail-postino-grpc-authority
@@ -2697,10 +2697,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2721,7 +2721,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.3.0"
+      image: "localhost/postino:0.4.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -2778,10 +2778,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2803,7 +2803,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.3.0"
+      image: "localhost/postino:0.4.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash

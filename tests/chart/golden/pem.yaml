@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -102,10 +102,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -143,10 +143,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -212,10 +212,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -253,10 +253,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -321,10 +321,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -404,10 +404,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -492,10 +492,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -597,10 +597,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -620,10 +620,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -645,10 +645,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -670,10 +670,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -695,10 +695,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -720,10 +720,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -737,10 +737,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 type: kubernetes.io/tls
 stringData:
   tls.crt: |
@@ -763,10 +763,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1075,10 +1075,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1288,10 +1288,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1314,10 +1314,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   clusterIP: None
   selector:
@@ -1339,10 +1339,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: mta
@@ -1364,8 +1364,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: NodePort
   externalTrafficPolicy: Cluster
@@ -1394,8 +1394,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1421,8 +1421,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1449,8 +1449,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1481,8 +1481,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1501,7 +1501,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: e76ab26547a5e48b1fd3373746696ec92a4e2b02b7823a512db5e30ebc7c6898
     spec:
@@ -1627,8 +1627,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   strategy:
     type: RollingUpdate
@@ -1646,7 +1646,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 095e831dd37ab442e81d452cd3aa3ab6deabde9eba2da7e21470cee381a18ff5
     spec:
@@ -1772,8 +1772,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1792,7 +1792,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: d639444f50ec2a525cd3156d3474c2eb685d12b2030bc4f4ac0a072988ffc24c
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -1921,8 +1921,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   replicas: 2
   strategy:
@@ -1941,7 +1941,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: 64593faa0b80a3e9d60d94b4be7d9fa021e6abdd8613e0d06dc3f4e05bff2e03
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -2069,10 +2069,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     # So that KEDA takes a ScaledObject in its place: Helm makes that one before it removes this one.
     validations.keda.sh/hpa-ownership: "false"
@@ -2117,8 +2117,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: postino-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: postino-0.4.0
 spec:
   serviceName: mail-mta-store
   replicas: 3
@@ -2147,7 +2147,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
       annotations:
         checksum/config: a319f8225d580e1946c6320e73c30503b29435d5b383f3f45dadf81335d26691
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
@@ -2433,10 +2433,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2448,7 +2448,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-mta
@@ -2529,10 +2529,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -2555,7 +2555,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: mta
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.3.0
+            app.kubernetes.io/version: 0.4.0
         spec:
           restartPolicy: Never
           serviceAccountName: mail-mta
@@ -2640,10 +2640,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2721,10 +2721,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.3.0
+    helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
