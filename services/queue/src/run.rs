@@ -4,10 +4,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
-use postino_client::{Channels, QueueClient, StoreClient, Tracker};
+use postino_client::{Channels, QueueClient, Tracker};
 use postino_config::SettingError;
-use postino_config::outbound::OutboundConfig;
-use postino_config::smart_host::OutboundSection;
 use postino_learning::Trainer;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
 use postino_proto::spam;
@@ -18,12 +16,13 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::backlog::Backlog;
-use crate::config::{QueueConfig, QueueSection};
+use crate::config::QueueConfig;
 use crate::dkim::{Keyring, Signer};
 use crate::leases::{Leases, Work};
 use crate::local::Local;
 use crate::metrics::Metrics;
 use crate::notify::Notifier;
+use crate::options::QueueOptions;
 use crate::peers::{Identity, Peers, announce, leave};
 use crate::ports::{Routing, Store};
 use crate::remote::{OldRouting, Remote, SessionSettings, check_passwords};
@@ -70,94 +69,32 @@ pub struct DeliveryQueue {
     desk: Arc<Desk>,
     view: watch::Sender<Peers>,
     metrics: Metrics,
-    trainer: Option<Trainer>,
+    pub(crate) trainer: Option<Trainer>,
 }
 
 /// How long a process that stops tries to tell its peers.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 impl DeliveryQueue {
-    /// Puts the queue together. `hostname` is what we call ourselves in EHLO and notifications;
-    /// `endpoint` is where other queue processes reach this one's gRPC, empty if there are none.
-    pub fn new(
-        config: QueueConfig,
-        hostname: Domain,
-        endpoint: String,
+    /// Puts the queue together. Fails if a setting is invalid, or a CA file cannot be read.
+    pub fn build(
+        options: QueueOptions,
         clients: Clients,
         registry: &Registry,
     ) -> Result<Self, QueueError> {
-        let outbound = OutboundConfig::default();
-        Self::with_outbound(
-            config,
-            &outbound,
-            usize::MAX,
-            hostname,
-            endpoint,
-            clients,
-            registry,
-        )
-    }
-
-    /// Like [`new`](Self::new), with the smart hosts and CAs of `outbound`. `recipients_limit` is the
-    /// store's limit on the recipients of one message.
-    pub fn with_outbound(
-        config: QueueConfig,
-        outbound: &OutboundConfig,
-        recipients_limit: usize,
-        hostname: Domain,
-        endpoint: String,
-        clients: Clients,
-        registry: &Registry,
-    ) -> Result<Self, QueueError> {
-        let outbound = OutboundSection::from(outbound.clone());
-        Self::with_outbound_section(
-            config,
-            &outbound,
-            recipients_limit,
-            hostname,
-            endpoint,
-            clients,
-            registry,
-        )
-    }
-
-    /// Like [`with_outbound`](Self::with_outbound), with the options of the smart hosts.
-    pub fn with_outbound_section(
-        config: QueueConfig,
-        outbound: &OutboundSection,
-        recipients_limit: usize,
-        hostname: Domain,
-        endpoint: String,
-        clients: Clients,
-        registry: &Registry,
-    ) -> Result<Self, QueueError> {
-        Self::with_sections(
-            &config.into(),
+        let QueueOptions {
+            queue: section,
             outbound,
             recipients_limit,
             hostname,
             endpoint,
-            clients,
-            registry,
-        )
-    }
-
-    /// Like [`with_outbound_section`](Self::with_outbound_section), with the proxies of source pools.
-    #[doc(hidden)]
-    pub fn with_sections(
-        section: &QueueSection,
-        outbound: &OutboundSection,
-        recipients_limit: usize,
-        hostname: Domain,
-        endpoint: String,
-        clients: Clients,
-        registry: &Registry,
-    ) -> Result<Self, QueueError> {
+            spam_store,
+        } = options;
         section.check()?;
-        let config = QueueConfig::clone(section);
+        let config = QueueConfig::clone(&section);
         let tls =
             ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
-        let smart_hosts = Configured::all(outbound, &tls)?;
+        let smart_hosts = Configured::all(&outbound, &tls)?;
         check_passwords(&smart_hosts);
         let identity = Identity {
             instance: instance(&hostname).into(),
@@ -184,7 +121,7 @@ impl DeliveryQueue {
                 waiting: config.remote.site_waiting,
                 idle: config.remote.idle.get(),
             })),
-            shaping: Shaping::new(section)?,
+            shaping: Shaping::new(&section)?,
             peers: view.subscribe(),
             queue: QueueClient::new(clients.channels.clone()),
             session: SessionSettings::new(&config.remote, &hostname, tls)?,
@@ -232,15 +169,8 @@ impl DeliveryQueue {
             desk,
             view,
             metrics,
-            trainer: None,
+            trainer: spam_store.map(Trainer::new),
         })
-    }
-
-    /// Trains the spam filter while this process holds the lease of the shard with the samples.
-    #[must_use]
-    pub fn with_spam_trainer(self, store: StoreClient) -> Self {
-        let trainer = Some(Trainer::new(store));
-        Self { trainer, ..self }
     }
 
     /// Lets `reporter` count this queue's sessions, if it sends TLS reports.

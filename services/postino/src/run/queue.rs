@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use postino_queue::{Clients, DeliveryQueue, Reporter, Webhook};
+use postino_queue::{Clients, DeliveryQueue, QueueOptions, Reporter, Webhook};
 
 use super::grpc::Grpc;
 use super::process::Process;
@@ -15,17 +15,13 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         routing: Arc::new(process.routing.clone()),
         channels: process.channels.clone(),
     };
-    let queue = DeliveryQueue::with_sections(
-        &process.config.queue,
-        &process.config.outbound,
-        process.config.store.recipients_limit as usize,
-        process.hostname.clone(),
-        process.endpoint.clone().unwrap_or_default(),
-        clients,
-        &process.registry,
-    )?;
+    let mut options = QueueOptions::new(process.config.queue.clone(), process.hostname.clone());
+    options.outbound = process.config.outbound.clone();
+    options.recipients_limit = process.config.store.recipients_limit as usize;
+    options.endpoint = process.endpoint.clone().unwrap_or_default();
+    options.spam_store = Some(process.store.clone());
+    let queue = DeliveryQueue::build(options, clients, &process.registry)?;
     grpc.add(queue.service().server(process.channels.max_message()));
-    let queue = queue.with_spam_trainer(process.store.clone());
     grpc.add(
         queue
             .service()
