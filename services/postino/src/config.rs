@@ -97,7 +97,7 @@ impl Config {
     /// The same for `dev`, where the relay and LMTP listeners serve loopback unless the settings name
     /// other networks.
     pub(crate) fn load_for_dev(arguments: &RunArgs) -> Result<Self> {
-        let mut config = layered(arguments.config.as_deref(), &arguments.set)?;
+        let mut config = layered_on(dev_layers()?, arguments.config.as_deref(), &arguments.set)?;
         config.take_flags(arguments);
         let IngressConfig { relay, lmtp, .. } = &mut config.ingress;
         for networks in [&mut relay.networks, &mut lmtp.networks] {
@@ -111,9 +111,6 @@ impl Config {
         relay.check()?;
         lmtp.check()?;
         config.web.console.get_or_insert(true);
-        if config.telemetry.log == TelemetryConfig::default().log {
-            config.telemetry.log += DEV_QUIET;
-        }
         config.check()?;
         Ok(config)
     }
@@ -245,8 +242,17 @@ fn layers() -> Layers {
     })
 }
 
+/// The defaults of `dev`.
+fn dev_layers() -> Result<Layers> {
+    let log = TelemetryConfig::default().log + DEV_QUIET;
+    Ok(layers().text("postino dev", &format!("telemetry.log = {log:?}"))?)
+}
+
 fn layered(file: Option<&Path>, set: &[String]) -> Result<Config> {
-    let mut layers = layers();
+    layered_on(layers(), file, set)
+}
+
+fn layered_on(mut layers: Layers, file: Option<&Path>, set: &[String]) -> Result<Config> {
     if let Some(file) = file {
         layers = layers.file(file)?;
     }
@@ -254,7 +260,9 @@ fn layered(file: Option<&Path>, set: &[String]) -> Result<Config> {
     for assignment in set {
         layers = layers.set(assignment)?;
     }
-    Ok(layers.build()?)
+    let mut config: Config = layers.build()?;
+    config.queue.fit_default_lease(config.store.lease_limit);
+    Ok(config)
 }
 
 /// The settings in the environment. They must be text; what other programs keep there need not be.
@@ -336,6 +344,31 @@ mod tests {
     #[test]
     fn the_defaults_are_good() -> Result<()> {
         Config::default().check()
+    }
+
+    #[test]
+    fn an_explicit_log_filter_applies_in_dev() -> Result<()> {
+        assert!(layered_on(dev_layers()?, None, &[])?.has_dev_log_filter());
+        let log = TelemetryConfig::default().log;
+        let config = layered_on(dev_layers()?, None, &[format!("telemetry.log={log}")])?;
+        assert_eq!(config.telemetry.log, log);
+        Ok(())
+    }
+
+    #[test]
+    fn only_an_omitted_lease_ttl_depends_on_other_settings() -> Result<()> {
+        for (assignment, seconds) in [
+            ("queue.lease_ttl=7s", 7),
+            ("store.lease_limit=10s", 10),
+            ("store.lease_limit=8s", 7),
+        ] {
+            let config = check(
+                None,
+                &["queue.lease_margin=3s", assignment].map(String::from),
+            )?;
+            assert_eq!(config.queue.terms().ttl.as_secs(), seconds, "{assignment}");
+        }
+        Ok(())
     }
 
     #[test]

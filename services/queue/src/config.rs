@@ -35,13 +35,15 @@ pub struct QueueConfig {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delay_notice: Option<Duration>,
 
-    /// How long a shard lease lasts without renewal; at most `store.lease_limit`.
+    /// How long a shard lease lasts without renewal; at most `store.lease_limit`. The default is 10 s if
+    /// `lease_margin` is above 2 s.
     pub lease_ttl: Duration,
     /// How long before a lease expires its holder stops work.
     pub lease_margin: Duration,
     /// How often a queue process sends a heartbeat and looks for shards to process.
     pub announce_interval: Duration,
-    /// How long a process counts as alive after a heartbeat.
+    /// How long a process counts as alive after a heartbeat. The default is 8 s if `announce_interval` is
+    /// above 2 s.
     pub announce_ttl: Duration,
 
     /// Time for running deliveries to finish when a shard passes to another process.
@@ -209,6 +211,10 @@ pub enum Starttls {
 
 const LEASE_TTL: Duration = Duration::secs(7);
 const ANNOUNCE_TTL: Duration = Duration::secs(5);
+/// The defaults of 0.2.0, for which a margin or an interval above [`SHORT`] was chosen.
+const LONG_LEASE_TTL: Duration = Duration::secs(10);
+const LONG_ANNOUNCE_TTL: Duration = Duration::secs(8);
+const SHORT: Duration = Duration::secs(2);
 
 impl Default for QueueConfig {
     fn default() -> Self {
@@ -347,18 +353,19 @@ impl QueueConfig {
         }
     }
 
-    /// A long `lease_margin` keeps the default of 0.2.0, for which it was chosen.
+    /// `lease_ttl`, unless it has the default value and the margin leaves nothing of it. Earlier releases
+    /// accepted that, and used the longer default.
     fn effective_lease_ttl(&self) -> Duration {
-        match self.lease_ttl == LEASE_TTL && self.lease_margin > Duration::secs(2) {
-            true => Duration::secs(10),
+        match self.lease_ttl == LEASE_TTL && self.lease_margin >= LEASE_TTL {
+            true => LONG_LEASE_TTL,
             false => self.lease_ttl,
         }
     }
 
-    /// The same for a long `announce_interval`.
+    /// The same for `announce_ttl` and `announce_interval`.
     pub(crate) fn effective_announce_ttl(&self) -> Duration {
-        match self.announce_ttl == ANNOUNCE_TTL && self.announce_interval > Duration::secs(2) {
-            true => Duration::secs(8),
+        match self.announce_ttl == ANNOUNCE_TTL && self.announce_interval >= ANNOUNCE_TTL {
+            true => LONG_ANNOUNCE_TTL,
             false => self.announce_ttl,
         }
     }
@@ -445,6 +452,29 @@ mod tests {
             ..QueueConfig::default()
         };
         assert!(config.check().is_err());
+    }
+
+    /// An explicit 7 s or 5 s was taken for the default, and replaced.
+    #[test]
+    fn an_explicit_ttl_applies_and_an_omitted_one_suits_its_margin() {
+        for (text, lease_s, announce_s) in [
+            ("", 7, 5),
+            ("lease_margin = '2s'\nannounce_interval = '2s'", 7, 5),
+            ("lease_margin = '3s'", 10, 5),
+            ("lease_margin = '3s'\nlease_ttl = '7s'", 7, 5),
+            ("lease_margin = '3s'\nlease_ttl = '20s'", 20, 5),
+            ("announce_interval = '3s'", 7, 8),
+            ("announce_interval = '3s'\nannounce_ttl = '5s'", 7, 5),
+            // These values cannot apply, and 0.3.0 accepted them.
+            ("lease_margin = '7s'\nlease_ttl = '7s'", 10, 5),
+            ("announce_interval = '5s'\nannounce_ttl = '5s'", 7, 8),
+        ] {
+            let section: QueueSection = toml::from_str(text).expect(text);
+            assert_eq!(section.check(), Ok(()), "{text}");
+            let found = [section.terms().ttl, section.effective_announce_ttl().get()];
+            let found = found.map(|ttl| ttl.as_secs());
+            assert_eq!(found, [lease_s, announce_s], "{text}");
+        }
     }
 
     /// Four slow sites held up all mail.

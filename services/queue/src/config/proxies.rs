@@ -7,23 +7,25 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-use postino_config::{SettingError, read_table};
+use postino_config::{Duration, SettingError, read_table};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use toml::{Table, Value};
 
-use super::QueueConfig;
+use super::{LEASE_TTL, LONG_ANNOUNCE_TTL, LONG_LEASE_TTL, QueueConfig, SHORT};
 use crate::shaping::Shaping;
 
 /// The keys of [`ProxyConfig`].
 const KEYS: [&str; 3] = ["proxy", "username", "password_file"];
 
-/// Section `[queue]` with all keys of its sources.
+/// Section `[queue]` with all keys of its sources, and the defaults that depend on other settings.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct QueueSection {
     config: QueueConfig,
     /// By pool name and the index of the source.
     proxies: BTreeMap<(String, usize), ProxyConfig>,
+    /// `lease_ttl` was omitted, and has its longer default.
+    has_long_lease: bool,
 }
 
 /// The proxy that has a source's address.
@@ -42,6 +44,13 @@ impl QueueSection {
         Shaping::new(self).map(drop)
     }
 
+    /// Keeps the shorter default of `lease_ttl` if the store would not grant the longer one.
+    pub fn fit_default_lease(&mut self, lease_limit: Duration) {
+        if self.has_long_lease && lease_limit < LONG_LEASE_TTL {
+            (self.config.lease_ttl, self.has_long_lease) = (LEASE_TTL, false);
+        }
+    }
+
     /// The password files of the proxies, each with the name of its pool.
     pub fn password_files(&self) -> impl Iterator<Item = (&str, &Path)> {
         let proxies = self.proxies.iter();
@@ -55,8 +64,11 @@ impl QueueSection {
 
 impl From<QueueConfig> for QueueSection {
     fn from(config: QueueConfig) -> Self {
-        let proxies = BTreeMap::new();
-        Self { config, proxies }
+        Self {
+            config,
+            proxies: BTreeMap::new(),
+            has_long_lease: false,
+        }
     }
 }
 
@@ -92,8 +104,21 @@ impl<'de> Deserialize<'de> for QueueSection {
                 proxies.insert(place, read_table::<_, D::Error>(own)?);
             }
         }
-        let config = read_table::<_, D::Error>(section)?;
-        Ok(Self { config, proxies })
+        let [omits_lease, omits_announce] =
+            ["lease_ttl", "announce_ttl"].map(|key| !section.contains_key(key));
+        let mut config: QueueConfig = read_table::<_, D::Error>(section)?;
+        let has_long_lease = omits_lease && config.lease_margin > SHORT;
+        if has_long_lease {
+            config.lease_ttl = LONG_LEASE_TTL;
+        }
+        if omits_announce && config.announce_interval > SHORT {
+            config.announce_ttl = LONG_ANNOUNCE_TTL;
+        }
+        Ok(Self {
+            config,
+            proxies,
+            has_long_lease,
+        })
     }
 }
 
