@@ -129,9 +129,6 @@ impl RuleMatch {
     /// The rule's name, after its domain and a slash unless it is global.
     #[doc(hidden)]
     pub fn full_name(&self) -> String {
-        match self.domain.is_empty() {
-            true => self.name.clone(),
-            false => format!("{}/{}", self.domain, self.name),
-        }
+        crate::rules::label(&self.domain, &self.name)
     }
 }

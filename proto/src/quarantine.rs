@@ -60,10 +60,9 @@ impl QuarantineState {
     /// else the reason.
     #[doc(hidden)]
     pub fn cause(&self) -> String {
-        match (self.rule.as_str(), self.rule_domain.as_str()) {
-            ("", _) => self.reason.clone(),
-            (rule, "") => rule.to_owned(),
-            (rule, domain) => format!("{domain}/{rule}"),
+        match self.rule.is_empty() {
+            true => self.reason.clone(),
+            false => crate::rules::label(&self.rule_domain, &self.rule),
         }
     }
 }

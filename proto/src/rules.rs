@@ -55,14 +55,19 @@ impl RuleAddress {
     }
 }
 
+/// See [`Rule::label`].
+pub(crate) fn label(domain: &str, name: &str) -> String {
+    match domain.is_empty() {
+        true => name.to_owned(),
+        false => format!("{domain}/{name}"),
+    }
+}
+
 impl Rule {
     /// `NAME` for a global rule, and `DOMAIN/NAME` for a domain's.
     #[doc(hidden)]
     pub fn label(&self) -> String {
-        match self.domain.is_empty() {
-            true => self.name.clone(),
-            false => format!("{}/{}", self.domain, self.name),
-        }
+        label(&self.domain, &self.name)
     }
 
     /// All addresses of its conditions and actions.

@@ -40,16 +40,6 @@ pub fn is_outside(mark: &str) -> bool {
     mark.split_ascii_whitespace().next() == Some(OUTSIDE)
 }
 
-/// Whether a reply to `RCPT` says that the recipient does not exist (RFC 3463 section 3). A refusal of the
-/// client or the sender, or a full mailbox, does not. `status` is the enhanced status code, if there is one.
-pub fn means_unknown(code: u16, status: &str) -> bool {
-    let is_about_other = ["5.3.", "5.5.", "5.7."]
-        .iter()
-        .any(|s| status.starts_with(s))
-        || ["5.1.7", "5.1.8", "5.2.2"].contains(&status);
-    matches!(code, 550 | 551 | 553) && !is_about_other
-}
-
 impl Handover {
     /// Whether the message went to the old server for the address that has this token.
     #[doc(hidden)]

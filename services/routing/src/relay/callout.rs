@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
 use postino_proto::routing::v1::{Hop, Host, Route, TlsLevel};
-use postino_proto::split::means_unknown;
 use postino_smtp::client::Capabilities;
 use postino_smtp::{ReplyError, ReplyParser};
 use postino_types::{EmailAddress, Reply};
@@ -161,6 +160,16 @@ fn finding(reply: &Reply) -> Finding {
         code if means_unknown(code, &status.unwrap_or_default()) => Finding::Unknown,
         _ => Finding::Deferred,
     }
+}
+
+/// Whether a reply to `RCPT` says that the recipient does not exist (RFC 3463 section 3). A refusal of the
+/// client or the sender, or a full mailbox, does not. `status` is the enhanced status code, if there is one.
+fn means_unknown(code: u16, status: &str) -> bool {
+    let is_about_other = ["5.3.", "5.5.", "5.7."]
+        .iter()
+        .any(|s| status.starts_with(s))
+        || ["5.1.7", "5.1.8", "5.2.2"].contains(&status);
+    matches!(code, 550 | 551 | 553) && !is_about_other
 }
 
 #[cfg(test)]
