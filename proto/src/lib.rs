@@ -17,6 +17,7 @@ mod email;
 pub mod fault;
 mod flow;
 pub mod groups;
+mod legacy;
 pub mod login;
 mod options;
 pub mod packed;
@@ -43,6 +44,8 @@ mod unary;
 
 pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};
+#[doc(hidden)]
+pub use legacy::{NOT_RELEASED, QUARANTINE_DELETED};
 #[doc(hidden)]
 pub use reason::Reason;
 pub use records::record_shard;
@@ -95,16 +98,9 @@ pub const ACME_RENEWAL: &str = "renewal";
 /// `RecipientState::next_attempt_ms` of a recipient that is held or suspended.
 pub const NEVER_MS: u64 = u64::MAX;
 
-/// The reply in the delivery history of a scheduled message that its sender has canceled.
+/// The reply in the delivery history of a scheduled message that its sender has canceled. Stored rows are
+/// recognised by it, so it never changes.
 pub const CANCELED_BY_SENDER: &str = "canceled by the sender";
-
-/// Starts the `last_reply` of a scheduled message that its sender may no longer send. The reason follows.
-#[doc(hidden)]
-pub const NOT_RELEASED: &str = "the scheduled message was not sent: ";
-
-/// The `last_reply` of a recipient that is bounced from the quarantine.
-#[doc(hidden)]
-pub const QUARANTINE_DELETED: &str = "the message was held for review, and was not released";
 
 /// The upper bounds of the age classes in `DestinationCount::by_age`, in minutes. The last class has none.
 pub const QUEUE_AGE_MINUTES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];

@@ -2,14 +2,10 @@
 
 use prost::Message;
 
+use crate::legacy::MAIL_ONLY;
 use crate::store::v1::{PastHolder, PastHolders, Record};
 
 impl PastHolders {
-    /// How a warning in `ExternalOutcome` ends if an alias's new holder does not get the targets that led there.
-    /// Only the call that sets the alias has it.
-    #[doc(hidden)]
-    pub const GONE_WARNING: &str = "set it again where it should pass on";
-
     /// The key of the record for a folded address, or for "@domain".
     #[doc(hidden)]
     pub fn key(address: &str) -> String {
@@ -27,7 +23,7 @@ impl PastHolders {
     #[doc(hidden)]
     pub fn at(self, time_ms: u64) -> Option<PastHolder> {
         let mut holders = self.holders.into_iter();
-        holders.find(|it| it.until_ms >= time_ms && !it.alias_of.starts_with('@'))
+        holders.find(|it| it.until_ms >= time_ms && it.mail_only().is_none())
     }
 
     /// Whom mail to the address was meant for at a time, if the address has passed on since: the account or
@@ -42,21 +38,20 @@ impl PastHolders {
 
 impl PastHolder {
     /// An entry that counts for mail, but not for meetings. `last_account` is 0 unless the address was a
-    /// working alias, whose role may pass to the personal accounts up to that id. It is stored in `alias_of`,
-    /// after an "@".
+    /// working alias, whose role may pass to the personal accounts up to that id.
     #[doc(hidden)]
     pub fn of_mail(until_ms: u64, principal: u64, last_account: u64) -> Self {
         Self {
             until_ms,
             principal,
-            alias_of: format!("@{last_account}"),
+            alias_of: format!("{MAIL_ONLY}{last_account}"),
+            mail_last_account: Some(last_account),
         }
     }
 
     /// See [`Self::of_mail`].
     #[doc(hidden)]
     pub fn last_account(&self) -> u64 {
-        let number = self.alias_of.strip_prefix('@');
-        number.and_then(|it| it.parse().ok()).unwrap_or(0)
+        self.mail_only().unwrap_or(0)
     }
 }

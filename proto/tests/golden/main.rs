@@ -1,6 +1,7 @@
 //! Golden bytes of what the store keeps of a letter without looking into it: a later version reads
 //! what an earlier one wrote. The bytes are another implementation's.
 
+mod legacy;
 mod policy;
 
 use data_encoding::HEXLOWER;

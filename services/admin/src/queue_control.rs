@@ -33,14 +33,15 @@ pub struct Selection {
 
 impl Selection {
     pub(super) fn is_empty(&self) -> bool {
-        self.queue_ids.is_empty() && self.filter() == QueueFilter::default()
+        self.queue_ids.is_empty() && !self.all && self.conditions.filter() == QueueFilter::default()
     }
 
-    fn filter(&self) -> QueueFilter {
-        let mut filter = self.conditions.filter();
-        // The store refuses a filter without a condition.
-        filter.older_than_ms = filter.older_than_ms.max(u64::from(self.all));
-        filter
+    /// A request without the queue ids.
+    fn request(&self) -> ControlMessagesRequest {
+        match self.all {
+            true => ControlMessagesRequest::for_all(),
+            false => ControlMessagesRequest::for_filter(self.conditions.filter()),
+        }
     }
 }
 
@@ -159,9 +160,8 @@ pub(super) async fn apply(
         let call = async |after_queue_id| {
             let request = ControlMessagesRequest {
                 queue_ids: queue_ids.to_vec(),
-                filter: Some(selection.filter()),
-                next_hop: String::new(),
                 after_queue_id,
+                ..selection.request()
             };
             control.call(admin, request).await
         };

@@ -18,6 +18,7 @@
 pub mod agenda;
 pub mod asked;
 mod backlog;
+mod cancelled;
 mod clients;
 mod config;
 mod derived;

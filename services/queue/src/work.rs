@@ -16,6 +16,7 @@ use tracing::{Instrument, Span};
 
 use crate::asked::Asked;
 use crate::backlog::Backlog;
+use crate::cancelled;
 use crate::derived::Parent;
 use crate::group::{Group, GroupEnd, groups, later, recipient};
 use crate::journal;
@@ -249,19 +250,10 @@ impl Desk {
                 refused(recipients, &reply)
             }
             Group::Cancelled { recipients } => {
-                let mut replies = job.letter.recipients.iter().map(|it| &it.last_reply);
-                let is_reason = |reply: &&String| {
-                    reply.starts_with(postino_proto::NOT_RELEASED)
-                        || reply.as_str() == postino_proto::QUARANTINE_DELETED
-                };
-                let reply = match replies.find(is_reason) {
-                    Some(why) => Reply::new(550, EnhancedStatus::permanent(7, 1), why.clone()),
-                    None => {
-                        let why = "an operator has cancelled the delivery";
-                        Reply::new(554, EnhancedStatus::permanent(0, 0), why)
-                    }
-                };
-                refused(recipients, &reply)
+                let results = recipients
+                    .iter()
+                    .map(|&one| cancelled::result(job.letter, one));
+                GroupEnd::results(results.collect())
             }
         }
     }

@@ -62,6 +62,11 @@ async fn a_restore_holds_its_queue_and_pauses_erasure() -> Result<()> {
         let cluster = builder.start().await?;
         submit(&cluster).await?;
         until_held(&cluster, QUEUED + new_is_held).await?;
+        // The shortest age was taken for `--all`, and ended the hold of a whole shard.
+        if new_is_held > 0 {
+            done(&cluster, "queue release --older-than 1ms").await?;
+            until_held(&cluster, QUEUED + new_is_held).await?;
+        }
         let released = done(&cluster, "queue release --all --json").await?;
         let released: Value = serde_json::from_str(&released)?;
         assert_eq!(released["messages"], QUEUED + new_is_held);

@@ -16,7 +16,7 @@ use std::collections::HashMap;
 use postino_client::StoreClient;
 use postino_proto::admin::v1::{SyncDirectoryRequest, SyncReport};
 use postino_proto::store::v1::{
-    ExternalEntry, ExternalKind, ListExternalRequest, PastHolders, PutExternalRequest, RecordKind,
+    ExternalEntry, ExternalKind, ListExternalRequest, PutExternalRequest, RecordKind,
     UnlinkExternalRequest,
 };
 
@@ -229,9 +229,9 @@ impl Run<'_> {
                     self.report.outcome(kind, &entry, &old_address, &outcome);
                 }
                 // A second attempt would not repeat these.
-                let warnings = outcome.warnings.into_iter();
+                let warnings = outcome.warnings.iter().cloned();
                 let (gone, mut problems): (Vec<String>, Vec<String>) =
-                    warnings.partition(|it| it.ends_with(PastHolders::GONE_WARNING));
+                    warnings.partition(|it| outcome.is_unrepeated(it));
                 for warning in gone {
                     self.report.problem(&entry.address, &warning);
                 }

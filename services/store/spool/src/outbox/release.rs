@@ -3,7 +3,6 @@
 //! A message that fails the check is bounced, as by `postino queue remove --bounce`. Accounts are found by
 //! their ids, so neither the message nor its DSN belongs to a later holder of an address.
 
-use postino_proto::NOT_RELEASED;
 use postino_proto::mail::v1::{AuthorGrant, Envelope};
 use postino_proto::store::v1::{AccountState, Letter, ShareOwner};
 use tonic::Status;
@@ -72,7 +71,7 @@ impl SpoolService {
         if let Some(refusal) = self.refusal(envelope).await? {
             envelope.reverse_path = refusal.notified;
             for state in states.iter_mut().filter(|it| it.cancelled) {
-                state.last_reply = format!("{NOT_RELEASED}{}", refusal.reason);
+                state.set_sender_refused(refusal.reason);
             }
         }
         Ok(())

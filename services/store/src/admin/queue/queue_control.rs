@@ -6,8 +6,8 @@ use postino_client::NAMED_LETTERS;
 use postino_clock::now_ms;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::{
-    ControlMessagesRequest, ControlMessagesResponse, QueueFilter, SurveyQueueRequest,
-    SurveyQueueResponse, SuspendDeliveryResponse, SuspensionRequest,
+    ControlMessagesRequest, ControlMessagesResponse, SurveyQueueRequest, SurveyQueueResponse,
+    SuspendDeliveryResponse, SuspensionRequest,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -186,24 +186,26 @@ async fn control(
         let why = format!("{:?}: {why}", request.next_hop);
         return Err(Status::invalid_argument(why));
     }
-    // The filter that stands for `--all`.
-    let all = QueueFilter {
-        older_than_ms: 1,
-        ..QueueFilter::default()
-    };
+    let is_all = request.selects_all();
+    if request.all && !is_all {
+        return Err(Status::invalid_argument(
+            "all excludes queue ids and a filter",
+        ));
+    }
     let control = Control {
         context,
         action,
-        is_release_of_all: action == ControlAction::Release && request.filter == Some(all),
+        is_release_of_all: action == ControlAction::Release && is_all,
         next_hop: request.next_hop,
-        filter: LetterFilter::at(request.filter, now_ms())?,
+        filter: LetterFilter::at(request.filter.filter(|_| !is_all), now_ms())?,
     };
-    let changed = match (request.queue_ids.is_empty(), control.filter.is_empty()) {
-        (false, true) => control.named(&request.queue_ids).await?,
-        (true, false) if control.is_release_of_all => {
+    let has_selection = is_all || !control.filter.is_empty();
+    let changed = match (request.queue_ids.is_empty(), has_selection) {
+        (false, false) => control.named(&request.queue_ids).await?,
+        (true, true) if control.is_release_of_all => {
             control.release_all(&request.after_queue_id).await?
         }
-        (true, false) => control.page(&request.after_queue_id).await?,
+        (true, true) => control.page(&request.after_queue_id).await?,
         _ => {
             return Err(Status::invalid_argument(
                 "give either queue ids or a filter",

@@ -16,7 +16,7 @@ pub(super) fn note(commit: &mut Commit<'_>, name: (&str, &str), principal: u64) 
     let holder = PastHolder {
         until_ms: commit.now_ms(),
         principal,
-        alias_of: String::new(),
+        ..PastHolder::default()
     };
     add(commit, name, holder)?;
     let holder = PastHolder::of_mail(commit.now_ms(), principal, 0);
@@ -80,6 +80,7 @@ pub(super) fn note_domain(commit: &mut Commit<'_>, domain: &str, target: &str) -
         until_ms: commit.now_ms(),
         principal: 0,
         alias_of: target.to_owned(),
+        mail_last_account: None,
     };
     add(commit, (domain, ""), holder)
 }
@@ -95,7 +96,7 @@ pub(super) fn before_claim(commit: &mut Commit<'_>, name: (&str, &str)) -> Outco
         let holder = PastHolder {
             until_ms: removal.removed_ms,
             principal,
-            alias_of: String::new(),
+            ..PastHolder::default()
         };
         add(commit, name, holder)?;
     }
@@ -106,9 +107,12 @@ pub(super) fn before_claim(commit: &mut Commit<'_>, name: (&str, &str)) -> Outco
     }
 }
 
-fn add(commit: &mut Commit<'_>, name: (&str, &str), holder: PastHolder) -> Outcome<()> {
+fn add(commit: &mut Commit<'_>, name: (&str, &str), mut holder: PastHolder) -> Outcome<()> {
     if commit.shard.level() < levels::DEPARTURES {
         return Ok(());
+    }
+    if commit.shard.level() < levels::TYPED_MARKERS {
+        holder.mail_last_account = None;
     }
     let key = PastHolders::key(&format!("{}@{}", name.1, name.0));
     let name = (RecordKind::Cluster, key.as_str());

@@ -5,8 +5,8 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    QuarantineChange, QuarantineCommand, QuarantineState, QuarantineStep, QuarantinedRecipients,
-    RecipientState, RecipientStatus, RemoveLettersAnswer,
+    CancelCause, QuarantineChange, QuarantineCommand, QuarantineState, QuarantineStep,
+    QuarantinedRecipients, RecipientState, RecipientStatus, RemoveLettersAnswer,
 };
 use postino_proto::{NEVER_MS, QUARANTINE_DELETED};
 use postino_store_db::{DbError, Family};
@@ -16,6 +16,7 @@ use super::commit::{Commit, Outcome};
 use super::settle::close_or_plan;
 use super::spool::{put_progress, queue_id};
 use super::{control, schedule, story};
+use crate::levels;
 use crate::model::quarantine::{self, QuarantineRow};
 use crate::model::spool::{self, ProgressRow};
 use crate::model::{Rows, fixed};
@@ -87,7 +88,7 @@ fn change_message(
     let (mut changed, mut removed) = (0, Vec::new());
     for state in &mut states {
         let is_named = message.recipients.binary_search(&state.recipient).is_ok();
-        if is_named && step(state, command, &id, commit.stamp_ms()) {
+        if is_named && step(state, command, &id, commit.stamp_ms(), commit.shard.level()) {
             changed += 1;
             let key = spool::recipient(space, &id, state.recipient);
             commit.put(Family::Spool, key, &*state);
@@ -125,6 +126,7 @@ fn step(
     command: &QuarantineCommand,
     id: &QueueId,
     now_ms: u64,
+    level: u32,
 ) -> bool {
     let expires_ms = state.quarantine.as_ref().map(|it| it.expires_ms);
     match (command.step(), expires_ms) {
@@ -133,9 +135,11 @@ fn step(
             return why.is_some_and(|why| enter(state, why, now_ms));
         }
         (QuarantineStep::Release, Some(_)) => release(state, id, now_ms),
-        (QuarantineStep::Delete, Some(_)) => delete(state, "deleted from the quarantine", now_ms),
+        (QuarantineStep::Delete, Some(_)) => {
+            delete(state, "deleted from the quarantine", now_ms, level)
+        }
         (QuarantineStep::Expire, Some(ms @ 1..)) if ms < command.time_ms => {
-            delete(state, "expired in the quarantine", now_ms);
+            delete(state, "expired in the quarantine", now_ms, level);
         }
         (QuarantineStep::Extend, Some(ms @ 1..)) if ms < command.time_ms => {
             if let Some(quarantine) = &mut state.quarantine {
@@ -158,13 +162,16 @@ fn release(state: &mut RecipientState, id: &QueueId, now_ms: u64) {
 }
 
 /// A bounce is left to the queue, which makes the DSN.
-fn delete(state: &mut RecipientState, reply: &str, now_ms: u64) {
+fn delete(state: &mut RecipientState, reply: &str, now_ms: u64, level: u32) {
     let is_bounced = state.quarantine.take().is_some_and(|it| it.bounce);
     control::clear(state);
     state.last_remote.clear();
     if is_bounced {
         (state.cancelled, state.next_attempt_ms) = (true, now_ms);
         state.last_reply = QUARANTINE_DELETED.to_owned();
+        if level >= levels::TYPED_MARKERS {
+            state.set_cancel_cause(CancelCause::QuarantineDeleted);
+        }
     } else {
         state.set_status(RecipientStatus::Removed);
         state.last_reply = reply.to_owned();

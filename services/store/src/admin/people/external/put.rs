@@ -5,7 +5,7 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
     AccountEntry, AccountProfile, AccountState, CreateAccountCommand, Credential,
     ExternalChange as Change, ExternalEntry, ExternalKind, ExternalLink, ExternalOutcome,
-    LinkExternalCommand, PastHolders, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
+    LinkExternalCommand, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
     RenameAccountCommand, RevokeAppPasswordCommand, SetAccountNameCommand, SetAliasCommand,
     SetDisabledCommand,
 };
@@ -195,15 +195,16 @@ impl Writer<'_> {
                 if count > 0 {
                     warnings.push(format!(
                         "alias {alias}: it has a new holder, so it stays a gone target of {count} \
-                         aliases or forwardings; {}",
-                        PastHolders::GONE_WARNING
+                         aliases or forwardings"
                     ));
                 }
             }
             Ok(warnings)
         });
         let warnings: Vec<String> = warnings.await?;
-        plan.outcome.warnings.extend(warnings);
+        for warning in &warnings {
+            plan.outcome.warn_of_gone_targets(warning);
+        }
         Ok(())
     }
 

@@ -137,6 +137,29 @@ fn expiry_removes_a_recipient_or_has_it_bounced() {
     assert_eq!((row(&bench), due(&bench)), (None, vec![START_MS]));
 }
 
+/// A replica of 0.3.0 writes the same row at level 10.
+#[test]
+fn the_cause_of_a_bounce_is_stored_from_level_11() {
+    use postino_proto::store::v1::{CancelCause, RecipientState, RecipientStatus};
+    for (level, cause) in [
+        (10, CancelCause::Unspecified),
+        (11, CancelCause::QuarantineDeleted),
+    ] {
+        let mut bench = quarantined(&[0], true, 0);
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+        assert_eq!(step(&mut bench, QuarantineStep::Delete, &[0], 0), 1);
+        let expected = RecipientState {
+            status: RecipientStatus::Pending.into(),
+            next_attempt_ms: START_MS,
+            last_reply: "the message was held for review, and was not released".into(),
+            cancelled: true,
+            cancel_cause: cause.into(),
+            ..RecipientState::default()
+        };
+        assert_eq!(states(&bench, 1)[0], expected);
+    }
+}
+
 #[test]
 fn a_scheduled_message_keeps_its_time_and_can_be_canceled() {
     let release_ms = START_MS + 60_000;

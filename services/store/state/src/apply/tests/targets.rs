@@ -353,6 +353,29 @@ fn mail_knows_the_past_holders_of_aliases_and_of_renamed_domains() {
     }
 }
 
+/// A replica of 0.3.0 writes the same entry at level 10. Its other processes read "@2" at any level.
+#[test]
+fn a_past_holder_of_mail_has_its_field_from_level_11() {
+    use postino_proto::store::v1::{PastHolders, RecordKind};
+    let past = |control: &Control| {
+        let name = (RecordKind::Cluster, "past-holders/sales@d");
+        let record = crate::model::records::find(&control.0.db, control.0.space, name, 0);
+        let holders = PastHolders::of(record.unwrap()).holders.into_iter();
+        let mut all =
+            Vec::from_iter(holders.map(|it| (it.principal, it.alias_of, it.mail_last_account)));
+        all.sort();
+        all
+    };
+    let mut control = Control::at(10);
+    control.all([alias("sales@d", "kim@d"), unalias("sales@d")]);
+    control.0.done(alias("sales@d", "hr@d"));
+    let old = (1, "@2".to_owned(), None);
+    assert_eq!(past(&control), std::slice::from_ref(&old));
+    control.raise(11);
+    control.0.done(unalias("sales@d"));
+    assert_eq!(past(&control), [old, (2, "@2".to_owned(), Some(2))]);
+}
+
 #[test]
 fn older_rows_migrate_in_pages_or_when_they_are_needed() {
     for is_paged in [true, false] {
