@@ -12,7 +12,8 @@ use tonic::Status;
 
 use super::pages;
 use super::target::{ANSWER, Target, patiently};
-use super::{AdminError, details, dkim, output};
+use crate::domain::dkim;
+use crate::{AdminError, details, output};
 
 /// Shows what removing the account deletes, and fails unless the user agrees. `period` is the
 /// time for which it can be restored.

@@ -10,9 +10,9 @@ use postino_proto::admin::v1::{AdoptArchiveRequest, ArchiveStatus, GetArchiveSta
 use postino_store::backup::log::time_text;
 use serde_json::{Value, json};
 
-use super::cluster_status::OVERVIEW;
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, output};
+use crate::cluster::status::OVERVIEW;
 
 /// The store first watches whether the owner still writes.
 const ADOPTING: Duration = Duration::from_secs(120);

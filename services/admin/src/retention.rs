@@ -11,8 +11,9 @@ use postino_transfer::restore::ERASURE_PAUSED;
 use postino_types::Domain;
 use serde_json::{Value, json};
 
+use crate::account::usage;
 use crate::target::Target;
-use crate::{AdminError, output, usage};
+use crate::{AdminError, output};
 
 const ROLES: [&str; 6] = ["inbox", "archive", "drafts", "junk", "sent", "trash"];
 const RULES: &str = "postino retention list shows the rules, and postino domain list the domains";

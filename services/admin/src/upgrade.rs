@@ -14,9 +14,10 @@ use postino_store::Levels;
 use serde::Serialize;
 use serde_json::json;
 
-use super::node_health::{self, Problem};
 use super::target::Target;
-use super::{AdminError, cluster_reach, output};
+use crate::cluster::node_health::{self, Problem};
+use crate::cluster::reach;
+use crate::{AdminError, output};
 
 /// A replica that lacks more entries than this does not stand in for another one at once.
 pub(super) const BEHIND: u64 = 1_000;
@@ -48,8 +49,8 @@ struct Store {
 #[postino_boxed::boxed(local)]
 pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError> {
     let UpgradeAction::Check = action;
-    let own = cluster_reach::own_status(&target).await?;
-    let overview = cluster_reach::look(&target, &own).await?;
+    let own = reach::own_status(&target).await?;
+    let overview = reach::look(&target, &own).await?;
     let levels = Levels::of_this_process();
     let obstacles = obstacles(levels, &overview);
     let order = order(&overview);

@@ -16,10 +16,11 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use serde_json::json;
 
+use crate::account::usage;
 use crate::archive::at;
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
-use crate::{AdminError, output, usage};
+use crate::{AdminError, output};
 use export::Export;
 pub use query::Query;
 use row::Row;

@@ -12,11 +12,12 @@ use serde_json::json;
 use super::row::{Place, Row};
 use super::scan::{Depth, Scan, Unread};
 use super::{COLUMNS, PAGE, Query, queued};
+use crate::account::usage;
 use crate::archive::account::MailAccount;
 use crate::quarantine::{self, Step};
 use crate::target::Target;
 use crate::time::unix_ms;
-use crate::{AdminError, output, usage};
+use crate::{AdminError, output};
 
 /// Messages of one call.
 const BATCH: usize = 500;

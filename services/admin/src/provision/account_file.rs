@@ -13,7 +13,8 @@ use postino_types::Secret;
 use super::change::{Profile, Step};
 use super::inventory::Inventory;
 use super::report::Report;
-use crate::{AdminError, password};
+use crate::AdminError;
+use crate::account::password;
 
 /// The accounts to add, and the passwords that were generated for some of them.
 #[derive(Default)]

@@ -16,8 +16,9 @@ use super::inventory::{Inventory, key};
 use super::manifest::{Account, Alias, Manifest};
 use super::report::{Outcome, Report};
 use super::rules;
+use crate::AdminError;
+use crate::account::limits;
 use crate::target::Target;
-use crate::{AdminError, account_limits};
 
 /// The arguments of `postino apply`.
 #[derive(Debug, Args)]
@@ -224,10 +225,10 @@ impl Planner<'_> {
         let name = address.to_string();
         let old = self.inventory.accounts.get(&key(&name));
         let old = old.and_then(|it| it.sending_limit).unwrap_or_default();
-        let limit = account_limits::changed(old, hourly, daily);
+        let limit = limits::changed(old, hourly, daily);
         Ok(Some(Step {
             line,
-            subject: format!("limits of {name}: {}", account_limits::phrase(limit)),
+            subject: format!("limits of {name}: {}", limits::phrase(limit)),
             name,
             change: Change::Limits(limit),
             outcome: if limit == old {

@@ -17,8 +17,9 @@ use tokio::sync::Semaphore;
 
 use super::inventory::{Inventory, key, same_targets};
 use super::report::{Outcome, Report};
+use crate::account::{limits, password};
 use crate::progress::{Progress, Unit};
-use crate::{AdminError, account_limits, is_new, password};
+use crate::{AdminError, is_new};
 pub(super) use profile::Profile;
 
 /// Steps in flight. Many calls spend a second waiting for caches to expire.
@@ -289,7 +290,7 @@ impl Writer<'_> {
                 }
                 self.set_quota(&address, *quota).await?;
             }
-            Change::Limits(limit) => account_limits::set(admin, address, *limit).await?,
+            Change::Limits(limit) => limits::set(admin, address, *limit).await?,
             Change::Alias { targets } => {
                 let targets = targets.clone();
                 admin

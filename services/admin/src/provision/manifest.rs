@@ -9,7 +9,7 @@ use postino_types::Secret;
 use serde::Deserialize;
 use toml::Spanned;
 
-use crate::account_limits::Limit;
+use crate::account::limits::Limit;
 
 /// The declared domains, accounts, aliases and rules.
 #[derive(Default, Deserialize)]

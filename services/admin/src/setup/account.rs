@@ -6,8 +6,9 @@ use postino_proto::admin::v1::{AddDomainRequest, ListAccountsRequest};
 use postino_types::Secret;
 use serde::Serialize;
 
+use crate::account::password;
 use crate::setup::SetupArgs;
-use crate::{AdminError, account, is_new, password};
+use crate::{AdminError, account, is_new};
 
 /// The first account of a domain, unless there is somebody already.
 const FIRST: &str = "postmaster";

@@ -26,7 +26,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::target::Target;
-use super::{AdminError, dkim, organisation, output};
+use crate::domain::dkim;
+use crate::{AdminError, organisation, output};
 use judge::Finding;
 
 /// The help text on the connections that `setup` opens.

@@ -13,8 +13,9 @@ use postino_routing::setup::{
 use postino_types::Domain;
 use serde_json::{Value, json};
 
+use crate::domain::dkim;
 use crate::target::Target;
-use crate::{AdminError, dkim, output};
+use crate::{AdminError, output};
 
 /// A domain and the hosts that its records name.
 #[derive(Debug, Args)]

@@ -15,8 +15,9 @@ use postino_proto::store::v1::{AccountEntry, LookupResponse};
 use postino_types::Domain;
 use serde_json::json;
 
+use crate::account::show;
 use crate::target::Target;
-use crate::{AdminError, account_details, details, output, pages};
+use crate::{AdminError, details, output, pages};
 
 /// The arguments of `postino domain split`.
 #[derive(Debug, Args)]
@@ -165,7 +166,7 @@ fn problems(domain: &str, server: &OldServer, has_catch_all: bool) -> Vec<String
 
 /// Says that a new account gets no mail yet. The account exists, so a failed lookup is no error.
 pub(crate) async fn note_new_account(target: &Target, address: &str) {
-    let found = account_details::find(target, address).await;
+    let found = show::find(target, address).await;
     if found.is_ok_and(|entry| waits(&entry)) {
         output::warnings(&[format!(
             "{address} waits: its mail goes to the old server until you run postino account switch"

@@ -6,7 +6,7 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::QueueFilter;
 use postino_proto::store::v1::{AccountEntry, RecipientStatus};
 
-use crate::queue_survey::Survey;
+use crate::queue::survey::Survey;
 use crate::{AdminError, output};
 
 /// A warning for each of the domain's `accounts` that has such mail.

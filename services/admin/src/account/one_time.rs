@@ -1,0 +1,88 @@
+//! `--one-time` of `postino account add` and `postino account passwd`.
+
+use clap::{Arg, ArgAction};
+use postino_client::AdminClient;
+use postino_client::credential::make_one_time_password;
+use postino_proto::admin::v1::{AddNamedAccountRequest, SetPasswordRequest};
+use postino_proto::store::v1::Credential;
+use postino_types::Secret;
+use serde_json::json;
+
+use super::password;
+use crate::cluster::status::{OVERVIEW, overview};
+use crate::target::Target;
+use crate::{AdminError, output};
+
+/// The feature level that brings one-time passwords.
+const LEVEL: u32 = 10;
+
+pub(crate) const FLAG: &str = "one_time";
+
+pub(crate) fn flag() -> Arg {
+    Arg::new(FLAG)
+        .long("one-time")
+        .action(ArgAction::SetTrue)
+        .conflicts_with("password_stdin")
+        .help("Generate and print a password that the user must change at the first login")
+}
+
+async fn generate(
+    target: &Target,
+    admin: &AdminClient,
+) -> Result<(Secret, Credential), AdminError> {
+    // An older store would take the hash, and accept no password for it.
+    let shards = overview(&target.nodes()?, OVERVIEW).await?.shards;
+    if shards.iter().any(|it| (1..LEVEL).contains(&it.level)) {
+        let why = format!("one-time passwords need feature level {LEVEL}; finish the upgrade");
+        return Err(AdminError::Input(why));
+    }
+    let secret = make_one_time_password()?;
+    let params = password::params(admin).await?;
+    let credential = password::credential(Secret::new(secret.expose()), &params).await?;
+    Ok((secret, credential.into_one_time()))
+}
+
+fn print(target: &Target, address: &str, secret: &Secret) {
+    let result = json!({ "address": address, "password": secret.expose() });
+    output::done(target.json, secret.expose(), &result);
+    if !target.json {
+        output::aside(&format_args!(
+            "{address} must change this password at the first login, in web mail or on the password page"
+        ));
+    }
+}
+
+pub(crate) async fn add(target: &Target, address: String, name: String) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    let (secret, credential) = generate(target, &admin).await?;
+    let request = AddNamedAccountRequest {
+        address: address.clone(),
+        credential: Some(credential),
+        name,
+        ..AddNamedAccountRequest::default()
+    };
+    admin.add_named_account(request).await?;
+    print(target, &address, &secret);
+    Ok(())
+}
+
+pub(crate) async fn reset(
+    target: &Target,
+    address: String,
+    revoke_app_passwords: bool,
+) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    if admin.password_hash(&address).await?.is_external() {
+        let why = "a directory or provider manages this password; reset it there";
+        return Err(AdminError::Input(why.to_owned()));
+    }
+    let (secret, credential) = generate(target, &admin).await?;
+    let request = SetPasswordRequest {
+        address: address.clone(),
+        credential: Some(credential),
+        revoke_app_passwords,
+    };
+    admin.set_password(request).await?;
+    print(target, &address, &secret);
+    Ok(())
+}

@@ -1,0 +1,189 @@
+//! `postino alias`.
+
+pub(crate) mod members;
+
+use clap::Subcommand;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AddAliasRequest, RemoveAliasRequest};
+use postino_proto::store::v1::AliasEntry;
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_types::EmailAddress;
+use serde::Serialize;
+use serde_json::json;
+use tonic::Code;
+
+use crate::next_step::{ACCOUNTS, ALIASES, DOMAINS};
+use crate::provision::{self, AliasImportArgs};
+use crate::target::Target;
+use crate::{AdminError, details, output, pages};
+pub use members::MemberAction;
+
+/// The subcommands of `postino alias`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AliasCommand {
+    #[command(flatten)]
+    Whole(AliasAction),
+    /// Add or remove single targets of an alias.
+    Member {
+        #[command(subcommand)]
+        action: MemberAction,
+    },
+}
+
+/// The subcommands of `postino alias` that act on whole aliases.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AliasAction {
+    /// Add an alias for one or more addresses, or replace its targets. "@DOMAIN" is the catch-all of a domain.
+    Add {
+        address: String,
+        #[arg(required = true)]
+        targets: Vec<String>,
+    },
+    /// List the aliases.
+    List,
+    /// Remove an alias.
+    Remove { address: String },
+    /// Add aliases, forwarding and domain aliases from a Postfix virtual or aliases file, or from CSV.
+    Import(AliasImportArgs),
+}
+
+#[derive(Serialize)]
+struct Row {
+    address: String,
+    targets: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gone_targets: Vec<String>,
+}
+
+/// Runs `postino alias`.
+#[postino_boxed::boxed(local)]
+pub async fn run_command(command: AliasCommand, target: Target) -> Result<(), AdminError> {
+    match command {
+        AliasCommand::Whole(action) => run(action, target).await,
+        AliasCommand::Member { action } => {
+            let done = members::run(&target.admin()?, action, target.json).await;
+            done.map_err(|error| error.or_see(ALIASES, ALIASES))
+        }
+    }
+}
+
+/// Runs a subcommand that acts on whole aliases.
+#[postino_boxed::boxed(local)]
+pub async fn run(action: AliasAction, target: Target) -> Result<(), AdminError> {
+    // An alias needs its domain, and an address that no account has.
+    let (missing, existing) = match &action {
+        AliasAction::Add { .. } | AliasAction::Import(_) => (DOMAINS, ACCOUNTS),
+        AliasAction::List | AliasAction::Remove { .. } => (ALIASES, ALIASES),
+    };
+    let done = act(action, &target).await;
+    done.map_err(|error| error.or_see(missing, existing))
+}
+
+async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    match action {
+        AliasAction::Add { address, targets } => {
+            let gone_targets = Vec::new();
+            add(
+                target,
+                &admin,
+                Row {
+                    address,
+                    targets,
+                    gone_targets,
+                },
+            )
+            .await?
+        }
+        AliasAction::Import(arguments) => provision::import_aliases(target, arguments).await?,
+        AliasAction::List => {
+            let rows = list(&admin).await?;
+            let columns: &[&str] = match rows.iter().all(|row| row.gone_targets.is_empty()) {
+                true => &["address", "targets"],
+                false => &["address", "targets", "gone_targets"],
+            };
+            output::rows(target.json, columns, &rows);
+        }
+        AliasAction::Remove { address } => {
+            admin
+                .remove_alias(RemoveAliasRequest {
+                    address: address.clone(),
+                })
+                .await?;
+            let sentence = format!("removed {address}");
+            output::done(target.json, &sentence, &json!({ "address": address }));
+            output::warnings(&members::problems_without(&admin, &address).await);
+        }
+    }
+    Ok(())
+}
+
+async fn add(target: &Target, admin: &AdminClient, alias: Row) -> Result<(), AdminError> {
+    let Row {
+        address, targets, ..
+    } = &alias;
+    let request = AddAliasRequest {
+        address: address.clone(),
+        targets: targets.clone(),
+    };
+    let dropped = match admin.add_alias(request).await.map_err(AdminError::from) {
+        // The advice about forwarding does not apply to a group.
+        Err(error) if error.code() == Some(Code::AlreadyExists) => {
+            let folded = address.parse::<EmailAddress>().map(|it| it.folded());
+            let found = details::lookup(target, folded.unwrap_or_else(|_| address.clone())).await;
+            return Err(match found.map(|found| found.entry) {
+                Ok(Some(Entry::Account(_))) => is_an_account(&alias),
+                _ => error,
+            });
+        }
+        added => added?.dropped,
+    };
+    let mut warnings = members::problems(admin, address).await;
+    if !dropped.is_empty() {
+        warnings.push(format!(
+            "{address} no longer leads to {}; postino alias member add keeps the other targets",
+            dropped.join(", ")
+        ));
+    }
+    let sentence = format!("{address} is an alias for {}", targets.join(", "));
+    let result =
+        json!({ "address": address, "targets": targets, "dropped": dropped, "warnings": warnings });
+    output::done(target.json, &sentence, &result);
+    output::warnings(&warnings);
+    Ok(())
+}
+
+/// The refusal of an alias whose address belongs to an account.
+fn is_an_account(alias: &Row) -> AdminError {
+    let address = &alias.address;
+    let is_own = |target: &String| target.parse::<EmailAddress>() == address.parse();
+    let (why, next) = match alias.targets.iter().all(is_own) {
+        true => (
+            "receives its mail without an alias",
+            "nothing needs to be done",
+        ),
+        false => (
+            "cannot also be an alias",
+            "postino account forward set ADDRESS TARGET... forwards its mail and keeps a copy",
+        ),
+    };
+    let error = Box::new(AdminError::Input(format!(
+        "{address} is an account and {why}"
+    )));
+    AdminError::Known { error, next }
+}
+
+async fn list(admin: &AdminClient) -> Result<Vec<Row>, AdminError> {
+    Ok(pages::aliases(admin).await?.into_iter().map(row).collect())
+}
+
+fn row(alias: AliasEntry) -> Row {
+    Row {
+        address: alias.address,
+        targets: alias.targets,
+        gone_targets: alias.gone_targets,
+    }
+}
