@@ -1,10 +1,11 @@
 //! `postino admin`.
 
 use clap::Subcommand;
+use postino_client::AdminClient;
 use postino_config::Duration;
 use postino_proto::admin::v1::{
-    CreateAdminTokenRequest, GrantAdministratorRequest, ListAdministratorsRequest,
-    RevokeAdministratorRequest,
+    CreateAdminTokenRequest, GrantAdministratorRequest, GrantRoleRequest,
+    ListAdministratorsRequest, RevokeAdministratorRequest,
 };
 use postino_proto::calls::Role;
 use serde::Serialize;
@@ -14,9 +15,12 @@ use super::next_step::ACCOUNTS;
 use super::target::Target;
 use super::{AdminError, output};
 
+pub use crate::released::administrator::{AdministratorAction, run};
+
 /// The subcommands of `postino admin`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-pub enum AdministratorAction {
+pub enum Action {
     /// Let an account use the admin console and its API. Replaces the account's earlier grant.
     Grant {
         /// The account's address.
@@ -27,6 +31,10 @@ pub enum AdministratorAction {
         /// Grant access to this domain only; can be repeated.
         #[arg(long)]
         domain: Vec<String>,
+        /// full, help-desk or read-only. The help desk also resets passwords, lifts throttles and sets
+        /// vacation replies [default: full].
+        #[arg(long, value_parser = str::parse::<Role>)]
+        role: Option<Role>,
     },
     /// Remove an account's grant and its admin tokens.
     Revoke {
@@ -55,7 +63,7 @@ struct Row {
     role: &'static str,
 }
 
-fn lifetime(text: &str) -> Result<Duration, String> {
+pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
     let lifetime = text
         .parse::<Duration>()
         .map_err(|error| error.to_string())?;
@@ -65,24 +73,41 @@ fn lifetime(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Runs `postino admin`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: AdministratorAction, target: Target) -> Result<(), AdminError> {
-    let missing = match action {
-        AdministratorAction::Revoke { .. } => "postino admin list shows the administrators",
-        _ => ACCOUNTS,
-    };
-    let done = act(action, &target).await;
-    done.map_err(|error| error.or_see(missing, missing))
+impl Action {
+    /// Runs `postino admin`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let missing = match self {
+            Action::Revoke { .. } => "postino admin list shows the administrators",
+            _ => ACCOUNTS,
+        };
+        let done = act(self, &target).await;
+        done.map_err(|error| error.or_see(missing, missing))
+    }
 }
 
-async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminError> {
+async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
     let (admin, json) = (&target.admin()?, target.json);
     match action {
-        AdministratorAction::Grant {
+        Action::Grant {
             address,
             global,
             domain: domains,
+            role: Some(role),
+        } if role != Role::Full => {
+            let request = GrantRoleRequest {
+                address,
+                global,
+                domains,
+                role: role.name().to_owned(),
+            };
+            grant_role(admin, request, json).await?;
+        }
+        Action::Grant {
+            address,
+            global,
+            domain: domains,
+            ..
         } => {
             let sentence = match global {
                 true => format!("{address} is a global administrator"),
@@ -98,14 +123,14 @@ async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminEr
             admin.grant_administrator(request).await?;
             output::done(json, &sentence, &result);
         }
-        AdministratorAction::Revoke { address } => {
+        Action::Revoke { address } => {
             let sentence = format!("{address} is no longer an administrator");
             let result = json!({ "address": address });
             let request = RevokeAdministratorRequest { address };
             admin.revoke_administrator(request).await?;
             output::done(json, &sentence, &result);
         }
-        AdministratorAction::List => {
+        Action::List => {
             let listed = admin.list_administrators(ListAdministratorsRequest {});
             let rows = listed.await?.administrators.into_iter().map(|entry| Row {
                 address: entry.address,
@@ -116,7 +141,7 @@ async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminEr
             let rows: Vec<Row> = rows.collect();
             output::rows(json, &["address", "role", "scope", "domains"], &rows);
         }
-        AdministratorAction::Token {
+        Action::Token {
             address,
             name,
             expires_in,
@@ -134,6 +159,25 @@ async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminEr
     Ok(())
 }
 
-pub(crate) fn scope(global: bool) -> &'static str {
+async fn grant_role(
+    admin: &AdminClient,
+    request: GrantRoleRequest,
+    json: bool,
+) -> Result<(), AdminError> {
+    admin.grant_role(request.clone()).await?;
+    let (address, role) = (request.address, request.role);
+    let reach = match request.global {
+        true => "all domains".to_owned(),
+        false => request.domains.join(", "),
+    };
+    let sentence = format!("{address} has the role {role} for {reach}");
+    let scope = scope(request.global);
+    let result =
+        json!({ "address": address, "scope": scope, "domains": request.domains, "role": role });
+    output::done(json, &sentence, &result);
+    Ok(())
+}
+
+fn scope(global: bool) -> &'static str {
     if global { "global" } else { "domains" }
 }

@@ -14,9 +14,12 @@ use super::target::{ANSWER, Target, patiently};
 use super::time::since;
 use super::{AdminError, output};
 
+pub use crate::released::audit::{AuditAction, run};
+
 /// The subcommands of `postino audit`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-pub enum AuditAction {
+pub enum Action {
     /// List admin actions with their time, caller, source address and outcome.
     List {
         /// Omit older records: a duration such as 2h or 7d, a date, or a time such as
@@ -52,18 +55,20 @@ struct Row {
     outcome: Option<String>,
 }
 
-/// Runs `postino audit`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: AuditAction, target: Target) -> Result<(), AdminError> {
-    let AuditAction::List { since } = action;
-    let rows = acts(records(since, &target).await?);
-    if target.json {
-        output::rows(true, &[], &rows);
-        return Ok(());
+impl Action {
+    /// Runs `postino audit`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let Action::List { since } = self;
+        let rows = acts(records(since, &target).await?);
+        if target.json {
+            output::rows(true, &[], &rows);
+            return Ok(());
+        }
+        let lines: Vec<Value> = rows.iter().map(line).collect();
+        output::rows(false, &COLUMNS, &lines);
+        Ok(())
     }
-    let lines: Vec<Value> = rows.iter().map(line).collect();
-    output::rows(false, &COLUMNS, &lines);
-    Ok(())
 }
 
 async fn records(since: Timestamp, target: &Target) -> Result<Vec<AuditRecord>, AdminError> {

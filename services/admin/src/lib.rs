@@ -3,8 +3,6 @@
 pub mod account;
 pub mod acme;
 pub mod administrator;
-#[doc(hidden)]
-pub mod administrator_command;
 pub mod alias;
 pub mod audit;
 pub mod backup;
@@ -45,6 +43,8 @@ pub mod upgrade;
 pub use postino_command::{AdminError, is_new, lock, output, ports, target};
 use postino_command::{next_step, pages, progress, time};
 pub use postino_transfer::{archive, collections, migrate, restore};
+#[doc(hidden)]
+pub use released::administrator_command;
 pub use released::{
     account_command, app_password, bucket_verify, cluster_shards, dkim, domain_alias, forward,
 };

@@ -19,6 +19,8 @@ use crate::cluster::node_health::{self, Problem};
 use crate::cluster::reach;
 use crate::{AdminError, output};
 
+pub use crate::released::upgrade::{UpgradeAction, run};
+
 /// A replica that lacks more entries than this does not stand in for another one at once.
 pub(super) const BEHIND: u64 = 1_000;
 /// The fewest nodes of which one can be missed.
@@ -27,8 +29,9 @@ const ENOUGH: usize = 3;
 const OTHERS: &str = "routing, queue, then ingress and access";
 
 /// The subcommands of `postino upgrade`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-pub enum UpgradeAction {
+pub enum Action {
     /// Check whether the running cluster can be upgraded to this build, and show the order of the
     /// nodes. Exits with 1 if it cannot. Changes nothing.
     Check,
@@ -45,10 +48,17 @@ struct Store {
     leads: u32,
 }
 
-/// Runs `postino upgrade`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError> {
-    let UpgradeAction::Check = action;
+impl Action {
+    /// Runs `postino upgrade`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        match self {
+            Self::Check => check(target).await,
+        }
+    }
+}
+
+async fn check(target: Target) -> Result<(), AdminError> {
     let own = reach::own_status(&target).await?;
     let overview = reach::look(&target, &own).await?;
     let levels = Levels::of_this_process();

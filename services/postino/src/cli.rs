@@ -9,20 +9,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use postino_admin::account_command::AccountCommand;
 use postino_admin::acme::AcmeAction;
-use postino_admin::administrator_command::AdministratorCommand;
-use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportCommand};
-use postino_admin::audit::AuditAction;
 use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
-use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
 use postino_admin::collections::CollectionCommand;
 use postino_admin::directory::DirectoryAction;
 use postino_admin::discovery::DiscoveryAction;
-use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
 use postino_admin::group::GroupAction;
 use postino_admin::hold::HoldAction;
@@ -31,19 +25,17 @@ use postino_admin::migrate::MigrateCommand;
 use postino_admin::organisation::OrganisationAction;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::quarantine::QuarantineAction;
-use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
 use postino_admin::restore::RestoreCommand;
 use postino_admin::retention::RetentionAction;
 use postino_admin::rule::RuleAction;
 use postino_admin::setup::SetupArgs;
 use postino_admin::share::ShareAction;
-use postino_admin::sieve::SieveAction;
 use postino_admin::spam::SpamAction;
 use postino_admin::sso::SsoAction;
 use postino_admin::target::Target;
 use postino_admin::trace::TraceArgs;
-use postino_admin::upgrade::UpgradeAction;
+use postino_admin::{account, administrator, alias, audit, cluster, domain, queue, sieve, upgrade};
 use postino_telemetry::Role;
 
 /// A mail platform on a replicated store: SMTP, IMAP, POP3, JMAP, web mail, calendars and contacts.
@@ -106,35 +98,35 @@ pub(crate) enum Command {
     /// Manage hosted domains.
     Domain {
         #[command(subcommand)]
-        action: DomainCommand,
+        action: domain::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Manage accounts, their passwords and quotas, and recover deleted mail.
     Account {
         #[command(subcommand)]
-        action: AccountCommand,
+        action: account::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Manage the administrators of the admin console, and their API tokens.
     Admin {
         #[command(subcommand)]
-        action: AdministratorCommand,
+        action: administrator::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Manage aliases.
     Alias {
         #[command(subcommand)]
-        action: AliasCommand,
+        action: alias::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Manage and test Sieve scripts: the filters of accounts and domains.
     Sieve {
         #[command(subcommand)]
-        action: SieveAction,
+        action: sieve::Action,
         #[command(flatten)]
         target: Target,
     },
@@ -232,7 +224,7 @@ pub(crate) enum Command {
     /// Inspect and control the delivery queue.
     Queue {
         #[command(subcommand)]
-        action: QueueAction,
+        action: queue::Action,
         #[command(flatten)]
         target: Target,
     },
@@ -262,21 +254,21 @@ pub(crate) enum Command {
     /// Show the audit log of admin actions.
     Audit {
         #[command(subcommand)]
-        action: AuditAction,
+        action: audit::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Prepare a rolling upgrade.
     Upgrade {
         #[command(subcommand)]
-        action: UpgradeAction,
+        action: upgrade::Action,
         #[command(flatten)]
         target: Target,
     },
     /// Manage the store nodes.
     Cluster {
         #[command(subcommand)]
-        action: ClusterLine,
+        action: cluster::Action,
         #[command(flatten)]
         target: Target,
     },

@@ -67,15 +67,10 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             let json = arguments.target.json;
             (json, admin::setup::run(*arguments).await)
         }
-        Command::Domain { action, target } => (
-            target.json,
-            admin::domain::run_command(action, target).await,
-        ),
+        Command::Domain { action, target } => (target.json, action.run(target).await),
         Command::Account { action, target } => (target.json, action.run(target).await),
         Command::Admin { action, target } => (target.json, action.run(target).await),
-        Command::Alias { action, target } => {
-            (target.json, admin::alias::run_command(action, target).await)
-        }
+        Command::Alias { action, target } => (target.json, action.run(target).await),
         Command::Apply(arguments) => (
             arguments.target.json,
             admin::provision::apply(arguments).await,
@@ -83,7 +78,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Quarantine { action, target } => {
             (target.json, admin::quarantine::run(action, target).await)
         }
-        Command::Queue { action, target } => (target.json, admin::queue::run(action, target).await),
+        Command::Queue { action, target } => (target.json, action.run(target).await),
         Command::Trace(TraceArgs {
             queue_id,
             search,
@@ -125,16 +120,14 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Discovery { action, target } => {
             (target.json, admin::discovery::run(action, target).await)
         }
-        Command::Sieve { action, target } => (target.json, admin::sieve::run(action, target).await),
+        Command::Sieve { action, target } => (target.json, action.run(target).await),
         Command::Migrate(command) => (command.is_json(), command.run().await),
         Command::Calendar(command) => (command.is_json(), command.calendar().await),
         Command::Contacts(command) => (command.is_json(), command.contacts().await),
         Command::Backup { action, target } => (target.json, action.run(target).await),
         Command::Restore(command) => (command.is_json(), command.run().await),
-        Command::Upgrade { action, target } => {
-            (target.json, admin::upgrade::run(action, target).await)
-        }
-        Command::Audit { action, target } => (target.json, admin::audit::run(action, target).await),
+        Command::Upgrade { action, target } => (target.json, action.run(target).await),
+        Command::Audit { action, target } => (target.json, action.run(target).await),
         Command::Cluster { action, target } => (target.json, action.run(target).await),
         Command::Archive { action, target } => {
             (target.json, admin::log_archive::run(action, target).await)

@@ -1,9 +1,11 @@
-//! All subcommands of `postino account`. The released [`AccountAction`] cannot get variants or fields.
+//! The subcommands of `postino account`, and the function that each one calls.
 
-use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand};
+use clap::Subcommand;
+use clap::builder::NonEmptyStringValueParser;
+use postino_config::ByteSize;
 
+use super::app_password::{self, AppPasswordAction};
 use super::deleted_mail::{self, RecoverArgs};
-use super::forward_outside::{self, OutsideAction};
 use super::limits::{self, AccountLimitsArgs};
 use super::names::{self, ProfileArgs};
 use super::offboarding::{self, ConvertArgs, OffboardArgs};
@@ -11,28 +13,127 @@ use super::removal::{self, RemovedArgs};
 use super::source::{self, AdoptionArgs};
 use super::spam::{self, SpamDelivery};
 use super::vacation::{self, VacationAction};
-use super::{AccountAction, one_time, recent_logins, show};
-use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
+use super::{forward, moves, one_time, quota, recent_logins, room, secure, show};
+use crate::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
+use crate::provision::{self, AccountImportArgs};
 use crate::split::{self, switch::SwitchArgs};
 use crate::target::Target;
 use crate::{AdminError, confirmation};
 
-/// All subcommands of `postino account`.
-#[derive(Debug)]
-pub struct AccountCommand {
-    action: Action,
-    /// Whether `remove` has `--purge`.
-    purge: bool,
-    /// More flags of `add`.
-    profile: ProfileArgs,
-    /// Whether `add` or `passwd` has `--one-time`.
-    one_time: bool,
-}
-
+/// The subcommands of `postino account`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-enum Action {
-    #[command(flatten)]
-    Account(AccountAction),
+pub enum Action {
+    /// Add an account. Prompts for its password.
+    Add {
+        /// The new address, in a hosted domain.
+        address: String,
+        /// Read the password from the first line of standard input. This is the default if standard
+        /// input is not a terminal.
+        #[arg(long)]
+        password_stdin: bool,
+        #[command(flatten)]
+        profile: ProfileArgs,
+        /// Generate and print a password that the user must change at the first login.
+        #[arg(long, conflicts_with_all = ["password_stdin", "shared", "room", "external"])]
+        one_time: bool,
+    },
+    /// List the accounts, with their quotas and usage.
+    List {
+        /// List only the accounts of this domain.
+        #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+        domain: Option<String>,
+    },
+    /// Remove an account with all its mail. It can be restored during the recovery period.
+    Remove {
+        /// The account's address.
+        address: String,
+        /// Do not ask for confirmation. The command asks only on a terminal.
+        #[arg(long)]
+        yes: bool,
+        /// Erase the account at once, so that it cannot be restored.
+        #[arg(long)]
+        purge: bool,
+    },
+    /// Disable logins for an account and end its sessions. It still receives mail.
+    Disable {
+        /// The account's address.
+        address: String,
+    },
+    /// Let a disabled account log in again.
+    Enable {
+        /// The account's address.
+        address: String,
+    },
+    /// Set a new password.
+    Passwd {
+        /// The account's address.
+        address: String,
+        /// Read the password from the first line of standard input. This is the default if standard
+        /// input is not a terminal.
+        #[arg(long)]
+        password_stdin: bool,
+        /// Also revoke all app passwords.
+        #[arg(long)]
+        revoke_app_passwords: bool,
+        /// Generate and print a password that the user must change at the first login.
+        #[arg(long, conflicts_with = "password_stdin")]
+        one_time: bool,
+    },
+    /// Turn off an account's TOTP after a device is lost, and end its web sessions.
+    ResetTotp {
+        /// The account's address.
+        address: String,
+    },
+    /// Set an account's quota. New mail for a full account is deferred.
+    Quota {
+        /// The account's address.
+        address: String,
+        /// The storage limit, such as 5GiB.
+        #[arg(value_name = "SIZE|none", value_parser = quota)]
+        size: ByteSize,
+        /// The maximum number of messages [default: no limit].
+        #[arg(
+            long,
+            value_name = "NUMBER",
+            default_value_t = 0,
+            hide_default_value = true
+        )]
+        messages: u64,
+    },
+    /// Manage app passwords: generated passwords, one for each of a user's mail clients.
+    AppPassword {
+        #[command(subcommand)]
+        action: AppPasswordAction,
+    },
+    /// Forward an account's mail to other addresses.
+    Forward {
+        #[command(subcommand)]
+        action: forward::Action,
+    },
+    /// Add accounts from a Dovecot passwd-file, postfix-accounts.cf or a CSV file; password hashes
+    /// keep working.
+    Import(AccountImportArgs),
+    /// Move an account and its mail to another shard while it stays in use.
+    Move {
+        /// The account's address.
+        address: String,
+        /// The destination shard.
+        #[arg(long, required_unless_present = "call_off")]
+        to: Option<u32>,
+        /// Wait until the move is complete.
+        #[arg(long)]
+        wait: bool,
+        /// Cancel the move. Fails if the account is already on the new shard.
+        #[arg(long, conflicts_with_all = ["to", "wait"])]
+        call_off: bool,
+    },
+    /// List the account moves in progress.
+    Moves {
+        /// Refresh the list every second.
+        #[arg(long)]
+        watch: bool,
+    },
     /// Show an account: its state, quota, usage, forwarding, aliases, groups and app passwords.
     Show {
         /// The account's address.
@@ -107,9 +208,6 @@ enum Action {
         #[arg(long)]
         dry_run: bool,
     },
-    /// More subcommands of `forward`.
-    #[command(skip)]
-    Outside(OutsideAction),
     /// Bring back deleted mail, to its mailboxes and with its flags.
     Recover(RecoverArgs),
     /// List the removed accounts that can still be restored.
@@ -133,157 +231,157 @@ enum Action {
     },
 }
 
-impl FromArgMatches for AccountCommand {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let remove = matches.subcommand_matches("remove");
-        let forward = matches.subcommand_matches("forward");
-        let is_outside = |it: &&ArgMatches| {
-            it.subcommand_name()
-                .is_some_and(OutsideAction::has_subcommand)
-        };
-        let profile = matches
-            .subcommand_matches("add")
-            .map(ProfileArgs::from_arg_matches);
-        Ok(Self {
-            profile: profile.transpose()?.unwrap_or_default(),
-            action: match forward.filter(is_outside) {
-                Some(forward) => Action::Outside(OutsideAction::from_arg_matches(forward)?),
-                None => Action::from_arg_matches(matches)?,
-            },
-            one_time: ["add", "passwd"]
-                .into_iter()
-                .filter_map(|name| matches.subcommand_matches(name))
-                .any(|it| it.get_flag(one_time::FLAG)),
-            purge: remove.is_some_and(|remove| remove.get_flag("purge")),
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Subcommand for AccountCommand {
-    fn augment_subcommands(command: Command) -> Command {
-        let purge = Arg::new("purge")
-            .long("purge")
-            .action(ArgAction::SetTrue)
-            .help("Erase the account at once, so that it cannot be restored");
-        Action::augment_subcommands(command)
-            .mut_subcommand("remove", |it| it.arg(purge))
-            .mut_subcommand("forward", OutsideAction::augment_subcommands)
-            .mut_subcommand("add", ProfileArgs::augment_args)
-            .mut_subcommand("add", |it| {
-                it.arg(one_time::flag().conflicts_with_all(["shared", "room", "external"]))
-            })
-            .mut_subcommand("passwd", |it| it.arg(one_time::flag()))
-    }
-
-    fn augment_subcommands_for_update(command: Command) -> Command {
-        Self::augment_subcommands(command)
-    }
-
-    fn has_subcommand(name: &str) -> bool {
-        Action::has_subcommand(name)
-    }
-}
-
-impl AccountCommand {
+impl Action {
     /// Runs `postino account`.
     #[postino_boxed::boxed(local)]
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
-        let Action::Account(AccountAction::Add { address, .. }) = &self.action else {
-            return self.act(target).await;
-        };
-        let address = address.clone();
-        self.act(target.clone()).await?;
-        split::note_new_account(&target, &address).await;
-        Ok(())
+        let (missing, existing) = lists(&self);
+        let done = act(self, &target).await;
+        done.map_err(|error| error.or_see(missing, existing))
     }
+}
 
-    async fn act(self, target: Target) -> Result<(), AdminError> {
-        let asks = |yes: bool| !yes && confirmation::is_interactive(&target);
-        let done = match self.action {
-            Action::Account(AccountAction::Add { address, .. }) if self.one_time => {
-                let name = self.profile.name.unwrap_or_default();
-                let added = one_time::add(&target, address, name).await;
-                return added.map_err(|error| error.or_see(DOMAINS, ADDRESSES));
+/// What to do where an action misses something, and where something is in its way.
+fn lists(action: &Action) -> (&'static str, &'static str) {
+    match action {
+        // Its domain, and an account or an alias.
+        Action::Add { .. } => (DOMAINS, ADDRESSES),
+        Action::Rename { .. } => (ACCOUNTS, ADDRESSES),
+        Action::AppPassword { action } => match action {
+            AppPasswordAction::Revoke { .. } => (APP_PASSWORDS, APP_PASSWORDS),
+            _ => (ACCOUNTS, APP_PASSWORDS),
+        },
+        Action::Forward { action } if action.is_about_domains() => (DOMAINS, DOMAINS),
+        _ => (ACCOUNTS, ACCOUNTS),
+    }
+}
+
+async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
+    let json = target.json;
+    let asks = |yes: bool| !yes && confirmation::is_interactive(target);
+    match action {
+        Action::Add {
+            address,
+            password_stdin,
+            profile,
+            one_time,
+        } => {
+            if one_time {
+                one_time::add(target, address.clone(), profile.name.unwrap_or_default()).await?;
+            } else if profile == ProfileArgs::default() {
+                super::add_user(target, &address, password_stdin).await?;
+            } else {
+                names::add_account(target, address.clone(), profile, password_stdin).await?;
             }
-            Action::Account(AccountAction::Passwd {
-                address,
-                revoke_app_passwords,
-                ..
-            }) if self.one_time => one_time::reset(&target, address, revoke_app_passwords).await,
-            Action::Limits(arguments) => limits::run(&target, arguments).await,
-            Action::Spam { address, choice } => spam::run(&target, address, choice).await,
-            Action::Logins { address } => recent_logins::list(&target, address).await,
-            Action::Unthrottle { address, client } => {
-                recent_logins::unthrottle(&target, address, client).await
+            split::note_new_account(target, &address).await;
+            Ok(())
+        }
+        Action::List { domain } => {
+            super::list(&target.admin()?, domain.unwrap_or_default(), json).await
+        }
+        Action::Remove {
+            address,
+            yes,
+            purge: true,
+        } => {
+            if asks(yes) {
+                confirmation::account(target, &address, None).await?;
             }
-            Action::Vacation { action } => vacation::run(&target, action).await,
-            Action::Account(AccountAction::Remove { address, yes }) if self.purge => {
-                if asks(yes) {
-                    confirmation::account(&target, &address, None).await?;
-                }
-                removal::erase(&target, &address).await
+            removal::erase(target, &address).await
+        }
+        Action::Remove { address, yes, .. } => {
+            let admin = target.admin()?;
+            if asks(yes) {
+                let period = removal::period(&admin).await?;
+                confirmation::account(target, &address, period).await?;
             }
-            Action::Account(AccountAction::Add {
-                address,
-                password_stdin,
-            }) if self.profile != ProfileArgs::default() => {
-                let added =
-                    names::add_account(&target, address, self.profile, password_stdin).await;
-                return added.map_err(|error| error.or_see(DOMAINS, ADDRESSES));
+            removal::remove(&admin, &address, json).await
+        }
+        Action::Disable { address } => super::disable(target, &address).await,
+        Action::Enable { address } => super::enable(target, &address).await,
+        Action::Passwd {
+            address,
+            password_stdin,
+            revoke_app_passwords,
+            one_time,
+        } => match one_time {
+            true => one_time::reset(target, address, revoke_app_passwords).await,
+            false => super::passwd(target, &address, password_stdin, revoke_app_passwords).await,
+        },
+        Action::ResetTotp { address } => super::reset_totp(target, &address).await,
+        Action::Quota {
+            address,
+            size,
+            messages,
+        } => super::set_quota(&target.admin()?, address, size, messages, json).await,
+        Action::AppPassword { action } => app_password::run(&target.admin()?, action, json).await,
+        Action::Forward { action } => forward::run(&target.admin()?, action, json).await,
+        Action::Import(arguments) => provision::import_accounts(target, arguments).await,
+        Action::Move {
+            address, to, wait, ..
+        } => match to {
+            Some(shard) => moves::begin(&target.admin()?, address, shard, wait, json).await,
+            None => moves::call_off(&target.admin()?, address, json).await,
+        },
+        Action::Moves { watch: false } => moves::show(&target.admin()?, json).await,
+        Action::Moves { watch: true } => moves::watch(&target.admin()?, json).await,
+        Action::Show { address } => show::show(target, &address).await,
+        Action::Rename { old, new } => names::rename_account(target, &old, &new).await,
+        Action::Switch(arguments) => split::switch::run(target, arguments).await,
+        Action::Offboard(arguments) => offboarding::offboard(target, arguments).await,
+        Action::Convert(arguments) => offboarding::convert(target, arguments).await,
+        Action::Name { address, name } => names::set_name(target, address, name).await,
+        Action::TimeZone { address, zone } => room::time_zone(target, &address, zone).await,
+        Action::Limits(arguments) => limits::run(target, arguments).await,
+        Action::Spam { address, choice } => spam::run(target, address, choice).await,
+        Action::Logins { address } => recent_logins::list(target, address).await,
+        Action::Unthrottle { address, client } => {
+            recent_logins::unthrottle(target, address, client).await
+        }
+        Action::Vacation { action } => vacation::run(target, action).await,
+        Action::Adoption(arguments) => source::set_adoption(target, arguments).await,
+        Action::ClearPassword { address } => source::remove_password(target, address).await,
+        Action::Secure { address, dry_run } => secure::run(target, address, dry_run).await,
+        Action::Recover(arguments) => deleted_mail::recover(target, arguments).await,
+        Action::Removed { domain } => removal::list(target, domain).await,
+        Action::Restore(account) => removal::restore(target, account).await,
+        Action::Purge {
+            account,
+            deleted_mail: true,
+            yes,
+        } => {
+            let address = &account.address;
+            if asks(yes) {
+                confirmation::confirm(&format!(
+                    "Permanently erase the deleted mail of {address}?"
+                ))?;
             }
-            Action::Rename { old, new } => {
-                let renamed = names::rename_account(&target, &old, &new).await;
-                return renamed.map_err(|error| error.or_see(ACCOUNTS, ADDRESSES));
+            deleted_mail::purge(target, address).await
+        }
+        Action::Purge { account, yes, .. } => {
+            let address = &account.address;
+            if asks(yes) {
+                confirmation::confirm(&format!(
+                    "Permanently erase the removed account {address}?"
+                ))?;
             }
-            Action::Switch(arguments) => split::switch::run(&target, arguments).await,
-            Action::Offboard(arguments) => offboarding::offboard(&target, arguments).await,
-            Action::Convert(arguments) => offboarding::convert(&target, arguments).await,
-            Action::TimeZone { address, zone } => {
-                super::room::time_zone(&target, &address, zone).await
-            }
-            Action::Show { address } => show::show(&target, &address).await,
-            Action::Name { address, name } => names::set_name(&target, address, name).await,
-            Action::Account(action) => return super::run(action, target).await,
-            Action::Adoption(arguments) => source::set_adoption(&target, arguments).await,
-            Action::ClearPassword { address } => source::remove_password(&target, address).await,
-            Action::Secure { address, dry_run } => {
-                super::secure::run(&target, address, dry_run).await
-            }
-            Action::Outside(action) => {
-                let done = forward_outside::run(&target, action).await;
-                return done.map_err(|error| error.or_see(DOMAINS, DOMAINS));
-            }
-            Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,
-            Action::Removed { domain } => removal::list(&target, domain).await,
-            Action::Restore(account) => removal::restore(&target, account).await,
-            Action::Purge {
-                account,
-                deleted_mail: true,
-                yes,
-            } => {
-                let address = &account.address;
-                if asks(yes) {
-                    confirmation::confirm(&format!(
-                        "Permanently erase the deleted mail of {address}?"
-                    ))?;
-                }
-                deleted_mail::purge(&target, address).await
-            }
-            Action::Purge { account, yes, .. } => {
-                let address = &account.address;
-                if asks(yes) {
-                    confirmation::confirm(&format!(
-                        "Permanently erase the removed account {address}?"
-                    ))?;
-                }
-                removal::purge(&target, account).await
-            }
+            removal::purge(target, account).await
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_takes_the_address_of_an_alias_is_told_where_that_stands() {
+        let add = Action::Add {
+            address: "sales@a.test".to_owned(),
+            password_stdin: true,
+            profile: ProfileArgs::default(),
+            one_time: false,
         };
-        done.map_err(|error| error.or_see(ACCOUNTS, ACCOUNTS))
+        assert!(lists(&add).1.contains("postino alias list"));
     }
 }

@@ -18,7 +18,7 @@ use crate::{AdminError, output};
 
 /// The arguments of `postino account recover`.
 #[derive(Debug, Args)]
-pub(crate) struct RecoverArgs {
+pub struct RecoverArgs {
     /// The account's address.
     address: String,
     /// Only mail deleted since then: a duration such as 1h or 2d, a date, or a time such as

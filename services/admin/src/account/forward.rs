@@ -3,16 +3,16 @@
 use clap::Subcommand;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{AccountForwarding, GetForwardRequest, SetForwardRequest};
+use postino_types::Domain;
 use serde::Serialize;
 
-use super::forward_outside;
+use super::forward_outside::{self, Policy};
 use crate::alias::members;
 use crate::{AdminError, output};
 
 /// The subcommands of `postino account forward`.
 #[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
-pub enum ForwardAction {
+pub enum Action {
     /// Forward an account's mail to these addresses, in place of any earlier ones.
     Set {
         address: String,
@@ -26,6 +26,34 @@ pub enum ForwardAction {
     Show { address: String },
     /// Stop forwarding an account's mail.
     Clear { address: String },
+    /// List where accounts send their mail on: by forwarding, Sieve redirects and notifications.
+    List {
+        /// List only the accounts of this domain.
+        #[arg(long)]
+        domain: Option<Domain>,
+        /// List only addresses that are not hosted, or belong to another organisation.
+        #[arg(long)]
+        outside: bool,
+    },
+    /// Stop a domain's accounts from sending their mail on to outside addresses. They keep that mail.
+    Forbid {
+        /// The hosted domain.
+        domain: Domain,
+    },
+    /// Let a domain's accounts send their mail on to outside addresses again.
+    Allow {
+        /// The hosted domain.
+        domain: Domain,
+    },
+}
+
+impl Action {
+    pub(super) fn is_about_domains(&self) -> bool {
+        matches!(
+            self,
+            Self::List { .. } | Self::Forbid { .. } | Self::Allow { .. }
+        )
+    }
 }
 
 #[derive(Serialize)]
@@ -39,11 +67,7 @@ struct Row {
     sieve: Vec<forward_outside::Row>,
 }
 
-pub(super) async fn run(
-    admin: &AdminClient,
-    action: ForwardAction,
-    json: bool,
-) -> Result<(), AdminError> {
+pub(super) async fn run(admin: &AdminClient, action: Action, json: bool) -> Result<(), AdminError> {
     let set = async |address: String, targets: Vec<String>, no_copy: bool| {
         let request = SetForwardRequest {
             address: address.clone(),
@@ -52,15 +76,24 @@ pub(super) async fn run(
         };
         admin.set_forward(request).await.map(|_| address)
     };
-    let is_shown = matches!(action, ForwardAction::Show { .. });
+    let is_shown = matches!(action, Action::Show { .. });
     let address = match action {
-        ForwardAction::Set {
+        Action::Set {
             address,
             targets,
             no_copy,
         } => set(address, targets, no_copy).await?,
-        ForwardAction::Clear { address } => set(address, Vec::new(), false).await?,
-        ForwardAction::Show { address } => address,
+        Action::Clear { address } => set(address, Vec::new(), false).await?,
+        Action::Show { address } => address,
+        Action::List { domain, outside } => {
+            return forward_outside::print(admin, domain, outside, json).await;
+        }
+        Action::Forbid { domain } => {
+            return forward_outside::set(admin, &domain, Policy::Forbid, json).await;
+        }
+        Action::Allow { domain } => {
+            return forward_outside::set(admin, &domain, Policy::Allow, json).await;
+        }
     };
     let request = GetForwardRequest {
         address: address.clone(),

@@ -1,6 +1,5 @@
 //! `postino account forward list`, `forbid` and `allow`, and the part of `show` about scripts.
 
-use clap::Subcommand;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::forwarding_target::Kind;
 use postino_proto::admin::v1::{
@@ -10,32 +9,15 @@ use postino_types::Domain;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::target::Target;
 use crate::{AdminError, output};
 
 const COLUMNS: [&str; 5] = ["address", "by", "target", "outside", "suspended"];
 
-#[derive(Debug, Subcommand)]
-pub(crate) enum OutsideAction {
-    /// List where accounts send their mail on: by forwarding, Sieve redirects and notifications.
-    List {
-        /// List only the accounts of this domain.
-        #[arg(long)]
-        domain: Option<Domain>,
-        /// List only addresses that are not hosted, or belong to another organisation.
-        #[arg(long)]
-        outside: bool,
-    },
-    /// Stop a domain's accounts from sending their mail on to outside addresses. They keep that mail.
-    Forbid {
-        /// The hosted domain.
-        domain: Domain,
-    },
-    /// Let a domain's accounts send their mail on to outside addresses again.
-    Allow {
-        /// The hosted domain.
-        domain: Domain,
-    },
+/// Whether a domain's accounts may forward to outside addresses.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Policy {
+    Forbid,
+    Allow,
 }
 
 #[derive(Serialize)]
@@ -61,18 +43,25 @@ fn row(address: &str, target: &ForwardingTarget) -> Row {
     }
 }
 
-pub(crate) async fn run(target: &Target, action: OutsideAction) -> Result<(), AdminError> {
-    let admin = target.admin()?;
-    let (domain, forbidden) = match action {
-        OutsideAction::List { domain, outside } => {
-            let rows = list(&admin, domain).await?.into_iter();
-            let rows: Vec<Row> = rows.filter(|it| it.outside || !outside).collect();
-            output::rows(target.json, &COLUMNS, &rows);
-            return Ok(());
-        }
-        OutsideAction::Forbid { domain } => (domain.to_string(), true),
-        OutsideAction::Allow { domain } => (domain.to_string(), false),
-    };
+pub(super) async fn print(
+    admin: &AdminClient,
+    domain: Option<Domain>,
+    outside: bool,
+    json: bool,
+) -> Result<(), AdminError> {
+    let rows = list(admin, domain).await?.into_iter();
+    let rows: Vec<Row> = rows.filter(|it| it.outside || !outside).collect();
+    output::rows(json, &COLUMNS, &rows);
+    Ok(())
+}
+
+pub(super) async fn set(
+    admin: &AdminClient,
+    domain: &Domain,
+    policy: Policy,
+    json: bool,
+) -> Result<(), AdminError> {
+    let (domain, forbidden) = (domain.to_string(), policy == Policy::Forbid);
     let request = SetOutsideForwardingRequest {
         domain: domain.clone(),
         forbidden,
@@ -81,7 +70,7 @@ pub(crate) async fn run(target: &Target, action: OutsideAction) -> Result<(), Ad
     let verb = if forbidden { "forbids" } else { "allows" };
     let sentence = format!("{domain} {verb} forwarding to outside addresses");
     let result = json!({ "domain": domain, "forbidden": forbidden });
-    output::done(target.json, &sentence, &result);
+    output::done(json, &sentence, &result);
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use crate::{AdminError, output};
 
 /// The arguments of `postino account limits`.
 #[derive(Debug, Args)]
-pub(crate) struct AccountLimitsArgs {
+pub struct AccountLimitsArgs {
     /// The account's address.
     address: String,
     /// The remote recipients within an hour. "default" is ingress.rates.user_recipients_per_hour.

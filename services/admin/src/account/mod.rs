@@ -1,13 +1,13 @@
 //! `postino account`.
 
 pub(crate) mod app_password;
-pub(crate) mod command;
+mod command;
 mod deleted_mail;
 pub(crate) mod forward;
 mod forward_outside;
 pub(crate) mod limits;
 mod moves;
-mod names;
+pub(crate) mod names;
 mod offboarding;
 mod one_time;
 pub(crate) mod password;
@@ -21,8 +21,6 @@ mod spam;
 pub(crate) mod usage;
 mod vacation;
 
-use clap::Subcommand;
-use clap::builder::NonEmptyStringValueParser;
 use postino_client::AdminClient;
 use postino_client::credential::Params;
 use postino_config::{ByteSize, ByteSizeError};
@@ -35,120 +33,15 @@ use postino_types::Secret;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
-use crate::provision::{self, AccountImportArgs};
 use crate::target::Target;
-use crate::{AdminError, confirmation, output, pages};
-use app_password::AppPasswordAction;
-use forward::ForwardAction;
+use crate::{AdminError, output, pages, provision};
 
-/// The subcommands of `postino account`.
-#[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
-pub enum AccountAction {
-    /// Add an account. Prompts for its password.
-    Add {
-        /// The new address, in a hosted domain.
-        address: String,
-        /// Read the password from the first line of standard input. This is the default if standard
-        /// input is not a terminal.
-        #[arg(long)]
-        password_stdin: bool,
-    },
-    /// List the accounts, with their quotas and usage.
-    List {
-        /// List only the accounts of this domain.
-        #[arg(long, value_parser = NonEmptyStringValueParser::new())]
-        domain: Option<String>,
-    },
-    /// Remove an account with all its mail. It can be restored during the recovery period.
-    Remove {
-        /// The account's address.
-        address: String,
-        /// Do not ask for confirmation. The command asks only on a terminal.
-        #[arg(long)]
-        yes: bool,
-    },
-    /// Disable logins for an account and end its sessions. It still receives mail.
-    Disable {
-        /// The account's address.
-        address: String,
-    },
-    /// Let a disabled account log in again.
-    Enable {
-        /// The account's address.
-        address: String,
-    },
-    /// Set a new password.
-    Passwd {
-        /// The account's address.
-        address: String,
-        /// Read the password from the first line of standard input. This is the default if standard
-        /// input is not a terminal.
-        #[arg(long)]
-        password_stdin: bool,
-        /// Also revoke all app passwords.
-        #[arg(long)]
-        revoke_app_passwords: bool,
-    },
-    /// Turn off an account's TOTP after a device is lost, and end its web sessions.
-    ResetTotp {
-        /// The account's address.
-        address: String,
-    },
-    /// Set an account's quota. New mail for a full account is deferred.
-    Quota {
-        /// The account's address.
-        address: String,
-        /// The storage limit, such as 5GiB.
-        #[arg(value_name = "SIZE|none", value_parser = quota)]
-        size: ByteSize,
-        /// The maximum number of messages [default: no limit].
-        #[arg(
-            long,
-            value_name = "NUMBER",
-            default_value_t = 0,
-            hide_default_value = true
-        )]
-        messages: u64,
-    },
-    /// Manage app passwords: generated passwords, one for each of a user's mail clients.
-    AppPassword {
-        #[command(subcommand)]
-        action: AppPasswordAction,
-    },
-    /// Forward an account's mail to other addresses.
-    Forward {
-        #[command(subcommand)]
-        action: ForwardAction,
-    },
-    /// Add accounts from a Dovecot passwd-file, postfix-accounts.cf or a CSV file; password hashes
-    /// keep working.
-    Import(AccountImportArgs),
-    /// Move an account and its mail to another shard while it stays in use.
-    Move {
-        /// The account's address.
-        address: String,
-        /// The destination shard.
-        #[arg(long, required_unless_present = "call_off")]
-        to: Option<u32>,
-        /// Wait until the move is complete.
-        #[arg(long)]
-        wait: bool,
-        /// Cancel the move. Fails if the account is already on the new shard.
-        #[arg(long, conflicts_with_all = ["to", "wait"])]
-        call_off: bool,
-    },
-    /// List the account moves in progress.
-    Moves {
-        /// Refresh the list every second.
-        #[arg(long)]
-        watch: bool,
-    },
-}
+pub use crate::released::account::{AccountAction, run};
+#[doc(hidden)]
+pub use command::Action;
 
 /// A size; 0 is without limit, as in the settings.
-fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
+pub(crate) fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
     match text {
         "none" => Ok(ByteSize::default()),
         size => size.parse(),
@@ -181,94 +74,60 @@ pub(crate) struct Row {
     old_address: String,
 }
 
-/// Runs `postino account`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: AccountAction, target: Target) -> Result<(), AdminError> {
-    let (missing, existing) = lists(&action);
-    let done = act(action, &target).await;
-    done.map_err(|error| error.or_see(missing, existing))
+/// A password never stands on a command line.
+async fn add_user(target: &Target, address: &str, password_stdin: bool) -> Result<(), AdminError> {
+    let admin = &target.admin()?;
+    let password = password::read(password_stdin)?;
+    let weakness = password::weakness(&password, address);
+    add(admin, address, password, &password::params(admin).await?).await?;
+    output::warnings(weakness.as_slice());
+    told(target.json, &format!("added {address}"), address);
+    Ok(())
 }
 
-/// What to do where an action misses something, and where something is in its way.
-fn lists(action: &AccountAction) -> (&'static str, &'static str) {
-    match action {
-        // Its domain, and an account or an alias.
-        AccountAction::Add { .. } => (DOMAINS, ADDRESSES),
-        AccountAction::AppPassword { action } => match action {
-            AppPasswordAction::Revoke { .. } => (APP_PASSWORDS, APP_PASSWORDS),
-            _ => (ACCOUNTS, APP_PASSWORDS),
-        },
-        _ => (ACCOUNTS, ACCOUNTS),
-    }
+async fn disable(target: &Target, address: &str) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    admin.set_disabled(set_disabled(address, true)).await?;
+    told(target.json, &format!("disabled {address}"), address);
+    Ok(())
 }
 
-async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
-    let (admin, json) = (&target.admin()?, target.json);
-    match action {
-        // A password never stands on a command line.
-        AccountAction::Add {
-            address,
-            password_stdin,
-        } => {
-            let password = password::read(password_stdin)?;
-            let weakness = password::weakness(&password, &address);
-            add(admin, &address, password, &password::params(admin).await?).await?;
-            output::warnings(weakness.as_slice());
-            told(json, &format!("added {address}"), &address);
-        }
-        AccountAction::List { domain } => show(admin, domain.unwrap_or_default(), json).await?,
-        AccountAction::Remove { address, yes } => {
-            if !yes && confirmation::is_interactive(target) {
-                let period = removal::period(admin).await?;
-                confirmation::account(target, &address, period).await?;
-            }
-            removal::remove(admin, &address, json).await?;
-        }
-        AccountAction::Disable { address } => {
-            admin.set_disabled(set_disabled(&address, true)).await?;
-            told(json, &format!("disabled {address}"), &address);
-        }
-        AccountAction::Enable { address } => {
-            admin.set_disabled(set_disabled(&address, false)).await?;
-            told(json, &format!("enabled {address}"), &address);
-        }
-        AccountAction::Passwd {
-            address,
-            password_stdin,
-            revoke_app_passwords,
-        } => {
-            let password = password::read(password_stdin)?;
-            let weakness = password::weakness(&password, &address);
-            set_password(admin, &address, password, revoke_app_passwords).await?;
-            source::warn_of_local_password(admin, &address).await;
-            output::warnings(weakness.as_slice());
-            told(json, &format!("{address} has a new password"), &address);
-        }
-        AccountAction::ResetTotp { address } => {
-            let request = ResetTotpRequest {
-                address: address.clone(),
-            };
-            admin.reset_totp(request).await?;
-            told(json, &format!("TOTP is off for {address}"), &address);
-        }
-        AccountAction::Quota {
-            address,
-            size,
-            messages,
-        } => set_quota(admin, address, size, messages, json).await?,
-        AccountAction::Forward { action } => forward::run(admin, action, json).await?,
-        AccountAction::AppPassword { action } => app_password::run(admin, action, json).await?,
-        AccountAction::Move {
-            address,
-            to: Some(shard),
-            wait,
-            ..
-        } => moves::begin(admin, address, shard, wait, json).await?,
-        AccountAction::Move { address, .. } => moves::call_off(admin, address, json).await?,
-        AccountAction::Moves { watch: false } => moves::show(admin, json).await?,
-        AccountAction::Moves { watch: true } => moves::watch(admin, json).await?,
-        AccountAction::Import(arguments) => provision::import_accounts(target, arguments).await?,
-    }
+async fn enable(target: &Target, address: &str) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    admin.set_disabled(set_disabled(address, false)).await?;
+    told(target.json, &format!("enabled {address}"), address);
+    Ok(())
+}
+
+async fn passwd(
+    target: &Target,
+    address: &str,
+    password_stdin: bool,
+    revoke_app_passwords: bool,
+) -> Result<(), AdminError> {
+    let admin = &target.admin()?;
+    let password = password::read(password_stdin)?;
+    let weakness = password::weakness(&password, address);
+    let params = password::params(admin).await?;
+    let request = SetPasswordRequest {
+        address: address.to_owned(),
+        credential: Some(password::credential(password, &params).await?),
+        revoke_app_passwords,
+    };
+    admin.set_password(request).await?;
+    source::warn_of_local_password(admin, address).await;
+    output::warnings(weakness.as_slice());
+    let sentence = format!("{address} has a new password");
+    told(target.json, &sentence, address);
+    Ok(())
+}
+
+async fn reset_totp(target: &Target, address: &str) -> Result<(), AdminError> {
+    let request = ResetTotpRequest {
+        address: address.to_owned(),
+    };
+    target.admin()?.reset_totp(request).await?;
+    told(target.json, &format!("TOTP is off for {address}"), address);
     Ok(())
 }
 
@@ -282,7 +141,7 @@ fn told(json: bool, sentence: &str, address: &str) {
     output::done(json, sentence, &json!({ "address": address }));
 }
 
-async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), AdminError> {
+async fn list(admin: &AdminClient, domain: String, json: bool) -> Result<(), AdminError> {
     let columns = [
         "address",
         "account",
@@ -323,22 +182,6 @@ fn table_state(row: &Row) -> &'static str {
         "waiting" if row.shared => "shared,waiting",
         state => state,
     }
-}
-
-async fn set_password(
-    admin: &AdminClient,
-    address: &str,
-    password: Secret,
-    revoke_app_passwords: bool,
-) -> Result<(), AdminError> {
-    let params = password::params(admin).await?;
-    let request = SetPasswordRequest {
-        address: address.to_owned(),
-        credential: Some(password::credential(password, &params).await?),
-        revoke_app_passwords,
-    };
-    admin.set_password(request).await?;
-    Ok(())
 }
 
 async fn set_quota(
@@ -419,15 +262,6 @@ pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn who_takes_the_address_of_an_alias_is_told_where_that_stands() {
-        let add = AccountAction::Add {
-            address: "sales@a.test".to_owned(),
-            password_stdin: true,
-        };
-        assert!(lists(&add).1.contains("postino alias list"));
-    }
 
     #[test]
     fn a_quota_is_a_size_or_none() {

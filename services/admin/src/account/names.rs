@@ -13,7 +13,7 @@ use crate::{AdminError, output};
 
 // More flags of `postino account add`. A doc comment would replace that command's help text.
 #[derive(Debug, Default, PartialEq, Args)]
-pub(crate) struct ProfileArgs {
+pub struct ProfileArgs {
     /// The display name.
     #[arg(long)]
     pub(crate) name: Option<String>,

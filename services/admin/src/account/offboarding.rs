@@ -9,7 +9,7 @@ use crate::target::Target;
 use crate::{AdminError, output};
 
 #[derive(Debug, Args)]
-pub(crate) struct OffboardArgs {
+pub struct OffboardArgs {
     /// The leaver's address.
     address: String,
     /// The colleague who gets the mailbox and the meetings.
@@ -24,7 +24,7 @@ pub(crate) struct OffboardArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ConvertArgs {
+pub struct ConvertArgs {
     /// The account's address.
     address: String,
     /// What it becomes.

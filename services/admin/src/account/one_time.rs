@@ -1,6 +1,5 @@
 //! `--one-time` of `postino account add` and `postino account passwd`.
 
-use clap::{Arg, ArgAction};
 use postino_client::AdminClient;
 use postino_client::credential::make_one_time_password;
 use postino_proto::admin::v1::{AddNamedAccountRequest, SetPasswordRequest};
@@ -15,16 +14,6 @@ use crate::{AdminError, output};
 
 /// The feature level that brings one-time passwords.
 const LEVEL: u32 = 10;
-
-pub(crate) const FLAG: &str = "one_time";
-
-pub(crate) fn flag() -> Arg {
-    Arg::new(FLAG)
-        .long("one-time")
-        .action(ArgAction::SetTrue)
-        .conflicts_with("password_stdin")
-        .help("Generate and print a password that the user must change at the first login")
-}
 
 async fn generate(
     target: &Target,

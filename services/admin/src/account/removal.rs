@@ -22,7 +22,7 @@ const ERASABLE: &str = "postino account removed shows the removed accounts; for 
 
 /// A removed account.
 #[derive(Debug, Args)]
-pub(crate) struct RemovedArgs {
+pub struct RemovedArgs {
     /// The account's address.
     pub(crate) address: String,
     /// Select one of several removed accounts with this address, by its number in "account removed".

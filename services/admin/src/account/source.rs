@@ -12,7 +12,7 @@ use crate::{AdminError, output};
 
 // A doc comment would replace the command's help text.
 #[derive(Debug, Args)]
-pub(crate) struct AdoptionArgs {
+pub struct AdoptionArgs {
     /// The account's address.
     address: String,
     /// The user with this address gets the account and its mail, even if it is held or was restored.

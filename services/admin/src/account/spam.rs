@@ -11,7 +11,7 @@ use crate::{AdminError, output};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum SpamDelivery {
+pub enum SpamDelivery {
     /// Deliver it to Junk.
     Junk,
     /// Deliver it to INBOX with a tag in the subject, for users of POP3.

@@ -12,7 +12,7 @@ use crate::time::unix_ms;
 use crate::{AdminError, details, output};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum VacationAction {
+pub enum VacationAction {
     /// Show the vacation reply.
     Show {
         /// The account's address.

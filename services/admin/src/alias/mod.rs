@@ -16,26 +16,14 @@ use crate::next_step::{ACCOUNTS, ALIASES, DOMAINS};
 use crate::provision::{self, AliasImportArgs};
 use crate::target::Target;
 use crate::{AdminError, details, output, pages};
+
+pub use crate::released::alias::{AliasAction, AliasCommand, run, run_command};
 pub use members::MemberAction;
 
 /// The subcommands of `postino alias`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
-pub enum AliasCommand {
-    #[command(flatten)]
-    Whole(AliasAction),
-    /// Add or remove single targets of an alias.
-    Member {
-        #[command(subcommand)]
-        action: MemberAction,
-    },
-}
-
-/// The subcommands of `postino alias` that act on whole aliases.
-#[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
-pub enum AliasAction {
+pub enum Action {
     /// Add an alias for one or more addresses, or replace its targets. "@DOMAIN" is the catch-all of a domain.
     Add {
         address: String,
@@ -48,6 +36,11 @@ pub enum AliasAction {
     Remove { address: String },
     /// Add aliases, forwarding and domain aliases from a Postfix virtual or aliases file, or from CSV.
     Import(AliasImportArgs),
+    /// Add or remove single targets of an alias.
+    Member {
+        #[command(subcommand)]
+        action: MemberAction,
+    },
 }
 
 #[derive(Serialize)]
@@ -58,34 +51,24 @@ struct Row {
     gone_targets: Vec<String>,
 }
 
-/// Runs `postino alias`.
-#[postino_boxed::boxed(local)]
-pub async fn run_command(command: AliasCommand, target: Target) -> Result<(), AdminError> {
-    match command {
-        AliasCommand::Whole(action) => run(action, target).await,
-        AliasCommand::Member { action } => {
-            let done = members::run(&target.admin()?, action, target.json).await;
-            done.map_err(|error| error.or_see(ALIASES, ALIASES))
-        }
+impl Action {
+    /// Runs `postino alias`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        // An alias needs its domain, and an address that no account has.
+        let (missing, existing) = match &self {
+            Action::Add { .. } | Action::Import(_) => (DOMAINS, ACCOUNTS),
+            Action::List | Action::Remove { .. } | Action::Member { .. } => (ALIASES, ALIASES),
+        };
+        let done = act(self, &target).await;
+        done.map_err(|error| error.or_see(missing, existing))
     }
 }
 
-/// Runs a subcommand that acts on whole aliases.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: AliasAction, target: Target) -> Result<(), AdminError> {
-    // An alias needs its domain, and an address that no account has.
-    let (missing, existing) = match &action {
-        AliasAction::Add { .. } | AliasAction::Import(_) => (DOMAINS, ACCOUNTS),
-        AliasAction::List | AliasAction::Remove { .. } => (ALIASES, ALIASES),
-    };
-    let done = act(action, &target).await;
-    done.map_err(|error| error.or_see(missing, existing))
-}
-
-async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
+async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
-        AliasAction::Add { address, targets } => {
+        Action::Add { address, targets } => {
             let gone_targets = Vec::new();
             add(
                 target,
@@ -98,8 +81,9 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
             )
             .await?
         }
-        AliasAction::Import(arguments) => provision::import_aliases(target, arguments).await?,
-        AliasAction::List => {
+        Action::Import(arguments) => provision::import_aliases(target, arguments).await?,
+        Action::Member { action } => members::run(&admin, action, target.json).await?,
+        Action::List => {
             let rows = list(&admin).await?;
             let columns: &[&str] = match rows.iter().all(|row| row.gone_targets.is_empty()) {
                 true => &["address", "targets"],
@@ -107,7 +91,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
             };
             output::rows(target.json, columns, &rows);
         }
-        AliasAction::Remove { address } => {
+        Action::Remove { address } => {
             admin
                 .remove_alias(RemoveAliasRequest {
                     address: address.clone(),

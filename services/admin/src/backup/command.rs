@@ -8,7 +8,7 @@ use postino_config::Duration;
 use postino_store::backup::{self, Location, Objects, Pruning, Retention, Series};
 
 use super::verify::{Scope, verify};
-use super::{BackupAction, KeyArgs, PROGRESS, SalvageArgs, TELL, report};
+use super::{KeyArgs, PROGRESS, SalvageArgs, TELL, report};
 use crate::AdminError;
 use crate::target::Target;
 
@@ -87,6 +87,16 @@ pub struct CreateArgs {
     keys: KeyArgs,
 }
 
+impl CreateArgs {
+    pub(crate) fn new(destination: PathBuf, incremental: Option<PathBuf>) -> Self {
+        Self {
+            destination,
+            incremental,
+            ..Self::default()
+        }
+    }
+}
+
 /// A retention rule. A backup stays if either flag keeps it.
 #[derive(Debug, Default, Args)]
 pub struct KeepArgs {
@@ -101,26 +111,6 @@ pub struct KeepArgs {
 impl KeepArgs {
     fn rule(&self) -> Retention {
         Retention::new(self.keep, self.keep_for.map(Duration::get))
-    }
-}
-
-impl From<BackupAction> for BackupCommand {
-    fn from(action: BackupAction) -> Self {
-        match action {
-            BackupAction::Create {
-                directory,
-                incremental,
-            } => Self::Create(CreateArgs {
-                destination: directory,
-                incremental,
-                ..CreateArgs::default()
-            }),
-            BackupAction::Verify { directory } => Self::Verify {
-                backup: directory,
-                keys: KeyArgs::default(),
-                skip_objects: false,
-            },
-        }
     }
 }
 

@@ -4,10 +4,10 @@ mod demote;
 mod discard_lost;
 mod lost;
 pub(crate) mod node_health;
-pub(crate) mod objects;
+mod objects;
 mod promote;
 pub(crate) mod reach;
-pub(crate) mod shards;
+mod shards;
 pub(crate) mod status;
 mod verify;
 mod wait;
@@ -20,10 +20,18 @@ use postino_proto::cluster::v1::{
     DrainRequest, JoinRequest, MoveReplicaRequest, RebalanceResponse, RemoveRequest,
     RepairReplicaRequest,
 };
+use postino_transfer::restore::merge::MergeArgs;
 use serde_json::json;
 
+use crate::backup::RenewArgs;
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, output};
+pub(crate) use demote::Demote;
+pub(crate) use discard_lost::DiscardLost;
+use objects::Depth;
+pub(crate) use promote::PromoteArgs;
+
+pub use crate::released::cluster::{ClusterAction, run};
 
 /// How often something is looked at that changes.
 pub(super) const LOOK: Duration = Duration::from_secs(1);
@@ -31,8 +39,9 @@ pub(super) const LOOK: Duration = Duration::from_secs(1);
 pub(super) const STANDSTILL: Duration = Duration::from_mins(15);
 
 /// The subcommands of `postino cluster`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-pub enum ClusterAction {
+pub enum Action {
     /// Show the nodes, the shards with their replicas, and the moves in progress.
     Status {
         /// Refresh every second until interrupted.
@@ -113,40 +122,76 @@ pub enum ClusterAction {
         /// seconds. Nodes read at a limited rate.
         #[arg(long, visible_alias = "timeout", value_name = "TIME", default_value = "1h", value_parser = postino_command::time::timeout)]
         patience: u64,
+        /// Compare only the sizes of the objects in the bucket, and download none.
+        #[arg(long)]
+        quick: bool,
     },
+    /// Show the number of mail shards, or add empty ones. Shards cannot be removed.
+    Shards {
+        /// The new total, at most 1024.
+        #[arg(long, value_name = "NUMBER")]
+        count: Option<u32>,
+        /// Wait until all shards are in use. That needs every node to be up.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Close the primary for a planned switch to its standby, and wait until all its mail is archived.
+    Demote(Demote),
+    /// After a failover, add the mail that only the former primary has, from its backup or salvage.
+    Merge(MergeArgs),
+    /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
+    DiscardLost(DiscardLost),
+    /// Put a standby in service. Name one store with --endpoint or --data, and the others as arguments.
+    /// Repeat the command after an interruption.
+    Promote(PromoteArgs),
+    /// Turn stopped stores into a new cluster with new ids. Use it on a clone, or after all stores
+    /// were rolled back to a snapshot.
+    Renew(RenewArgs),
 }
 
-/// Runs `postino cluster`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: ClusterAction, target: Target) -> Result<(), AdminError> {
-    match action {
-        ClusterAction::Status { watch: false } => status::show(&target).await,
-        ClusterAction::Status { watch: true } => {
-            until_interrupted(LOOK, async || status::show(&target).await).await
-        }
-        ClusterAction::Init { nodes, shards } => init(nodes, shards, &target).await,
-        ClusterAction::Join { cluster } => join(&cluster, &target).await,
-        ClusterAction::Drain {
-            node,
-            wait,
-            undo,
-            force,
-        } => drain(DrainRequest { node, undo, force }, wait, &target).await,
-        ClusterAction::Remove { node } => remove(node, &target).await,
-        ClusterAction::Move {
-            shard,
-            from,
-            to,
-            wait,
-        } => {
-            let request = MoveReplicaRequest { shard, from, to };
-            move_replica(request, wait, &target).await
-        }
-        ClusterAction::Repair { shard, node, wait } => repair(shard, node, wait, &target).await,
-        ClusterAction::Rebalance { wait } => rebalance(wait, &target).await,
-        ClusterAction::Verify { shard, patience } => {
-            let depth = objects::Depth::Content;
-            verify::run(shard, Duration::from_secs(patience), depth, &target).await
+impl Action {
+    /// Runs `postino cluster`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        match self {
+            Self::Status { watch: false } => status::show(&target).await,
+            Self::Status { watch: true } => {
+                until_interrupted(LOOK, async || status::show(&target).await).await
+            }
+            Self::Init { nodes, shards } => init(nodes, shards, &target).await,
+            Self::Join { cluster } => join(&cluster, &target).await,
+            Self::Drain {
+                node,
+                wait,
+                undo,
+                force,
+            } => drain(DrainRequest { node, undo, force }, wait, &target).await,
+            Self::Remove { node } => remove(node, &target).await,
+            Self::Move {
+                shard,
+                from,
+                to,
+                wait,
+            } => {
+                let request = MoveReplicaRequest { shard, from, to };
+                move_replica(request, wait, &target).await
+            }
+            Self::Repair { shard, node, wait } => repair(shard, node, wait, &target).await,
+            Self::Rebalance { wait } => rebalance(wait, &target).await,
+            Self::Verify {
+                shard,
+                patience,
+                quick,
+            } => {
+                let depth = if quick { Depth::Size } else { Depth::Content };
+                verify::run(shard, Duration::from_secs(patience), depth, &target).await
+            }
+            Self::Shards { count, wait } => shards::run(count, wait, &target).await,
+            Self::Demote(arguments) => arguments.run(&target).await,
+            Self::Merge(arguments) => arguments.run(&target).await,
+            Self::DiscardLost(arguments) => arguments.run(&target).await,
+            Self::Promote(arguments) => arguments.run(&target).await,
+            Self::Renew(arguments) => arguments.run(&target).await,
         }
     }
 }

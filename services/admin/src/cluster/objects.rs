@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use futures::{StreamExt as _, stream};
 use indicatif::HumanBytes;
 use postino_client::{CallError, Channel};
@@ -13,8 +12,6 @@ use postino_proto::store::v1::AccountEntry;
 use serde::Serialize;
 
 use super::lost::{self, Lost};
-use super::shards::{self, ClusterCommand};
-use super::{ClusterAction, verify};
 use crate::progress::{Progress, Unit};
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, output};
@@ -36,64 +33,6 @@ const PINNED: &str = "an object with 0 bodies holds no mail of this cluster, but
 pub(crate) enum Depth {
     Size,
     Content,
-}
-
-/// The subcommands of `postino cluster`, with `verify --quick`. The released [`ClusterAction`] cannot
-/// get that field.
-#[derive(Debug)]
-pub struct ClusterLine {
-    command: ClusterCommand,
-    depth: Depth,
-}
-
-impl FromArgMatches for ClusterLine {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let verify = matches.subcommand_matches("verify");
-        Ok(Self {
-            command: ClusterCommand::from_arg_matches(matches)?,
-            depth: match verify.is_some_and(|verify| verify.get_flag("quick")) {
-                true => Depth::Size,
-                false => Depth::Content,
-            },
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Subcommand for ClusterLine {
-    fn augment_subcommands(command: Command) -> Command {
-        let quick = Arg::new("quick")
-            .long("quick")
-            .action(ArgAction::SetTrue)
-            .help("Compare only the sizes of the objects in the bucket, and download none");
-        ClusterCommand::augment_subcommands(command).mut_subcommand("verify", |it| it.arg(quick))
-    }
-
-    fn augment_subcommands_for_update(command: Command) -> Command {
-        Self::augment_subcommands(command)
-    }
-
-    fn has_subcommand(name: &str) -> bool {
-        ClusterCommand::has_subcommand(name)
-    }
-}
-
-impl ClusterLine {
-    /// Runs `postino cluster`.
-    #[postino_boxed::boxed(local)]
-    pub async fn run(self, target: Target) -> Result<(), AdminError> {
-        match self.command {
-            ClusterCommand::Nodes(ClusterAction::Verify { shard, patience }) => {
-                let patience = Duration::from_secs(patience);
-                verify::run(shard, patience, self.depth, &target).await
-            }
-            command => shards::run(command, target).await,
-        }
-    }
 }
 
 /// What the check found.

@@ -1,6 +1,6 @@
 //! `postino queue`.
 
-mod control;
+pub(crate) mod control;
 mod removal;
 pub(crate) mod survey;
 
@@ -22,6 +22,8 @@ use control::{Control, Scope, Selection};
 use removal::{Removal, unconfirmed};
 use survey::{Conditions, Survey};
 
+pub use crate::released::queue::{QueueAction, run};
+
 /// What `queue list` and `cluster status` say after a restore.
 pub(crate) const HELD: &str =
     "after a restore, the backup's outbound mail is held until: postino queue release";
@@ -30,9 +32,9 @@ pub(crate) const HELD: &str =
 const NAMED: usize = 3;
 
 /// The subcommands of `postino queue`.
+#[doc(hidden)]
 #[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
-pub enum QueueAction {
+pub enum Action {
     /// List the queued messages.
     List(Conditions),
     /// Count the waiting recipients by domain and by age in minutes, and list the suspensions.
@@ -148,36 +150,38 @@ struct Recipient {
     rule_action: String,
 }
 
-/// Runs `postino queue`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: QueueAction, target: Target) -> Result<(), AdminError> {
-    let done = act(action, &target).await;
-    done.map_err(|error| error.or_see(LETTERS, LETTERS))
+impl Action {
+    /// Runs `postino queue`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let done = act(self, &target).await;
+        done.map_err(|error| error.or_see(LETTERS, LETTERS))
+    }
 }
 
-async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
+async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
-        QueueAction::List(filter) => list(&admin, filter, target.json).await?,
-        QueueAction::Stats(filter) => survey::stats(&admin, filter, target.json).await?,
-        QueueAction::Hold(selection) => {
+        Action::List(filter) => list(&admin, filter, target.json).await?,
+        Action::Stats(filter) => survey::stats(&admin, filter, target.json).await?,
+        Action::Hold(selection) => {
             control::apply(&admin, Control::Hold, selection, target.json).await?;
         }
-        QueueAction::Release(selection) if !selection.is_empty() => {
+        Action::Release(selection) if !selection.is_empty() => {
             control::apply(&admin, Control::Release, selection, target.json).await?;
         }
-        QueueAction::Reroute { selection, to, .. } => {
+        Action::Reroute { selection, to, .. } => {
             control::apply(&admin, Control::Reroute(to), selection, target.json).await?;
         }
-        QueueAction::Suspend(scope) => control::suspend(&admin, scope, target.json).await?,
-        QueueAction::Resume(scope) => control::resume(&admin, scope, target.json).await?,
-        QueueAction::Show { queue_id } => {
+        Action::Suspend(scope) => control::suspend(&admin, scope, target.json).await?,
+        Action::Resume(scope) => control::resume(&admin, scope, target.json).await?,
+        Action::Show { queue_id } => {
             let answer = admin.show_letter(ShowLetterRequest { queue_id }).await?;
             let letter = answer.letter.map(row);
             let letter = letter.ok_or_else(|| AdminError::Input("no such message".into()))?;
             show(target.json, &letter);
         }
-        QueueAction::Remove {
+        Action::Remove {
             queue_ids,
             filter,
             bounce,
@@ -194,7 +198,7 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
                 (true, false) => unconfirmed(&admin, request(filter)).await?,
             }
         }
-        QueueAction::Release(_) => {
+        Action::Release(_) => {
             let answer = admin.release_queue(ReleaseQueueRequest {}).await?;
             let result = json!({ "letters": answer.letters });
             let sentence = format!(
@@ -206,7 +210,7 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
                 &"to end a hold from \"queue hold\", give a selection: queue ids, --sender, --domain or --all",
             );
         }
-        QueueAction::Retry { queue_id } => {
+        Action::Retry { queue_id } => {
             let queue_id = queue_id.unwrap_or_default();
             retry(&admin, queue_id, target).await?;
         }

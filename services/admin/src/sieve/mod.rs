@@ -19,12 +19,22 @@ use serde_json::json;
 use crate::target::Target;
 use crate::{AdminError, output};
 use arguments::Owner;
-pub use arguments::{OwnerArgs, SieveAction, TestArgs};
 pub(crate) use simulate::read_message;
 
-/// Runs `postino sieve`.
-#[postino_boxed::boxed(local)]
-pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> {
+pub use crate::released::sieve::{SieveAction, run};
+#[doc(hidden)]
+pub use arguments::Action;
+pub use arguments::{OwnerArgs, TestArgs};
+
+impl Action {
+    /// Runs `postino sieve`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        act(self, target).await
+    }
+}
+
+async fn act(action: Action, target: Target) -> Result<(), AdminError> {
     let command = || {
         target.admin().map(|admin| Command {
             admin,
@@ -32,8 +42,8 @@ pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> 
         })
     };
     match action {
-        SieveAction::Test(arguments) => simulate::run(arguments, &target).await,
-        SieveAction::Put {
+        Action::Test(arguments) => simulate::run(arguments, &target).await,
+        Action::Put {
             owner,
             file,
             name,
@@ -64,24 +74,24 @@ pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> 
                 }
             }
         }
-        SieveAction::Get { owner, name } => {
+        Action::Get { owner, name } => {
             let owner = owner.owner()?;
             command()?.get(owner, name).await
         }
-        SieveAction::List { address, domain } => match domain {
+        Action::List { address, domain } => match domain {
             Some(domain) => command()?.list_domain(&domain.to_string()).await,
             None => command()?.list(&address.unwrap_or_default()).await,
         },
-        SieveAction::Activate { address, name } => {
+        Action::Activate { address, name } => {
             let changes = vec![remote::activate(Some(&name))];
             command()?.change(&address, changes, "activated").await
         }
-        SieveAction::Deactivate { address } => {
+        Action::Deactivate { address } => {
             command()?
                 .change(&address, vec![remote::activate(None)], "deactivated")
                 .await
         }
-        SieveAction::Remove { owner, name } => match owner.owner()? {
+        Action::Remove { owner, name } => match owner.owner()? {
             Owner::Global(name) => command()?.set_global(name, Vec::new()).await,
             Owner::Domain(domain, stage) => command()?.set(domain, stage, Vec::new()).await,
             Owner::Account(address) => {
@@ -92,7 +102,7 @@ pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> 
                     .await
             }
         },
-        SieveAction::Import { address, directory } => command()?.import(&address, &directory).await,
+        Action::Import { address, directory } => command()?.import(&address, &directory).await,
     }
 }
 

@@ -20,7 +20,7 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The arguments of `postino account switch`.
 #[derive(Debug, Args)]
-pub(crate) struct SwitchArgs {
+pub struct SwitchArgs {
     /// The accounts' addresses.
     #[arg(required_unless_present = "file")]
     addresses: Vec<String>,
