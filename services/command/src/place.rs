@@ -9,6 +9,17 @@ use crate::target::{DEFAULT_DATA, Target};
 const DATA: &str = "POSTINO_DATA";
 const ENDPOINT: &str = "POSTINO_ENDPOINT";
 
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// The variables that are set, of those that name a system.
+pub fn variables_in_use() -> impl Iterator<Item = &'static str> {
+    [DATA, ENDPOINT]
+        .into_iter()
+        .filter(|name| variable(name).is_some())
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Place {
     Endpoint(String),
@@ -29,7 +40,6 @@ impl Place {
 
     /// clap does not read these variables: it would report a conflict between one and the other's flag.
     pub(crate) fn of_variables() -> Result<Option<Self>, AdminError> {
-        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         match (
             variable(DATA),
             variable(ENDPOINT).map(OsString::into_string),

@@ -21,6 +21,8 @@ use super::knock::speaks_tls;
 use super::next_step::CERTIFICATE;
 use crate::lock::is_in_use;
 use crate::place::Place;
+#[doc(hidden)]
+pub use crate::place::variables_in_use;
 use crate::ports::{self, Ports};
 
 /// How long an answer may take: an election and a retry fit in.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use postino_admin::ports::Ports;
+use postino_admin::target::variables_in_use;
 use postino_admin::{AdminError, account, dkim, is_new};
 use postino_client::AdminClient;
 use postino_client::credential::{AuthError, Authenticator, DEMO_PASSWORD as PASSWORD, Params};
@@ -125,11 +126,8 @@ pub(crate) fn greeting(ports: &Ports) -> String {
     for command in commands(ports) {
         text += &format!("  {command}\n");
     }
-    for name in ["POSTINO_DATA", "POSTINO_ENDPOINT"] {
-        if std::env::var_os(name).is_some_and(|value| !value.is_empty()) {
-            text +=
-                &format!("\n{name} is set, so admin commands need --data to reach this demo.\n");
-        }
+    for name in variables_in_use() {
+        text += &format!("\n{name} is set, so admin commands need --data to reach this demo.\n");
     }
     text
 }

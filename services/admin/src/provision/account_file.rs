@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use postino_client::credential::GivenPassword;
-use postino_roster::{Account, AccountKind, generate_password, password_list};
+use postino_roster::{Account, AccountKind, generate_password, password_list, waiting_warning};
 use postino_types::Secret;
 
 use super::change::{Profile, Step};
@@ -64,10 +64,7 @@ pub(super) fn plan(
         plan.steps.push(step);
     }
     for (domain, line) in waiting {
-        let why = format!(
-            "{domain} is split, so its new accounts wait: their mail goes to the old server until you \
-             run postino account switch"
-        );
+        let why = waiting_warning(&domain, "you run postino account switch");
         report.warn(line, why);
     }
     Ok(plan)

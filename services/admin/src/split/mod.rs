@@ -48,9 +48,16 @@ pub(crate) fn waits(entry: &AccountEntry) -> bool {
 
 pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), AdminError> {
     let (admin, domain) = (target.admin()?, arguments.domain.as_str());
-    let mut warnings = Vec::new();
-    if arguments.state == Some(State::Off) {
-        warnings = check_off(arguments, target).await?;
+    let lookup = async || {
+        let found = details::lookup(target, format!("@{domain}")).await;
+        found.map(|found| Some(found).filter(|it| is_on(it, domain)))
+    };
+    let turns_off = arguments.state == Some(State::Off);
+    let (mut warnings, mut checked) = (Vec::new(), None);
+    if turns_off && lookup().await?.is_some() {
+        let accounts = pages::accounts(&admin, domain).await?;
+        warnings = check_off(arguments, &accounts, target).await?;
+        checked = Some(accounts);
     }
     if let Some(state) = arguments.state {
         let request = SetSplitRequest {
@@ -59,14 +66,17 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
         };
         admin.set_split(request).await?;
     }
-    let found = details::lookup(target, format!("@{domain}")).await?;
-    let on = is_on(&found, domain);
+    let split = if turns_off { None } else { lookup().await? };
+    let on = split.is_some();
     let server = old_server(&admin, domain, on).await?;
-    let accounts = pages::accounts(&admin, domain).await?;
+    let accounts = match checked {
+        Some(accounts) => accounts,
+        None => pages::accounts(&admin, domain).await?,
+    };
     let waiting = accounts.iter().filter(|it| waits(it)).count();
     let here = accounts.len() - waiting;
     let mut sentence = format!("split delivery is off for {domain}");
-    if on {
+    if let Some(found) = split {
         warnings = problems(domain, &server, found.entry.is_some());
         sentence = format!(
             "split delivery is on for {domain}, to {}\naccounts that wait: {waiting}; that get their mail here: {here}",
@@ -91,18 +101,16 @@ pub(crate) async fn run(arguments: &SplitArgs, target: &Target) -> Result<(), Ad
 }
 
 /// Refuses to leave targets without their mail. With `--force`, returns them as warnings.
-async fn check_off(arguments: &SplitArgs, target: &Target) -> Result<Vec<String>, AdminError> {
-    let (admin, domain) = (target.admin()?, arguments.domain.as_str());
-    let found = details::lookup(target, format!("@{domain}")).await?;
-    if !is_on(&found, domain) {
-        return Ok(Vec::new());
-    }
-    let accounts = pages::accounts(&admin, domain).await?;
+async fn check_off(
+    arguments: &SplitArgs,
+    accounts: &[AccountEntry],
+    target: &Target,
+) -> Result<Vec<String>, AdminError> {
     if accounts.iter().any(waits) {
         // The store refuses, and names an account.
         return Ok(Vec::new());
     }
-    let targets = match stranded::find(target, domain, &accounts).await {
+    let targets = match stranded::find(target, arguments.domain.as_str(), accounts).await {
         Err(error) if arguments.force => vec![format!("the targets were not checked: {error}")],
         targets => targets?,
     };

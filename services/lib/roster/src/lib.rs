@@ -45,3 +45,11 @@ pub fn account_address(text: &str) -> Result<EmailAddress, String> {
         None => Ok(address),
     }
 }
+
+/// The warning for accounts that are imported into a split domain. `until` says how to end their wait.
+#[doc(hidden)]
+pub fn waiting_warning(domain: &str, until: &str) -> String {
+    format!(
+        "{domain} is split, so its new accounts wait: their mail goes to the old server until {until}"
+    )
+}

@@ -144,10 +144,7 @@ fn plan(
     for account in &accounts {
         let domain = account.address.domain().as_str();
         if seen.insert(domain) && split::find(rows, space, domain).map_err(broken)?.is_some() {
-            let why = format!(
-                "{domain} is split, so its new accounts wait: their mail goes to the old server until \
-                 they are switched"
-            );
+            let why = postino_roster::waiting_warning(domain, "they are switched");
             report.warnings.push(note(account.line, why));
         }
     }
