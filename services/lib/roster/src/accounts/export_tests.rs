@@ -84,6 +84,27 @@ fn a_column_of_guessable_values_is_not_taken_for_passwords() {
 }
 
 #[test]
+fn a_weak_password_without_a_heading_is_imported() {
+    for password in [
+        "Welcome2026!",
+        "summer24",
+        "123456",
+        "changeme",
+        "ChangeMe",
+        "secret",
+        "ann1",
+    ] {
+        let read = read_with(&format!("ann@example.org,{password}"), &options());
+        assert_eq!(read[0], format!("account ann@example.org [{password}]"));
+        assert!(read[1].contains("is read as the password"), "{read:?}");
+    }
+    for value in ["HR", "sales", "R&D", "j.doe", "Ann Lee", "ann@far.test"] {
+        let refused = read(&format!("ann@example.org,{value}"));
+        assert!(refused[0].starts_with("error 1: no heading"), "{value}");
+    }
+}
+
+#[test]
 fn a_microsoft_365_export_keeps_blocked_and_deleted_users_out() {
     let text = "\
 Block credential,City,DirSyncEnabled,Display name,Password never expires,Soft deletion time stamp,State,Street address,Strong password required,Usage location,User principal name

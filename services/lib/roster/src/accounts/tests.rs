@@ -45,17 +45,17 @@ pub(super) fn read(text: &str) -> Vec<String> {
 #[test]
 fn spreadsheet_variants_give_the_same_account() {
     for text in [
-        "a@example.org,p:w|1-Zq8x",
-        "a@example.org;p:w|1-Zq8x\n;\n",
-        "a@example.org\tp:w|1-Zq8x\t\n",
-        ",a@example.org,,p:w|1-Zq8x,\n,,,,\n",
-        "# accounts\n\"a@example.org\",\"p:w|1-Zq8x\"",
-        "sep=;\nE-Mail Address;Password\na@example.org;p:w|1-Zq8x",
-        "\n Password , Email [Required]\np:w|1-Zq8x, a@example.org \n",
-        "user,password\na,p:w|1-Zq8x\nuser,password\n",
-        "domain|username|password\nexample.org|a|\"p:w|1-Zq8x\"",
+        "a@example.org,p:w|1",
+        "a@example.org;p:w|1\n;\n",
+        "a@example.org\tp:w|1\t\n",
+        ",a@example.org,,p:w|1,\n,,,,\n",
+        "# accounts\n\"a@example.org\",\"p:w|1\"",
+        "sep=;\nE-Mail Address;Password\na@example.org;p:w|1",
+        "\n Password , Email [Required]\np:w|1, a@example.org \n",
+        "user,password\na,p:w|1\nuser,password\n",
+        "domain|username|password\nexample.org|a|\"p:w|1\"",
     ] {
-        assert_eq!(read(text), ["account a@example.org [p:w|1-Zq8x]"], "{text}");
+        assert_eq!(read(text), ["account a@example.org [p:w|1]"], "{text}");
     }
 }
 
@@ -133,7 +133,7 @@ fn a_lock_marker_or_sql_null_never_becomes_a_password() {
         ("!$1$4gJaw/y/$32qNG18eyf.DP75H3a2Dt.", locked),
         ("NULL", missing),
         ("\\N", missing),
-        ("!Zq8x-v4Kp", "account a@example.org [!Zq8x-v4Kp]"),
+        ("!secret", "account a@example.org [!secret]"),
         ("{PLAIN}*", "account a@example.org [*]"),
     ] {
         let csv = format!("a@example.org,{field}");
@@ -223,10 +223,7 @@ fn a_bad_row_is_skipped_without_quoting_its_password() {
 fn the_first_of_two_rows_for_an_address_counts() {
     let expected = [
         "account a@example.org [1]",
-        "skipped 4: A@example.org is already in line 2",
+        "skipped 3: A@example.org is already in line 1",
     ];
-    assert_eq!(
-        read("email,password\na@example.org,1\n\nA@example.org,2"),
-        expected
-    );
+    assert_eq!(read("a@example.org,1\n\nA@example.org,2"), expected);
 }

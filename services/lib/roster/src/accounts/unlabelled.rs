@@ -8,6 +8,12 @@ use super::{Account, AccountOptions};
 use crate::table::{Record, Table, bare_address, looks_hashed};
 use crate::{Notes, Problem, Remedy, quota, status};
 
+/// Words that are used as initial passwords, and are no names.
+const PLACEHOLDERS: [&str; 12] = [
+    "changeit", "changeme", "geheim", "letmein", "pass", "passwd", "password", "passwort", "pw",
+    "qwerty", "secret", "welcome",
+];
+
 /// The first column from `start` on that is in use and is not mapped.
 pub(super) fn first_unknown(table: &Table, start: usize) -> Option<usize> {
     let is_free =
@@ -79,7 +85,7 @@ fn refusal(line: u64, column: usize) -> Problem {
     Problem::new(line, why).with(Remedy::MapColumn)
 }
 
-/// Counts the passwords that only their position identifies, and that others could guess.
+/// Counts the passwords that only their position identifies, and that are plainly something else.
 #[derive(Default)]
 pub(super) struct Doubts {
     count: usize,
@@ -95,23 +101,32 @@ impl Doubts {
         };
         let shortest = AuthConfig::default().shortest_password as usize;
         let is_weak = || check_strength(plain, &account.address.to_string(), shortest).is_err();
-        if !looks_hashed(field) && (is_address(field.trim()) || is_weak()) {
+        if !looks_hashed(field) && (is_address(field.trim()) || (is_word(field) && is_weak())) {
             self.count += 1;
             self.first.get_or_insert((account.line, column));
         }
     }
 
-    /// Fails if at least half of the accounts are in doubt. Any real list has some weak passwords.
+    /// Fails if at least half of the accounts are in doubt. Any real list has some words as passwords.
     pub(super) fn check(&self, accounts: usize) -> Result<(), Problem> {
         match self.first.filter(|_| self.count * 2 >= accounts) {
             Some((line, column)) => {
                 let mut problem = refusal(line, column);
-                problem.reason += " (its values are easy to guess, or are addresses)";
+                problem.reason += " (its values look like names, departments or addresses)";
                 Err(problem)
             }
             None => Ok(()),
         }
     }
+}
+
+/// Whether a value reads like a department or a user name: `HR`, `sales`, `R&D`, `j.doe`.
+fn is_word(value: &str) -> bool {
+    let (value, lower) = (value.trim(), value.trim().to_lowercase());
+    let is_plain = |one: char| one.is_alphabetic() || " &.".contains(one);
+    value.chars().all(is_plain)
+        && (value == lower || value == value.to_uppercase())
+        && !PLACEHOLDERS.contains(&lower.as_str())
 }
 
 /// Many a password has an `@`, but few end in a top-level domain.
