@@ -98,6 +98,16 @@ impl Target {
         self.endpoint_at(place.unwrap_or_default())
     }
 
+    /// The same for a cluster of one node. The variables apply, since no node can join their system by
+    /// mistake. A default directory that exists wins over them, as it did in 0.3.0.
+    #[doc(hidden)]
+    pub fn only_node(&self) -> Result<String, AdminError> {
+        match Path::new(DEFAULT_DATA).exists() {
+            true => self.new_node(),
+            false => self.endpoint(),
+        }
+    }
+
     /// Whether a flag or a variable names a system.
     #[doc(hidden)]
     pub fn is_named(&self) -> bool {
@@ -130,10 +140,16 @@ impl Target {
     /// Where the process of that directory takes mail from other servers, if it does.
     #[doc(hidden)]
     pub fn smtp(&self) -> Option<SocketAddr> {
+        self.listener("smtp")
+    }
+
+    /// The address of a listener of the process in that directory, if it has one.
+    #[doc(hidden)]
+    pub fn listener(&self, name: &str) -> Option<SocketAddr> {
         let Place::Data(data) = self.place().ok()?.unwrap_or_default() else {
             return None;
         };
-        let mut address = *ports::read(&data).ok()?.get("smtp")?;
+        let mut address = *ports::read(&data).ok()?.get(name)?;
         // Listening everywhere is listening here.
         match address.ip() {
             IpAddr::V4(any) if any.is_unspecified() => address.set_ip(Ipv4Addr::LOCALHOST.into()),

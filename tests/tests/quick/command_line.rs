@@ -179,6 +179,18 @@ async fn variables_select_the_system_unless_a_flag_does() -> Result<()> {
         "--dry-run",
     ];
     with(&[endpoint], &one).await?.success()?;
+    for variable in [data, endpoint] {
+        let formed = with(&[variable], &["cluster", "init"]).await?;
+        assert_eq!(formed.stderr, "");
+        assert!(formed.success()?.contains("1 nodes"));
+    }
+    // The default directory keeps its precedence.
+    std::fs::create_dir(scratch.path().join("postino-data"))?;
+    let (beside, binary) = (scratch.path().to_string_lossy(), process::binary()?);
+    let binary = binary.to_string_lossy();
+    let init = ["-C", &beside, data, &binary, "cluster", "init"];
+    let refused = run("env", &init).await?.stderr;
+    assert!(refused.contains("system in postino-data"), "{refused}");
     // The target of these is a new node, not the system that the variables name.
     for line in [
         &["restore", &backup][..],

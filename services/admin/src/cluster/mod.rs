@@ -213,7 +213,10 @@ pub(super) async fn until_interrupted(
 }
 
 async fn init(nodes: Vec<String>, shards: u32, target: &Target) -> Result<(), AdminError> {
-    let mut members = vec![target.new_node()?];
+    let mut members = vec![match nodes.is_empty() {
+        true => target.only_node()?,
+        false => target.new_node()?,
+    }];
     members.extend(nodes);
     let identity = postino_store::cluster::form(&target.channels()?, &members, shards).await?;
     let id = HEXLOWER.encode(&identity.cluster_id);
