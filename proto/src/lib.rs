@@ -111,6 +111,10 @@ pub const FLOW_BUCKET_MS: u64 = 300_000;
 /// The key of the `RecordKind::Web` record that describes the web listeners.
 pub const WEB_SITE: &str = "site";
 
+/// The key of the `RecordKind::Web` record that exists while a process serves the admin console.
+#[doc(hidden)]
+pub const WEB_CONSOLE: &str = "console";
+
 /// The key of the `RecordKind::Web` record that lists the smart hosts.
 pub const SMART_HOSTS: &str = "smart-hosts";
 

@@ -102,6 +102,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
                 role: role.name().to_owned(),
             };
             grant_role(admin, request, json).await?;
+            crate::setup::console::warn_if_off(admin).await;
         }
         Action::Grant {
             address,
@@ -122,6 +123,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             };
             admin.grant_administrator(request).await?;
             output::done(json, &sentence, &result);
+            crate::setup::console::warn_if_off(admin).await;
         }
         Action::Revoke { address } => {
             let sentence = format!("{address} is no longer an administrator");

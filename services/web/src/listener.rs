@@ -172,6 +172,12 @@ pub async fn serve_with(
         )
     };
     let has_public_console = config.console == Some(true) && ports.console.is_none();
+    let address = |port: &Option<Port>| port.as_ref()?.listener.local_addr().ok();
+    let (web_at, console_at) = (address(&ports.web), address(&ports.console));
+    let site = around
+        .site
+        .clone()
+        .listening_at(&config, web_at, console_at);
     let web = ports.web.map(|port| {
         let files = routes::router(Files {
             site: around.site.clone(),
@@ -189,7 +195,12 @@ pub async fn serve_with(
     });
     let web = async {
         if let Some(web) = web {
-            tokio::join!(web, shutdown.until_begun(around.site.keep_published(store)));
+            web.await;
+        }
+    };
+    let publish = async {
+        if web_at.or(console_at).is_some() {
+            shutdown.until_begun(site.keep_published(store)).await;
         }
     };
     let console = async {
@@ -202,7 +213,7 @@ pub async fn serve_with(
             shutdown.until_begun(outside.push()).await;
         }
     };
-    tokio::join!(web, console, push);
+    tokio::join!(web, console, publish, push);
 }
 
 impl Server {

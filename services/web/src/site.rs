@@ -1,11 +1,12 @@
 //! What the listener serves, and the shared record from which `postino domain dns` learns it.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use postino_client::{CallError, StoreClient};
-use postino_proto::WEB_SITE;
 use postino_proto::admin::v1::WebSite;
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
+use postino_proto::{WEB_CONSOLE, WEB_SITE};
 use postino_types::Domain;
 use prost::Message as _;
 
@@ -25,6 +26,34 @@ const TTL_MS: u64 = 3_600_000;
 const REFRESH: Duration = Duration::from_secs(60);
 /// The first delay after a failure.
 const RETRY: Duration = Duration::from_millis(250);
+/// The longest. `postino setup` needs the record right after `cluster init`, however late that comes.
+const LONGEST_RETRY: Duration = Duration::from_secs(2);
+
+/// Where users reach web mail, JMAP, CalDAV and CardDAV.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum MailAccess {
+    Off,
+    /// At this port of the web host.
+    Https(u16),
+    /// At this URL on loopback.
+    Local(String),
+}
+
+impl MailAccess {
+    fn of(config: &WebConfig, listener: SocketAddr) -> Self {
+        if !config.mail {
+            Self::Off
+        } else if !config.proxies.is_empty() {
+            Self::Https(HTTPS)
+        } else if !listener.ip().to_canonical().is_loopback() {
+            Self::Https(listener.port())
+        } else if config.is_https(listener) {
+            Self::Local(format!("https://{listener}/"))
+        } else {
+            Self::Local(format!("http://{listener}/"))
+        }
+    }
+}
 
 /// The policy and the hosts, which are the same for all hosted domains.
 #[derive(Debug, Clone)]
@@ -36,6 +65,10 @@ pub struct Site {
     /// Unset if the listener serves no calendars and contacts.
     pub(crate) dav: Option<String>,
     web: Option<String>,
+    /// Unset if the listener's address is not known.
+    mail: Option<MailAccess>,
+    has_console: bool,
+    is_console_only: bool,
 }
 
 impl Site {
@@ -50,31 +83,51 @@ impl Site {
             submission: host(&config.submission_hostname),
             dav: config.mail.then(|| host(&config.hostname)),
             web: lower(&config.hostname),
+            mail: None,
+            has_console: false,
+            is_console_only: false,
         }
     }
 
-    /// Writes the record, unless it is current.
+    /// The same with the addresses of `listen.web` and `listen.console`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listening_at(
+        mut self,
+        config: &WebConfig,
+        web: Option<SocketAddr>,
+        console: Option<SocketAddr>,
+    ) -> Self {
+        self.has_console = console.is_some() || config.console == Some(true);
+        self.mail = web.map(|address| MailAccess::of(config, address));
+        self.is_console_only = web.is_none();
+        self
+    }
+
+    /// Writes the records, unless they are current.
     #[postino_boxed::boxed]
     pub async fn publish(&self, store: &StoreClient) -> Result<(), CallError> {
+        // A record of its own, because other processes may serve the console.
+        if self.has_console {
+            refresh(store, WEB_CONSOLE, b"on".to_vec()).await?;
+        }
+        if self.is_console_only {
+            return Ok(());
+        }
         let site = WebSite {
             hostname: self.web.clone().unwrap_or_default(),
             policy_id: self.policy.id(),
             mx: self.policy.mx.clone(),
+            mail_port: self.mail.as_ref().map(|mail| match mail {
+                MailAccess::Https(port) => u32::from(*port),
+                MailAccess::Off | MailAccess::Local(_) => 0,
+            }),
+            local_mail_url: match &self.mail {
+                Some(MailAccess::Local(url)) => url.clone(),
+                _ => String::new(),
+            },
         };
-        let value = site.encode_to_vec();
-        let found = store.record(RecordKind::Web, WEB_SITE).await?;
-        let soon = postino_clock::now_ms() + TTL_MS / 2;
-        if found.is_some_and(|found| found.value == value && found.expires_ms > soon) {
-            return Ok(());
-        }
-        let request = PutRecordRequest {
-            kind: RecordKind::Web.into(),
-            key: WEB_SITE.to_owned(),
-            value: value.into(),
-            if_version: None,
-            ttl_ms: TTL_MS,
-        };
-        store.put_record(request).await.map(drop)
+        refresh(store, WEB_SITE, site.encode_to_vec()).await
     }
 
     /// Never returns. While processes with different settings run, they overwrite each other; once
@@ -87,11 +140,52 @@ impl Site {
                 // Expected before `cluster init` and during an upgrade.
                 Err(error) => {
                     tracing::debug!(%error, "the MTA-STS policy id was not stored");
-                    retry = REFRESH.min(retry * 2);
+                    retry = LONGEST_RETRY.min(retry * 2);
                     retry
                 }
             };
             tokio::time::sleep(delay).await;
+        }
+    }
+}
+
+async fn refresh(store: &StoreClient, key: &str, value: Vec<u8>) -> Result<(), CallError> {
+    let found = store.record(RecordKind::Web, key).await?;
+    let soon = postino_clock::now_ms() + TTL_MS / 2;
+    if found.is_some_and(|found| found.value == value && found.expires_ms > soon) {
+        return Ok(());
+    }
+    let request = PutRecordRequest {
+        kind: RecordKind::Web.into(),
+        key: key.to_owned(),
+        value: value.into(),
+        if_version: None,
+        ttl_ms: TTL_MS,
+    };
+    store.put_record(request).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn web_mail_is_at_the_port_of_the_proxy_or_else_of_the_listener() {
+        let local = MailAccess::Local("http://127.0.0.1:2480/".to_owned());
+        for (mail, proxy, address, expected) in [
+            (true, None, "[::]:443", MailAccess::Https(443)),
+            (true, None, "[::]:8443", MailAccess::Https(8443)),
+            (true, Some("::1/128"), "[::1]:80", MailAccess::Https(443)),
+            (true, None, "127.0.0.1:2480", local),
+            (false, None, "[::]:443", MailAccess::Off),
+        ] {
+            let config = WebConfig {
+                mail,
+                proxies: proxy.iter().flat_map(|net| net.parse()).collect(),
+                ..WebConfig::default()
+            };
+            let access = MailAccess::of(&config, address.parse().expect("an address"));
+            assert_eq!(access, expected, "{address}");
         }
     }
 }

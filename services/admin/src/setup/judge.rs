@@ -74,6 +74,25 @@ impl fmt::Display for Finding {
     }
 }
 
+/// The last line of the report. `unset` counts the records that DNS does not have as they are printed.
+pub(super) fn verdict(findings: &[Finding], unset: usize) -> String {
+    let count = |state| findings.iter().filter(|it| it.state == state).count();
+    let counts = [
+        ("failed checks", count(State::Bad)),
+        ("unanswered checks", count(State::Unknown)),
+        ("records to publish", unset),
+    ];
+    let open = counts.iter().filter(|(_, count)| *count > 0);
+    let open = Vec::from_iter(open.map(|(what, count)| format!("{what}: {count}")));
+    match open.is_empty() {
+        true => "All checks passed, and all records are published.".to_owned(),
+        false => format!(
+            "NOT COMPLETE ({}). Follow the advice above, then run postino setup again.",
+            open.join(", ")
+        ),
+    }
+}
+
 fn list(found: &[Data]) -> String {
     let texts: Vec<String> = found.iter().map(ToString::to_string).collect();
     texts.join(", ")
@@ -277,6 +296,18 @@ mod tests {
             "{finding:?}"
         );
         assert_eq!(finding.next.is_empty(), state == State::Good, "{finding:?}");
+    }
+
+    #[test]
+    fn the_verdict_counts_what_is_left_to_do() {
+        let findings = [
+            Finding::good("a", ""),
+            Finding::bad("b", "", ""),
+            Finding::unanswered("c", ""),
+        ];
+        assert!(verdict(&findings[..1], 0).starts_with("All checks passed"));
+        assert!(verdict(&findings[..1], 2).starts_with("NOT COMPLETE (records to publish: 2)"));
+        assert!(verdict(&findings, 0).contains("(failed checks: 1, unanswered checks: 1)"));
     }
 
     #[test]

@@ -5,11 +5,13 @@
 //! `postino domain dns` and `postino domain check`, which share them.
 
 mod account;
+pub(crate) mod console;
 mod judge;
 mod look;
 pub mod records;
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Instant;
 
 use clap::Args;
 use postino_client::AdminClient;
@@ -34,6 +36,9 @@ use judge::Finding;
 pub const CONNECTIONS: &str = "To test outbound port 25, setup connects to Google's \
     gmail-smtp-in.l.google.com:25, or to the server given with --reach. It reads the greeting and sends \
     only QUIT. It also queries DNS and connects to port 25 of your own mail host.";
+
+const WEB_RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
+const WEB_RECORD_POLL: std::time::Duration = std::time::Duration::from_millis(100);
 
 /// The domain to set up.
 #[derive(Debug, Args)]
@@ -147,6 +152,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "checks": findings,
             "records": records,
             "clients": clients,
+            "web_mail": zone::web_mail_url(&site),
             "spam": spam,
             "unseparated_domains": unseparated,
         });
@@ -164,6 +170,9 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "postino spam status shows the checks of a running system\n{BLOCK_LISTS}"
         )),
     }
+    let unset = records.iter().filter(|(_, now)| *now != Presence::Set);
+    let verdict = judge::verdict(&findings, unset.count());
+    output::line(&format_args!("\n{verdict}"));
     Ok(())
 }
 
@@ -182,7 +191,16 @@ async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminErr
 
 /// The web listeners and smart hosts.
 async fn dns_inputs(arguments: &SetupArgs) -> Option<GetWebSiteResponse> {
-    system(arguments)?.dns_inputs().await.ok()
+    let (admin, begun) = (system(arguments)?, Instant::now());
+    // A web listener stores its record only after `cluster init`.
+    let has_web = arguments.target.listener("web").is_some();
+    loop {
+        let inputs = admin.dns_inputs().await.ok()?;
+        if inputs.site.is_some() || !has_web || begun.elapsed() > WEB_RECORD_TIMEOUT {
+            return Some(inputs);
+        }
+        tokio::time::sleep(WEB_RECORD_POLL).await;
+    }
 }
 
 async fn spam_protection(arguments: &SetupArgs) -> Option<State> {
@@ -231,6 +249,9 @@ fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clie
     output::line(&zone::file(site, records));
     output::line(&"\nMail client settings; the user name is the whole address:\n");
     output::rows(false, &["protocol", "host", "port", "security"], clients);
+    if let Some(url) = zone::web_mail_url(site) {
+        output::line(&format_args!("\nWeb mail: {}", output::harmless(&url)));
+    }
 }
 
 /// The ports that everybody uses (RFC 8314 section 7), with TLS from the start wherever that is known.

@@ -37,7 +37,8 @@ pub struct DnsArgs {
     /// The host for ManageSieve at port 4190 [default: no record for it].
     #[arg(long, value_name = "NAME")]
     managesieve_hostname: Option<Domain>,
-    /// The host for JMAP, CalDAV and CardDAV at port 443 [default: no records for them].
+    /// The host for JMAP, CalDAV and CardDAV at port 443 [default: the web host, if it serves them at
+    /// that port].
     #[arg(long, value_name = "NAME")]
     jmap_hostname: Option<Domain>,
     /// The host from which mail leaves [default: the hostname].
@@ -115,9 +116,10 @@ pub(crate) async fn print(arguments: DnsArgs, target: &Target) -> Result<(), Adm
             ));
         }
     }
-    setup::remark(&site)
-        .iter()
-        .for_each(|remark| output::aside(remark));
+    let remarks = [setup::jmap_remark(&site), setup::remark(&site)];
+    for remark in remarks.iter().flatten() {
+        output::aside(remark);
+    }
     if is_unsigned(&site) {
         output::aside(&format_args!("postino: {}", unsigned(&site)));
     }
@@ -129,7 +131,7 @@ fn unsigned(site: &Site) -> String {
     format!("{domain} has no active DKIM key; postino domain dkim generate {domain} creates one")
 }
 
-/// Runs `postino domain check`. Fails unless every record is in DNS.
+/// Runs `postino domain check`. Fails unless every required record is in DNS.
 pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), AdminError> {
     if arguments.timeout == Duration::default() {
         return Err(AdminError::Input("--timeout must not be 0".into()));
@@ -140,7 +142,9 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
     site.dkim
         .retain(|key| key.state() != DkimKeyState::Replaced);
     let found = setup::presence(&resolver, includes.add_to(in_zone(&site))).await;
-    let is_good = !is_unsigned(&site) && found.iter().all(|(_, now)| *now == Presence::Set);
+    let is_optional = |wanted: &Wanted| setup::is_optional(&site, &wanted.record);
+    let mut required = found.iter().filter(|(wanted, _)| !is_optional(wanted));
+    let is_good = !is_unsigned(&site) && required.all(|(_, now)| *now == Presence::Set);
     if !is_good {
         output::bad_news();
     }
@@ -150,12 +154,16 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
             for key in ["state", "instead"] {
                 row[key] = details[key].clone();
             }
+            if is_optional(&checked.0) {
+                row["optional"] = true.into();
+            }
             row
         };
         output::rows(true, &[], &found.iter().map(row).collect::<Vec<_>>());
     } else {
         for (wanted, presence) in &found {
-            output::line(&advice(&wanted.record, presence));
+            let fault = if is_optional(wanted) { "note" } else { "BAD" };
+            output::line(&advice(&wanted.record, presence, fault));
         }
     }
     if is_unsigned(&site) {
@@ -175,15 +183,15 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
     is_good.then_some(()).ok_or(AdminError::Shown)
 }
 
-/// The state of a record, and what to change.
-fn advice(record: &Line, presence: &Presence) -> String {
+/// The state of a record, and what to change. `fault` labels a missing or wrong one.
+fn advice(record: &Line, presence: &Presence, fault: &str) -> String {
     let what = format!("{} {}", record.kind(), record.owner());
     match presence {
         Presence::Set => format!("good  {what}"),
-        Presence::Missing => format!("BAD   {what}: missing\n      -> add {record}"),
+        Presence::Missing => format!("{fault:<5} {what}: missing\n      -> add {record}"),
         Presence::Others(others) => {
             let others = others.join(", ");
-            format!("BAD   {what}: found {others}\n      -> change to {record}")
+            format!("{fault:<5} {what}: found {others}\n      -> change to {record}")
         }
         Presence::Unknown => format!(
             "?     {what}: no answer\n      -> try again, or select another name server with --dns"

@@ -23,8 +23,10 @@ pub(super) fn bind_for_dev(process: &mut Process) -> Result<()> {
 
 /// Stores the policy id now, so that `domain dns` is complete as soon as `dev` is ready.
 pub(super) async fn publish(process: &Process) {
-    if process.listeners.address("web").is_some() {
-        let site = Site::new(&process.config.web, &process.hostname);
+    let [web, console] = ["web", "console"].map(|name| process.listeners.address(name));
+    if web.or(console).is_some() {
+        let config = &process.config.web;
+        let site = Site::new(config, &process.hostname).listening_at(config, web, console);
         // The listener keeps trying.
         let _ = site.publish(&process.store).await;
     }

@@ -21,6 +21,8 @@ pub use smart_hosts::SpfIncludes;
 pub use wanted::{
     IMAPS, POP3S, Presence, SUBMISSION, SUBMISSIONS, Wanted, dkim_record, file, wanted,
 };
+#[doc(hidden)]
+pub use web::{is_optional, jmap_remark, web_mail_url};
 pub use web::{only_host, remark};
 
 /// A domain and its hosts: the one that takes its mail, and others if not all is there.
@@ -44,7 +46,7 @@ pub struct Site {
     pub pop3: String,
     /// The host for ManageSieve, if that listener is public.
     pub sieve: Option<String>,
-    /// The host for JMAP, if that is public.
+    /// The host for JMAP, CalDAV and CardDAV. Unset: that of `web`, if it serves them at port 443.
     pub jmap: Option<String>,
     /// The domain's DKIM keys, as far as they are known.
     pub dkim: Vec<PublicDkimKey>,

@@ -135,7 +135,7 @@ fn services(site: &Site) -> Vec<Wanted> {
     // RFC 5804 section 1.8
     let sieve = site.sieve.as_ref().map(|host| ("sieve", 0, 4190, host));
     // RFC 8620 section 2.2
-    let jmap = site.jmap.as_ref().map(|host| ("jmap", 0, 443, host));
+    let jmap = web::jmap_host(site).map(|host| ("jmap", 0, 443, host));
     all.into_iter()
         .chain(sieve)
         .chain(jmap)
@@ -158,7 +158,7 @@ fn services(site: &Site) -> Vec<Wanted> {
 
 /// CalDAV and CardDAV are on the listener that serves JMAP (RFC 6764 sections 3 and 4).
 fn dav(site: &Site) -> Vec<Wanted> {
-    let Some(host) = &site.jmap else {
+    let Some(host) = web::jmap_host(site) else {
         return Vec::new();
     };
     let records = |name| {
@@ -242,6 +242,7 @@ pub fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
             "; DKIM: no key is known here; see postino domain dns {domain}"
         );
     }
+    text.extend(web::jmap_remark(site).map(|remark| remark + "\n"));
     text.extend(web::remark(site));
     text.trim_end().to_owned()
 }

@@ -13,15 +13,59 @@ use super::wanted::{Presence, Wanted};
 const POLICY: &str = "senders fetch the TLS policy (MTA-STS)";
 const CLIENTS: &str = "mail clients fetch their settings (autoconfig, autodiscover)";
 
+const HTTPS: u32 = 443;
+
+fn host<'a>(site: &'a Site, web: &'a WebSite) -> &'a String {
+    match web.hostname.as_str() {
+        "" => &site.hostname,
+        _ => &web.hostname,
+    }
+}
+
+/// The host of JMAP, CalDAV and CardDAV: the given one, or that of a listener at port 443. Another port
+/// may not be the public one, as in a container.
+pub(super) fn jmap_host(site: &Site) -> Option<&String> {
+    let public = site.web.as_ref().filter(|web| web.mail_port() == HTTPS);
+    site.jmap.as_ref().or(public.map(|web| host(site, web)))
+}
+
+/// The URL of web mail, if a listener is known to serve it.
+#[doc(hidden)]
+pub fn web_mail_url(site: &Site) -> Option<String> {
+    let web = site.web.as_ref()?;
+    match web.mail_port() {
+        0 => Some(web.local_mail_url.clone()).filter(|url| !url.is_empty()),
+        HTTPS => Some(format!("https://{}/", host(site, web))),
+        port => Some(format!("https://{}:{port}/", host(site, web))),
+    }
+}
+
+/// A comment for the zone file if web mail is served, but its SRV records are left out.
+#[doc(hidden)]
+pub fn jmap_remark(site: &Site) -> Option<String> {
+    let url = web_mail_url(site).filter(|_| jmap_host(site).is_none())?;
+    Some(format!(
+        "; JMAP, CalDAV and CardDAV listen at {}; if port 443 leads there, postino domain dns {} \
+         --jmap-hostname HOST prints their records",
+        harmless(&url),
+        site.domain
+    ))
+}
+
+/// Whether a record is wanted only because a listener serves JMAP, CalDAV and CardDAV. Mail does not need
+/// it, and the domain may have its calendars elsewhere.
+#[doc(hidden)]
+pub fn is_optional(site: &Site, record: &Line) -> bool {
+    let label = record.owner().split('.').next();
+    site.jmap.is_none() && matches!(label, Some("_jmap" | "_caldavs" | "_carddavs"))
+}
+
 /// None without a web listener.
 pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
     let Some(web) = &site.web else {
         return Vec::new();
     };
-    let target = match web.hostname.as_str() {
-        "" => &site.hostname,
-        _ => &web.hostname,
-    };
+    let target = host(site, web);
     let record = Line::Record(Record {
         owner: format!("_mta-sts.{}", site.domain),
         data: Data::Text(format!("v=STSv1; id={}", web.policy_id)),
@@ -106,6 +150,29 @@ pub(super) async fn presence(resolver: &Resolver, owner: &str, target: &str) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_listener_at_port_443_gets_its_service_records() {
+        let mut site = Site::new("a.test".into(), "mx.a.test".into(), Vec::new());
+        for (hostname, mail_port, url, count) in [
+            ("", Some(443), Some("https://mx.a.test/"), 5),
+            ("web.test", Some(443), Some("https://web.test/"), 5),
+            ("", Some(8443), Some("https://mx.a.test:8443/"), 0),
+            ("", Some(0), None, 0),
+            ("", None, None, 0),
+        ] {
+            site.web = Some(WebSite {
+                hostname: hostname.into(),
+                mail_port,
+                ..WebSite::default()
+            });
+            assert_eq!(web_mail_url(&site).as_deref(), url);
+            let all = crate::setup::wanted(&site);
+            let optional = all.iter().filter(|it| is_optional(&site, &it.record));
+            assert_eq!(optional.count(), count, "{url:?}");
+            assert_eq!(jmap_remark(&site).is_some(), mail_port == Some(8443));
+        }
+    }
 
     #[test]
     fn a_policy_that_excludes_the_mx_host_is_pointed_out() {

@@ -15,7 +15,7 @@ use postino_proto::store::v1::domains_server::Domains;
 use postino_proto::store::v1::{
     ListHostedRequest, ListHostedResponse, PutRecordRequest, RecordKind,
 };
-use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_SITE};
+use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_CONSOLE, WEB_SITE};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::internal;
 use postino_store_request::records::SharedRecords;
@@ -66,7 +66,12 @@ impl Web for DirectoryAdmin {
         let record = records.get(RecordKind::Web, SMART_HOSTS.to_owned()).await?;
         let list = SmartHostList::decode(record.unwrap_or_default().value);
         let smart_hosts = list.map_err(internal)?.smart_hosts;
-        Ok(Response::new(GetWebSiteResponse { site, smart_hosts }))
+        let console = records.get(RecordKind::Web, WEB_CONSOLE.to_owned()).await?;
+        Ok(Response::new(GetWebSiteResponse {
+            site,
+            smart_hosts,
+            has_console: Some(console.is_some()),
+        }))
     }
 }
 
