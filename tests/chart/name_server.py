@@ -20,3 +20,8 @@ def address() -> str:
     server = socketserver.UDPServer(("127.0.0.1", 0), NoSuchDomain)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return f"127.0.0.1:{server.server_address[1]}"
+
+
+if __name__ == "__main__":
+    # The system's name server, for a network namespace.
+    socketserver.UDPServer(("127.0.0.1", 53), NoSuchDomain).serve_forever()
