@@ -1,6 +1,6 @@
 // Makes the first state of a composer.
 import { openShared, sharedId } from "../jmap/accounts";
-import { batch, call, inOwn, JmapError, ref } from "../jmap/client";
+import { batch, call, ifUnknown, inOwn, ref } from "../jmap/client";
 import type { BodyPart, Email, GetResponse, Identity } from "../jmap/types";
 import { fileName } from "../mail/files";
 import { findRole, ownMailboxId } from "../mail/mailboxes";
@@ -36,10 +36,7 @@ async function fetchOriginal({ kind, emailId }: Exclude<ComposeRequest, { kind: 
   const found = await call<GetResponse<{ id: string; safeHtmlWithImages: string }>>(
     "Email/get",
     kind === "draft" ? inOwn(wanted) : wanted,
-  ).catch((error) => {
-    // A process of the previous release does not know the property.
-    if (!(error instanceof JmapError && error.failure.type === "invalidArguments")) throw error;
-  });
+  ).catch(ifUnknown("property", () => undefined));
   return { ...email, safeHtml: found?.list[0]?.safeHtmlWithImages ?? email.safeHtml };
 }
 
@@ -54,10 +51,8 @@ async function personal(all: Identity[], email: Original): Promise<Identity[]> {
   const aliases = namedIdentities(email, all).filter((identity) => identity.email !== me.value?.address);
   if (!aliases.length) return all;
   const addresses = aliases.slice(0, 100).map((identity) => identity.email);
-  const { shared } = await call<{ shared: string[] }>("Address/shared", { addresses }).catch((error) => {
-    if (!(error instanceof JmapError && error.failure.type === "unknownMethod")) throw error;
-    return { shared: [] as string[] };
-  });
+  const unknown = ifUnknown("method", () => ({ shared: [] as string[] }));
+  const { shared } = await call<{ shared: string[] }>("Address/shared", { addresses }).catch(unknown);
   return all.filter((identity) => !shared.includes(identity.email));
 }
 

@@ -161,6 +161,15 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof JmapError && error.failure.type.startsWith("server");
 }
 
+/** For `catch`: the fallback for a method or property that a process of the previous release does not know. */
+export function ifUnknown<T>(what: "method" | "property", fallback: () => T): (error: unknown) => T {
+  const type = what === "method" ? "unknownMethod" : "invalidArguments";
+  return (error) => {
+    if (!(error instanceof JmapError && error.failure.type === type)) throw error;
+    return fallback();
+  };
+}
+
 /** Directs a call about mail to the user's own account, which has the drafts. */
 export const inOwn = (given: object): object => ({ ...given, accountId: session().ownId });
 

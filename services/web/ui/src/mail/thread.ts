@@ -1,5 +1,5 @@
 import { computed, signal, untracked } from "@preact/signals";
-import { JmapError } from "../jmap/client";
+import { ifUnknown } from "../jmap/client";
 import { likelyCopies } from "./copies";
 import { type Extra, isDraft, isUnread, type Summary, shownIn, withThreads } from "./emails";
 import { Feed } from "./feed";
@@ -72,11 +72,7 @@ export class OpenThread extends Feed<Summary[]> {
 
   protected async load(): Promise<{ data: Summary[]; state: string }> {
     const read = (...extra: (keyof Extra)[]) => withThreads(extra, ["Thread/get", { ids: [this.id] }]);
-    const { threads, state } = await read("sentBy").catch((error) => {
-      // A process of the previous release does not know the property.
-      if (!(error instanceof JmapError && error.failure.type === "invalidArguments")) throw error;
-      return read();
-    });
+    const { threads, state } = await read("sentBy").catch(ifUnknown("property", read));
     return { data: threads.get(this.id) ?? [], state };
   }
 }

@@ -83,6 +83,8 @@ export function count(value: number): string {
   return (own && writeNumber(own, value)) ?? value.toLocaleString(locale());
 }
 
+export const GIB = 2 ** 30;
+
 export function size(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);

@@ -2,7 +2,7 @@ import { ArchiveRestore, Plus, Upload } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Button } from "../../shared/Button";
-import { count, size } from "../../shared/format";
+import { count, GIB, size } from "../../shared/format";
 import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
@@ -46,8 +46,6 @@ export const own = messages("accountsPage", {
   disable: "Disable logins",
   enable: "Enable logins",
 });
-
-const GIB = 2 ** 30;
 
 interface Props {
   account: Account;

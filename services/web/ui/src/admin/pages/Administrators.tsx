@@ -75,7 +75,7 @@ export function Administrators(): JSX.Element {
   );
   return (
     <Page title={text.administrators} actions={button} source={list}>
-      {isGlobal() && <OrganisationAdvice key={JSON.stringify(list.data)} />}
+      {isGlobal() && list.data && <OrganisationAdvice key={JSON.stringify(list.data)} />}
       <PagedTable
         label={text.administrators}
         list={list}

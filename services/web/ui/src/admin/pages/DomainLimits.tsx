@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { Button } from "../../shared/Button";
-import { count, size } from "../../shared/format";
+import { count, GIB, size } from "../../shared/format";
 import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { common } from "../../shared/messages";
@@ -25,8 +25,6 @@ export const own = messages("domainLimitsPage", {
   noLimit: "Leave it empty for no limit.",
   lowered: "Higher quotas are lowered to it.",
 });
-
-const GIB = 2 ** 30;
 
 function change({ name, limits }: DomainDetails, onDone: () => void): void {
   const field = { kind: "number", hint: own.noLimit, isOptional: true } as const;

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { Button } from "../../shared/Button";
 import { Field } from "../../shared/Field";
+import { common } from "../../shared/messages";
 import { ask, toast } from "../../shared/overlays";
 import { me, refreshMe } from "../../shared/session";
 import { Section } from "../Section";
@@ -9,7 +10,7 @@ import { PasswordField } from "./CurrentPassword";
 import { t } from "./messages";
 
 async function change(value: (name: string) => string): Promise<void> {
-  if (value("new") !== value("again")) throw new Error(t.passwordsDiffer);
+  if (value("new") !== value("again")) throw new Error(common.passwordsDiffer);
   const given = {
     password: value("password"),
     newPassword: value("new"),
@@ -25,10 +26,10 @@ function askPassword(): void {
   const body = (
     <>
       <PasswordField />
-      <Field label={t.newPassword}>
+      <Field label={common.newPassword}>
         {(field) => <input {...field} name="new" type="password" autocomplete="new-password" required />}
       </Field>
-      <Field label={t.newPasswordAgain}>
+      <Field label={common.newPasswordAgain}>
         {(field) => <input {...field} name="again" type="password" autocomplete="new-password" required />}
       </Field>
       <label class="row settings-check">
