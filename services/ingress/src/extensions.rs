@@ -7,8 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use postino_client::StoreClient;
-use postino_proto::FEATURE_LEVEL;
-use postino_proto::store::v1::RecordKind;
 use postino_smtp::server::Extensions;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -58,10 +56,8 @@ impl Offer {
         if asked.is_some_and(|at| at.elapsed() < RECHECK) {
             return;
         }
-        let record = self.store.record(RecordKind::Cluster, FEATURE_LEVEL);
-        if let Ok(Ok(Some(record))) = timeout(TIMEOUT, record).await {
-            let level = String::from_utf8_lossy(&record.value).parse::<u32>();
-            let keeps_options = level.is_ok_and(|level| level >= OPTIONS_LEVEL);
+        if let Ok(Ok(level)) = timeout(TIMEOUT, self.store.feature_level()).await {
+            let keeps_options = level >= OPTIONS_LEVEL;
             self.keeps_options
                 .fetch_or(keeps_options, Ordering::Relaxed);
         }

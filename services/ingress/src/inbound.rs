@@ -7,8 +7,6 @@ use ipnet::IpNet;
 use postino_client::{CallError, StoreClient};
 use postino_config::SettingError;
 use postino_net::is_within;
-use postino_proto::FEATURE_LEVEL;
-use postino_proto::store::v1::RecordKind;
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
@@ -144,14 +142,7 @@ impl Inbound {
         match self.config.filter_quarantine {
             InboundSwitch::Auto => self.cluster_age.was_created_at(LEVEL).await,
             InboundSwitch::Off => Ok(false),
-            InboundSwitch::On => {
-                let record = self
-                    .store
-                    .record(RecordKind::Cluster, FEATURE_LEVEL)
-                    .await?;
-                let level = record.map(|it| String::from_utf8_lossy(&it.value).parse::<u32>());
-                Ok(matches!(level, Some(Ok(level)) if level >= LEVEL))
-            }
+            InboundSwitch::On => Ok(self.store.feature_level().await? >= LEVEL),
         }
     }
 }

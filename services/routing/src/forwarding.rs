@@ -116,11 +116,7 @@ impl Forwarding {
 
     async fn stores_senders(&self) -> Result<bool, CallError> {
         if !self.stores_senders.load(Ordering::Relaxed) {
-            let store = self.directory.store();
-            let record = store
-                .record(RecordKind::Cluster, postino_proto::FEATURE_LEVEL)
-                .await?;
-            let is_reached = parsed(record).is_some_and(|level: u32| level >= STORED_SENDERS);
+            let is_reached = self.directory.store().feature_level().await? >= STORED_SENDERS;
             self.stores_senders.fetch_or(is_reached, Ordering::Relaxed);
         }
         Ok(self.stores_senders.load(Ordering::Relaxed))

@@ -14,11 +14,11 @@ use postino_classifier::{Label, PREFIX_BYTES};
 use postino_client::StoreClient;
 use postino_message::{ByteRange, first_field};
 use postino_proto::senders::SPAM_FIELD;
+use postino_proto::spam;
 use postino_proto::store::v1::{
-    AddSamplesRequest, MessageRow, ReadCatalogRequest, RecordKind, SampleKey, SampleOrigin,
-    SpamSample, SpecialUse, UidRange,
+    AddSamplesRequest, MessageRow, ReadCatalogRequest, SampleKey, SampleOrigin, SpamSample,
+    SpecialUse, UidRange,
 };
-use postino_proto::{FEATURE_LEVEL, spam};
 use postino_telemetry::{Role, role};
 use postino_types::{MailboxName, Uid};
 use tokio::sync::Semaphore;
@@ -175,11 +175,7 @@ impl Reading {
     /// Older stores refuse these samples, and would log each refusal.
     async fn has_level(&self) -> Result<bool, StoreError> {
         if !self.has_level.load(Ordering::Relaxed) {
-            let record = self
-                .store
-                .record(RecordKind::Cluster, FEATURE_LEVEL)
-                .await?;
-            let has_risen = spam::level(record.as_ref()) >= Some(spam::READING_LEVEL);
+            let has_risen = self.store.feature_level().await? >= spam::READING_LEVEL;
             self.has_level.fetch_or(has_risen, Ordering::Relaxed);
         }
         Ok(self.has_level.load(Ordering::Relaxed))

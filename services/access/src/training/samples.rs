@@ -124,19 +124,11 @@ impl Worker {
         };
         let (account, uids) = event.messages();
         for uids in uids.chunks(BATCH_SAMPLES) {
-            let reads = Vec::from_iter(uids.iter().map(|uid| read(account, mailbox, *uid, label)));
+            let read = |uid: &u32| read(account, mailbox, *uid, label, origin);
+            let reads = Vec::from_iter(uids.iter().map(read));
             let (mut reads, mut samples) = (stream::iter(reads).buffered(READS), Vec::new());
             while let Some(sample) = reads.next().await {
-                samples.extend(sample?.map(|sample| SpamSample {
-                    account: account.id().get(),
-                    origin: origin.into(),
-                    digest: if origin == SampleOrigin::Move {
-                        sample.digest
-                    } else {
-                        0
-                    },
-                    ..sample
-                }));
+                samples.extend(sample?);
             }
             let mut added = 0;
             if !samples.is_empty() {
@@ -162,6 +154,7 @@ async fn read(
     mailbox: u64,
     uid: u32,
     label: Label,
+    origin: SampleOrigin,
 ) -> Result<Option<SpamSample>, StoreError> {
     let Ok(uid) = Uid::new(uid) else {
         return Ok(None);
@@ -172,7 +165,12 @@ async fn read(
         Err(error) => Err(error),
         Ok(prefix) => Ok(
             postino_learning::sample(&prefix, label).map(|sample| SpamSample {
-                digest: postino_learning::digest_of_message(&prefix),
+                account: account.id().get(),
+                origin: origin.into(),
+                digest: match origin {
+                    SampleOrigin::Move => postino_learning::digest_of_message(&prefix),
+                    _ => 0,
+                },
                 ..sample
             }),
         ),

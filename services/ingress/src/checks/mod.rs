@@ -29,7 +29,7 @@ use bytes::Bytes;
 use postino_learning::LiveModel;
 use postino_types::{AccountId, QueueId, ReversePath};
 
-pub(crate) use authentication::DmarcCounts;
+pub(crate) use authentication::{DmarcCounts, is_within};
 pub(crate) use edit::{Edit, NewField, edited};
 pub(crate) use filters::protection;
 pub(crate) use findings::Findings;

@@ -6,7 +6,7 @@
 use postino_types::{Domain, Reply, ReversePath};
 
 use super::{Session, unavailable};
-use crate::checks::DmarcFailure;
+use crate::checks::{DmarcFailure, is_within};
 
 /// Limit of the lookups for one author, since the client chooses the names.
 const MAX_LOOKUPS: usize = 8;
@@ -72,10 +72,6 @@ impl Session {
 /// The SPF identity and its parents that are also the author's domain, a parent or a subdomain of it,
 /// shortest first. If one of them is ours, the two align.
 fn linking_domains<'a>(identity: &'a str, author: &str) -> Vec<&'a str> {
-    let is_within = |name: &str, domain: &str| {
-        let rest = name.strip_suffix(domain);
-        rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
-    };
     let parents = std::iter::successors(Some(identity), |name| Some(name.split_once('.')?.1));
     let mut linking: Vec<&str> = parents
         .filter(|name| name.contains('.') && (is_within(name, author) || is_within(author, name)))

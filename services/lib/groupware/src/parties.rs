@@ -191,12 +191,12 @@ fn named(calendar: &Component) -> Vec<String> {
 
 /// The one account or group that an address leads to.
 async fn holder(store: &StoreClient, address: &str) -> Result<Option<u64>, Error> {
-    match (
-        principal_at(store, address).await?,
-        untagged(store, address).await?,
-    ) {
-        (None, Some(plain)) => principal_at(store, &plain).await,
-        (found, _) => Ok(found),
+    if let Some(found) = principal_at(store, address).await? {
+        return Ok(Some(found));
+    }
+    match untagged(store, address).await? {
+        Some(plain) => principal_at(store, &plain).await,
+        None => Ok(None),
     }
 }
 

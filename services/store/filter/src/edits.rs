@@ -31,15 +31,15 @@ pub(super) struct Edits {
 }
 
 impl Edits {
-    /// The scripts saw the fields in `top`, which delivery adds, above the `original` header as rules
-    /// have edited it. The error is the cause to report.
+    /// The scripts saw the fields in `top`, which delivery adds, above `shown`: the `original` header as
+    /// rules have edited it. The error is the cause to report.
     pub(super) fn new(
         evaluation: &Evaluation,
         content: &Content,
         top: &[u8],
-        original: &Bytes,
+        shown: &[u8],
+        original: &[u8],
     ) -> Result<Self, String> {
-        let shown = content.shown(original);
         let (mut edits, mut bytes) = (Self::default(), 0);
         for (action, header) in evaluation.outcome.actions.iter().zip(&evaluation.headers) {
             let has_header = matches!(
@@ -53,11 +53,11 @@ impl Edits {
             let mut header =
                 without(top, header).ok_or("editheader: a delivery field was deleted")?;
             if content.email.is_edited() && matches!(action.effect, Effect::Redirect(_)) {
-                header = without_rule_edits(&header, &shown, original);
+                header = without_rule_edits(&header, shown, original);
             }
             let known = edits.forms.iter().position(|form| form.header == header);
             if known.is_none() {
-                let email = with_header(content, &shown, &header);
+                let email = with_header(content, shown, &header);
                 bytes += header.len() + email.encoded_len();
                 if bytes > MAX_BYTES {
                     return Err(format!(

@@ -192,6 +192,7 @@ impl Delivery {
             tagged.as_ref().unwrap_or(&evaluation),
             &self.content,
             &top,
+            &shown,
             &original,
         );
         let edits = edits.unwrap_or_else(|cause| {

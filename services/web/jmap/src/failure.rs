@@ -83,7 +83,13 @@ mod tests {
     #[test]
     fn only_a_write_fails_partially() {
         let lost = || failed(CallError::Unknown("no answer in time".to_owned()));
-        for name in ["Email/get", "Email/query", "AgendaEvent/list"] {
+        for name in [
+            "Email/get",
+            "Email/query",
+            "AgendaEvent/list",
+            "AgendaEvent/search",
+            "Colleague/match",
+        ] {
             assert_eq!(of_method(name, lost()).kind, "serverUnavailable");
         }
         for name in ["Email/set", "Email/import", "AgendaEvent/move"] {

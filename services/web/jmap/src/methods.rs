@@ -1,4 +1,4 @@
-//! The table of methods, each with its capability.
+//! The table of methods, each with its capability and its effect.
 
 use futures::future::BoxFuture;
 use postino_jmap::Arguments;
@@ -10,9 +10,15 @@ use crate::call::{Call, Outcome};
 
 type Method = for<'a> fn(&'a mut Call, Arguments) -> BoxFuture<'a, Outcome>;
 
+#[derive(PartialEq, Eq)]
+enum Effect {
+    Reads,
+    Writes,
+}
+
 /// Each method is an `async fn(&mut Call, Arguments) -> Outcome`, or takes `&Call`.
 macro_rules! methods {
-    ($($name:literal, $capability:expr, $method:path;)*) => {
+    ($($name:literal, $capability:expr, $effect:ident, $method:path;)*) => {
         pub(crate) fn find(name: &str) -> Option<(&'static str, Method)> {
             match name {
                 $($name => {
@@ -22,126 +28,132 @@ macro_rules! methods {
                 _ => None,
             }
         }
+
+        /// Whether a method changes nothing that the client asks for.
+        pub(crate) fn only_reads(name: &str) -> bool {
+            const EFFECTS: &[(&str, Effect)] = &[$(($name, Effect::$effect)),*];
+            EFFECTS.contains(&(name, Effect::Reads))
+        }
     };
 }
 
 methods! {
-    "Mailbox/get", MAIL, crate::mailbox::get;
-    "Mailbox/changes", MAIL, crate::mailbox::changes;
-    "Mailbox/query", MAIL, crate::mailbox::query::query;
-    "Mailbox/queryChanges", MAIL, crate::mailbox::query::changes;
-    "Mailbox/set", MAIL, crate::mailbox::set::set;
+    "Mailbox/get", MAIL, Reads, crate::mailbox::get;
+    "Mailbox/changes", MAIL, Reads, crate::mailbox::changes;
+    "Mailbox/query", MAIL, Reads, crate::mailbox::query::query;
+    "Mailbox/queryChanges", MAIL, Reads, crate::mailbox::query::changes;
+    "Mailbox/set", MAIL, Writes, crate::mailbox::set::set;
 
-    "Thread/get", MAIL, crate::thread::get;
-    "Thread/changes", MAIL, crate::thread::changes;
+    "Thread/get", MAIL, Reads, crate::thread::get;
+    "Thread/changes", MAIL, Reads, crate::thread::changes;
 
-    "Blob/copy", CORE, crate::blob::copy::copy;
+    "Blob/copy", CORE, Writes, crate::blob::copy::copy;
 
-    "PushSubscription/get", CORE, crate::push::subscription::get;
-    "PushSubscription/set", CORE, crate::push::subscription::set;
+    "PushSubscription/get", CORE, Reads, crate::push::subscription::get;
+    "PushSubscription/set", CORE, Writes, crate::push::subscription::set;
 
-    "Snooze/get", WEBMAIL, crate::email::snooze::get;
-    "Snooze/set", WEBMAIL, crate::email::snooze::set;
-    "Email/checkUnsubscribe", WEBMAIL, crate::email::unsubscribe::check;
-    "Email/unsubscribe", WEBMAIL, crate::email::unsubscribe::send;
+    "Snooze/get", WEBMAIL, Reads, crate::email::snooze::get;
+    "Snooze/set", WEBMAIL, Writes, crate::email::snooze::set;
+    "Email/checkUnsubscribe", WEBMAIL, Reads, crate::email::unsubscribe::check;
+    "Email/unsubscribe", WEBMAIL, Writes, crate::email::unsubscribe::send;
 
-    "DeletedEmail/list", WEBMAIL, crate::deleted::list;
-    "DeletedEmail/restore", WEBMAIL, crate::deleted::restore;
-    "SenderRule/get", WEBMAIL, crate::senders::get;
-    "SenderRule/set", WEBMAIL, crate::senders::set;
-    "SpamSettings/get", WEBMAIL, crate::spam_settings::get;
-    "SpamSettings/set", WEBMAIL, crate::spam_settings::set;
+    "DeletedEmail/list", WEBMAIL, Reads, crate::deleted::list;
+    "DeletedEmail/restore", WEBMAIL, Writes, crate::deleted::restore;
+    "SenderRule/get", WEBMAIL, Reads, crate::senders::get;
+    "SenderRule/set", WEBMAIL, Writes, crate::senders::set;
+    "SpamSettings/get", WEBMAIL, Reads, crate::spam_settings::get;
+    "SpamSettings/set", WEBMAIL, Writes, crate::spam_settings::set;
 
-    "Email/get", MAIL, crate::email::get::get;
-    "Email/parse", MAIL, crate::email::get::parse;
-    "Email/import", MAIL, crate::email::create::import;
-    "Email/copy", MAIL, crate::email::copy::copy;
-    "Email/changes", MAIL, crate::email::changes::changes;
-    "Email/query", MAIL, crate::email::query::query;
-    "Email/queryChanges", MAIL, crate::email::query::changes;
-    "Email/set", MAIL, crate::email::set::set;
+    "Email/get", MAIL, Reads, crate::email::get::get;
+    "Email/parse", MAIL, Reads, crate::email::get::parse;
+    "Email/import", MAIL, Writes, crate::email::create::import;
+    "Email/copy", MAIL, Writes, crate::email::copy::copy;
+    "Email/changes", MAIL, Reads, crate::email::changes::changes;
+    "Email/query", MAIL, Reads, crate::email::query::query;
+    "Email/queryChanges", MAIL, Reads, crate::email::query::changes;
+    "Email/set", MAIL, Writes, crate::email::set::set;
 
-    "SearchSnippet/get", MAIL, crate::email::snippet::get;
+    "SearchSnippet/get", MAIL, Reads, crate::email::snippet::get;
 
-    "VacationResponse/get", VACATION, crate::vacation::get;
-    "VacationResponse/set", VACATION, crate::vacation::set;
+    "VacationResponse/get", VACATION, Reads, crate::vacation::get;
+    "VacationResponse/set", VACATION, Writes, crate::vacation::set;
 
-    "Identity/get", SUBMISSION, crate::identity::get;
-    "Identity/changes", SUBMISSION, crate::identity::changes;
-    "Identity/set", SUBMISSION, crate::identity::set;
+    "Identity/get", SUBMISSION, Reads, crate::identity::get;
+    "Identity/changes", SUBMISSION, Reads, crate::identity::changes;
+    "Identity/set", SUBMISSION, Writes, crate::identity::set;
 
-    "EmailSubmission/get", SUBMISSION, crate::submission::get;
-    "EmailSubmission/changes", SUBMISSION, crate::submission::changes;
-    "EmailSubmission/query", SUBMISSION, crate::submission::query;
-    "EmailSubmission/queryChanges", SUBMISSION, crate::submission::query_changes;
-    "EmailSubmission/set", SUBMISSION, crate::submission::set::set;
+    "EmailSubmission/get", SUBMISSION, Reads, crate::submission::get;
+    "EmailSubmission/changes", SUBMISSION, Reads, crate::submission::changes;
+    "EmailSubmission/query", SUBMISSION, Reads, crate::submission::query;
+    "EmailSubmission/queryChanges", SUBMISSION, Reads, crate::submission::query_changes;
+    "EmailSubmission/set", SUBMISSION, Writes, crate::submission::set::set;
 
-    "Address/query", WEBMAIL, crate::addresses::query;
-    "Address/shared", WEBMAIL, crate::shared_addresses::shared;
-    "Preferences/get", WEBMAIL, crate::preferences::get;
-    "Preferences/set", WEBMAIL, crate::preferences::set;
+    "Address/query", WEBMAIL, Reads, crate::addresses::query;
+    "Address/shared", WEBMAIL, Reads, crate::shared_addresses::shared;
+    "Preferences/get", WEBMAIL, Reads, crate::preferences::get;
+    "Preferences/set", WEBMAIL, Writes, crate::preferences::set;
 
-    "Principal/get", PRINCIPALS, crate::sharing::principal::get;
-    "Principal/changes", PRINCIPALS, no_query_changes;
-    "Principal/query", PRINCIPALS, crate::sharing::principal::query;
-    "Principal/queryChanges", PRINCIPALS, no_query_changes;
-    "Principal/set", PRINCIPALS, crate::sharing::principal::set;
-    "Delegation/get", WEBMAIL, crate::sharing::delegation::get;
-    "Delegation/set", WEBMAIL, crate::sharing::delegation::set;
+    "Principal/get", PRINCIPALS, Reads, crate::sharing::principal::get;
+    "Principal/changes", PRINCIPALS, Reads, no_query_changes;
+    "Principal/query", PRINCIPALS, Reads, crate::sharing::principal::query;
+    "Principal/queryChanges", PRINCIPALS, Reads, no_query_changes;
+    "Principal/set", PRINCIPALS, Writes, crate::sharing::principal::set;
+    "Delegation/get", WEBMAIL, Reads, crate::sharing::delegation::get;
+    "Delegation/set", WEBMAIL, Writes, crate::sharing::delegation::set;
 
-    "AddressBook/get", CONTACTS, crate::contacts::book::get;
-    "AddressBook/changes", CONTACTS, crate::contacts::changes::of_books;
-    "AddressBook/set", CONTACTS, crate::contacts::book::set;
-    "ContactCard/get", CONTACTS, crate::contacts::get::get;
-    "ContactCard/changes", CONTACTS, crate::contacts::changes::of_cards;
-    "ContactCard/query", CONTACTS, crate::contacts::query::query;
-    "ContactCard/queryChanges", CONTACTS, crate::contacts::query::changes;
-    "ContactCard/set", CONTACTS, crate::contacts::set::set;
-    "ContactCard/copy", CONTACTS, crate::contacts::copy::copy;
+    "AddressBook/get", CONTACTS, Reads, crate::contacts::book::get;
+    "AddressBook/changes", CONTACTS, Reads, crate::contacts::changes::of_books;
+    "AddressBook/set", CONTACTS, Writes, crate::contacts::book::set;
+    "ContactCard/get", CONTACTS, Reads, crate::contacts::get::get;
+    "ContactCard/changes", CONTACTS, Reads, crate::contacts::changes::of_cards;
+    "ContactCard/query", CONTACTS, Reads, crate::contacts::query::query;
+    "ContactCard/queryChanges", CONTACTS, Reads, crate::contacts::query::changes;
+    "ContactCard/set", CONTACTS, Writes, crate::contacts::set::set;
+    "ContactCard/copy", CONTACTS, Writes, crate::contacts::copy::copy;
 
-    "AddressBook/import", WEBMAIL, crate::contacts::transfer::import;
-    "Address/complete", WEBMAIL, crate::contacts::completion::complete;
-    "Colleague/match", WEBMAIL, crate::contacts::lookalike::find;
-    "Colleague/query", WEBMAIL, crate::contacts::completion::colleagues;
-    "DeletedContact/list", WEBMAIL, crate::contacts::recovery::list;
-    "DeletedContact/restore", WEBMAIL, crate::contacts::recovery::restore;
+    "AddressBook/import", WEBMAIL, Writes, crate::contacts::transfer::import;
+    "Address/complete", WEBMAIL, Reads, crate::contacts::completion::complete;
+    "Colleague/match", WEBMAIL, Reads, crate::contacts::lookalike::find;
+    "Colleague/query", WEBMAIL, Reads, crate::contacts::completion::colleagues;
+    "DeletedContact/list", WEBMAIL, Reads, crate::contacts::recovery::list;
+    "DeletedContact/restore", WEBMAIL, Writes, crate::contacts::recovery::restore;
 
-    "Agenda/list", CALENDAR, crate::calendar::agenda::list;
-    "Agenda/create", CALENDAR, crate::calendar::agenda::create;
-    "Agenda/update", CALENDAR, crate::calendar::agenda::update;
-    "Agenda/destroy", CALENDAR, crate::calendar::agenda::destroy;
-    "Agenda/grants", CALENDAR, crate::calendar::agenda::grants;
-    "Agenda/share", CALENDAR, crate::calendar::agenda::share;
-    "Agenda/import", CALENDAR, crate::calendar::files::import;
-    "Agenda/export", CALENDAR, crate::calendar::files::export;
-    "Agenda/freeBusy", CALENDAR, crate::calendar::people::free_busy;
-    "Agenda/rooms", CALENDAR, crate::calendar::people::rooms;
-    "Agenda/setDefaultReminder", CALENDAR, crate::calendar::agenda::set_default_reminder;
-    "AgendaEvent/search", CALENDAR, crate::calendar::listing::search;
-    "AgendaEvent/list", CALENDAR, crate::calendar::listing::list;
-    "AgendaEvent/read", CALENDAR, crate::calendar::event::read;
-    "AgendaEvent/create", CALENDAR, crate::calendar::change::create;
-    "AgendaEvent/update", CALENDAR, crate::calendar::change::update;
-    "AgendaEvent/move", CALENDAR, crate::calendar::change::reschedule;
-    "AgendaEvent/undo", CALENDAR, crate::calendar::undo::undo;
-    "AgendaEvent/conflicts", CALENDAR, crate::calendar::conflicts::conflicts;
-    "AgendaEvent/destroy", CALENDAR, crate::calendar::change::destroy;
-    "AgendaEvent/answer", CALENDAR, crate::calendar::change::answer;
-    "AgendaEvent/deleted", CALENDAR, crate::calendar::recovery::deleted;
-    "AgendaEvent/recover", CALENDAR, crate::calendar::recovery::recover;
-    "AgendaInvitation/read", CALENDAR, crate::calendar::invitation::read;
-    "AgendaInvitation/apply", CALENDAR, crate::calendar::invitation::apply;
-    "AgendaInvitation/trust", CALENDAR, crate::calendar::invitation::trust;
+    "Agenda/list", CALENDAR, Reads, crate::calendar::agenda::list;
+    "Agenda/create", CALENDAR, Writes, crate::calendar::agenda::create;
+    "Agenda/update", CALENDAR, Writes, crate::calendar::agenda::update;
+    "Agenda/destroy", CALENDAR, Writes, crate::calendar::agenda::destroy;
+    "Agenda/grants", CALENDAR, Reads, crate::calendar::agenda::grants;
+    "Agenda/share", CALENDAR, Writes, crate::calendar::agenda::share;
+    "Agenda/import", CALENDAR, Writes, crate::calendar::files::import;
+    "Agenda/export", CALENDAR, Reads, crate::calendar::files::export;
+    "Agenda/freeBusy", CALENDAR, Reads, crate::calendar::people::free_busy;
+    "Agenda/rooms", CALENDAR, Reads, crate::calendar::people::rooms;
+    "Agenda/setDefaultReminder", CALENDAR, Writes, crate::calendar::agenda::set_default_reminder;
+    "AgendaEvent/search", CALENDAR, Reads, crate::calendar::listing::search;
+    "AgendaEvent/list", CALENDAR, Reads, crate::calendar::listing::list;
+    "AgendaEvent/read", CALENDAR, Reads, crate::calendar::event::read;
+    "AgendaEvent/create", CALENDAR, Writes, crate::calendar::change::create;
+    "AgendaEvent/update", CALENDAR, Writes, crate::calendar::change::update;
+    "AgendaEvent/move", CALENDAR, Writes, crate::calendar::change::reschedule;
+    "AgendaEvent/undo", CALENDAR, Writes, crate::calendar::undo::undo;
+    "AgendaEvent/conflicts", CALENDAR, Reads, crate::calendar::conflicts::conflicts;
+    "AgendaEvent/destroy", CALENDAR, Writes, crate::calendar::change::destroy;
+    "AgendaEvent/answer", CALENDAR, Writes, crate::calendar::change::answer;
+    "AgendaEvent/deleted", CALENDAR, Reads, crate::calendar::recovery::deleted;
+    "AgendaEvent/recover", CALENDAR, Writes, crate::calendar::recovery::recover;
+    "AgendaInvitation/read", CALENDAR, Reads, crate::calendar::invitation::read;
+    "AgendaInvitation/apply", CALENDAR, Writes, crate::calendar::invitation::apply;
+    "AgendaInvitation/trust", CALENDAR, Writes, crate::calendar::invitation::trust;
 
-    "Quota/get", QUOTA, crate::quota::get;
-    "Quota/changes", QUOTA, crate::quota::changes;
-    "Quota/query", QUOTA, crate::quota::query;
-    "Quota/queryChanges", QUOTA, no_query_changes;
+    "Quota/get", QUOTA, Reads, crate::quota::get;
+    "Quota/changes", QUOTA, Reads, crate::quota::changes;
+    "Quota/query", QUOTA, Reads, crate::quota::query;
+    "Quota/queryChanges", QUOTA, Reads, no_query_changes;
 
-    "SieveScript/get", SIEVE, crate::sieve::get;
-    "SieveScript/set", SIEVE, crate::sieve::set::set;
-    "SieveScript/query", SIEVE, crate::sieve::query;
-    "SieveScript/validate", SIEVE, crate::sieve::validate;
+    "SieveScript/get", SIEVE, Reads, crate::sieve::get;
+    "SieveScript/set", SIEVE, Writes, crate::sieve::set::set;
+    "SieveScript/query", SIEVE, Reads, crate::sieve::query;
+    "SieveScript/validate", SIEVE, Reads, crate::sieve::validate;
 }
 
 /// Whether a method honours a delegate's rights. All others refuse a shared account.
@@ -157,30 +169,6 @@ pub(crate) fn is_shared(name: &str) -> bool {
             | ("Blob", "copy")
             | ("AddressBook" | "ContactCard", _)
     )
-}
-
-/// Whether a method changes nothing that the client asks for.
-pub(crate) fn only_reads(name: &str) -> bool {
-    const READS: [&str; 17] = [
-        "get",
-        "changes",
-        "query",
-        "queryChanges",
-        "parse",
-        "validate",
-        "list",
-        "read",
-        "deleted",
-        "shared",
-        "complete",
-        "grants",
-        "export",
-        "freeBusy",
-        "conflicts",
-        "rooms",
-        "checkUnsubscribe",
-    ];
-    READS.contains(&name.split_once('/').unwrap_or_default().1)
 }
 
 /// For types without a history, and queries whose `canCalculateChanges` is false.

@@ -21,7 +21,7 @@ pub(super) fn sole_author(header: &[u8]) -> Option<EmailAddress> {
 }
 
 /// Whether a name is a domain or one of its subdomains.
-pub(super) fn is_within(name: &str, domain: &str) -> bool {
+pub(crate) fn is_within(name: &str, domain: &str) -> bool {
     let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
     let rest = name.strip_suffix(domain.as_str());
     !domain.is_empty() && rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))

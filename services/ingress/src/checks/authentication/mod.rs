@@ -33,6 +33,7 @@ use crate::config::{AuthenticationConfig, FromCheck};
 use crate::inbound::{Inbound, Peer};
 use crate::spam::reasons::{Reason, Reasons};
 use crate::{Clients, IngressConfig, Surroundings};
+pub(crate) use authors::is_within;
 use body_hashes::BodyHashes;
 use decision::Action;
 use enforcement::Enforcement;

@@ -1,11 +1,11 @@
 //! Shared records: keys, policies and caches in the control group.
 
-use postino_proto::record_shard;
 use postino_proto::store::v1::records_client::RecordsClient;
 use postino_proto::store::v1::{
     GetRecordRequest, GetRecordResponse, ListStoredRecordsRequest, ListStoredRecordsResponse,
     PutRecordRequest, PutRecordResponse, Record, RecordKind,
 };
+use postino_proto::{FEATURE_LEVEL, record_shard, spam};
 use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
@@ -35,5 +35,13 @@ impl StoreClient {
             Err(error) if error.is_unknown_method() => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// The cluster's feature level; 0 if the stores are too old to tell it. Not cached.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn feature_level(&self) -> Result<u32, CallError> {
+        let record = self.record(RecordKind::Cluster, FEATURE_LEVEL).await?;
+        Ok(spam::level(record.as_ref()).unwrap_or(0))
     }
 }

@@ -3,6 +3,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::text::reorders;
+
 /// RFC 2047 section 2.
 pub(super) const MAX_LINE: usize = 76;
 /// A longer word is encoded, so that it can be folded.
@@ -12,9 +14,8 @@ const ENCODED_BYTES: usize = 39;
 
 /// The text with spaces for control characters, and without characters that reorder other text.
 pub(super) fn one_line(text: &str) -> String {
-    let reorders = |c: &char| matches!(*c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let is_break = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
-    let kept = text.chars().filter(|c| !reorders(c));
+    let kept = text.chars().filter(|c| !reorders(*c));
     kept.map(|c| if is_break(c) { ' ' } else { c }).collect()
 }
 

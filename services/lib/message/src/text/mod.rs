@@ -34,3 +34,9 @@ pub use scanner::{Needle, PassageScan, Place, TextScanner};
 
 /// Identifies the rules by which text is extracted and casemapped.
 pub const VERSION: u32 = 2;
+
+/// Whether a character overrides the direction of other text, which can disguise a file name.
+#[doc(hidden)]
+pub fn reorders(character: char) -> bool {
+    matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}

@@ -88,10 +88,8 @@ fn disposition(media_type: &str, name: &str) -> String {
 
 fn named(kind: &str, name: &str) -> String {
     // Direction overrides can disguise a file's extension.
-    let is_unsafe = |c: char| {
-        c.is_control()
-            || matches!(c, '/' | '\\' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
+    let is_unsafe =
+        |c: char| c.is_control() || matches!(c, '/' | '\\') || postino_message::text::reorders(c);
     let name = name.replace(is_unsafe, "_");
     let ascii = name.replace(|c: char| !c.is_ascii() || matches!(c, '"' | '%'), "_");
     let encoded = utf8_percent_encode(&name, ESCAPED);

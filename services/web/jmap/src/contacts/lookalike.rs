@@ -133,7 +133,7 @@ fn key(name: &str) -> Option<String> {
 
 /// Joiners and direction marks, which a reader does not see.
 fn is_format(character: char) -> bool {
-    matches!(character, '\u{200c}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    matches!(character, '\u{200c}'..='\u{200f}') || postino_message::text::reorders(character)
 }
 
 fn to_latin(character: char) -> char {

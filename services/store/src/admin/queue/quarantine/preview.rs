@@ -1,7 +1,7 @@
 //! A quarantined message as plain text that is safe to show.
 
 use postino_message::decode::TextDecoder;
-use postino_message::text::{HtmlText, part_name};
+use postino_message::text::{HtmlText, part_name, reorders};
 use postino_message::{Headline, Kind, Limits, ScannedPart, Scanner, first_field};
 use postino_proto::admin::v1::{QuarantinePreview, QuarantinedAttachment};
 use tonic::Status;
@@ -32,8 +32,7 @@ impl Search<'_> {
 
 /// Replaces what a terminal would obey, and what reorders text, as in a disguised file name.
 fn harmless(letter: char) -> char {
-    let reorders = matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    match letter.is_control() || reorders {
+    match letter.is_control() || reorders(letter) {
         true => char::REPLACEMENT_CHARACTER,
         false => letter,
     }
