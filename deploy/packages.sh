@@ -52,6 +52,8 @@ test=(
     radicale
     # What drives them.
     python3 python3-venv jq openssl procps iproute2 ca-certificates time
+    # Data that those read: public suffixes, the names of ports and protocols, time zones.
+    publicsuffix netbase tzdata
     # dkimpy needs it for ARC.
     python3-authres
     # What faults are made with.
@@ -86,7 +88,7 @@ case ${1:-} in
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian bogofilter-bdb) ;;
     browser)
         wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv
-            chromium-headless-shell poppler-utils slapd ldap-utils)
+            chromium-headless-shell poppler-utils slapd ldap-utils tzdata)
         unpacked=()
         ;;
     firefox) wanted=(firefox-esr) unpacked=() ;;
@@ -148,8 +150,12 @@ nextest() {
     found=$(cargo nextest --version 2>/dev/null | awk 'NR == 1 { print $2 }') || true
     if printf '%s\n' "$version" "${found:-0}" | sort -CV; then return 0; fi
     conda cargo-nextest "$version"
-    [ -x "$servers/cargo-nextest/bin/cargo-nextest" ] ||
-        env -u CARGO_TARGET_DIR cargo install --debug --locked --root "$servers/cargo-nextest" "cargo-nextest@$version"
+    [ ! -x "$servers/cargo-nextest/bin/cargo-nextest" ] || return 0
+    echo "compiling: cargo-nextest"
+    # It mostly waits for tests, so it needs no optimisation. Its updater would need a TLS library.
+    env -u CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false CARGO_INCREMENTAL=0 \
+        cargo install --quiet --debug --locked --no-default-features --features default-no-update \
+        --root "$servers/cargo-nextest" "cargo-nextest@$version"
 }
 
 missing=()

@@ -3,8 +3,9 @@
 # validated against the schemas of Kubernetes; wrong values and harmful upgrades refused; alerts and
 # dashboard; the rendered settings read, and the scripts run, by the binary where it is built. And, as
 # far as that goes without their programs, deploy/'s systemd unit and compose.yaml.
-# usage: chart.sh [--update | --pods [kubernetes | podman | namespaces] [--only PART] | --compose]
+# usage: chart.sh [--update | --install | --pods [kubernetes | podman | namespaces] [--only PART] | --compose]
 #   --update   writes values.schema.json, files/added-values.yaml and the golden files anew
+#   --install  only installs helm and the validators
 #   --pods     instead: installs the chart in a Kubernetes of three nodes that it starts on this machine. Where that
 #              cannot run, podman runs the pods; where neither can, they are processes in network namespaces. Kills
 #              each, backs up and restores, scales and replaces them, empties nodes, all under load, and counts the
@@ -23,8 +24,8 @@ case ${1:-} in
     --update) update=yes ;;
     --pods) what=tests/pods/run.py ;;
     --compose) what=tests/pods/compose.py ;;
-    '') ;;
-    *) echo "usage: chart.sh [--update | --pods [kubernetes | podman | namespaces] [--only PART] | --compose]" >&2; exit 2 ;;
+    '' | --install) ;;
+    *) echo "usage: chart.sh [--update | --install | --pods [kubernetes | podman | namespaces] [--only PART] | --compose]" >&2; exit 2 ;;
 esac
 
 if [ "$what" != tests/chart/run.py ]; then
@@ -67,6 +68,7 @@ PYTHON
     mv -T "$scratch" "$tools"
 }
 [ "$(cat "$tools/versions" 2>/dev/null)" = "$versions" ] || install
+[ "${1:-}" != --install ] || exit 0
 
 # The programs of Kubernetes, whole or not at all. Where they cannot be had, others run the pods, and say so.
 programs=(kubernetes-{server,client}=1.34.3 etcd=3.4.16 coredns=1.8.4 cni-plugins=1.3.0)

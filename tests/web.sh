@@ -6,7 +6,8 @@
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
-# The Python clients, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
+#        web.sh --install        only installs what the tests need
+# The Python clients are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web), and Node.js if the machine's is too old.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
@@ -19,19 +20,11 @@ deploy/packages.sh browser
 tools=${POSTINO_WEB_TOOLS:-${HOME:-/tmp}/.cache/postino-web}
 target=${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/postino-target}
 POSTINO_BIN=$(realpath -m "${POSTINO_BIN:-$target/debug/postino}")
-[ -x "$POSTINO_BIN" ] || { echo "$POSTINO_BIN does not exist: build it, or set POSTINO_BIN" >&2; exit 1; }
-
-# Each marker is written last, so an interrupted installation is repeated.
-if [ "$(node -p 'parseInt(process.versions.node)')" -lt 20 ]; then
-    if [ ! -e "$tools/node/installed" ]; then
-        command -v micromamba >/dev/null || { echo "Playwright needs Node.js 20 or later" >&2; exit 1; }
-        echo "installing Node.js"
-        rm -rf "$tools/node"
-        micromamba create -q -y -p "$tools/node" -c conda-forge nodejs=20
-        touch "$tools/node/installed"
-    fi
-    PATH=$tools/node/bin:$PATH
+if [ "${1:-}" != --install ] && [ ! -x "$POSTINO_BIN" ]; then
+    echo "$POSTINO_BIN does not exist: build it, or set POSTINO_BIN" >&2
+    exit 1
 fi
+
 # A test peer under the GPL, like swaks. It is not part of any build.
 jmapc=jmapc==0.4.0
 # Decrypts push messages.
@@ -42,6 +35,7 @@ dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.
 python_with() {
     local venv
     venv=$tools/$(cksum <<<"${*:2} $(python3 --version)" | cut -d ' ' -f 1)
+    # The marker is written last, so an interrupted installation is repeated.
     if [ ! -e "$venv/installed" ]; then
         echo "installing ${*:2}"
         python3 -m venv --clear "$venv"
@@ -58,6 +52,13 @@ export POSTINO_BIN
 cd services/web/ui
 [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts
 [ api-types/node_modules/.package-lock.json -nt api-types/package-lock.json ] || (cd api-types && npm ci --ignore-scripts)
+# Playwright needs Node.js 20, and Debian 12 has 18. This release of Playwright's Python package includes 20.
+# Debian's npm runs only on Debian's Node.js, so this comes after it.
+if [ "$(node -p 'parseInt(process.versions.node)')" -lt 20 ]; then
+    python_with driver playwright==1.48.0
+    PATH=$("${driver:?}" -c 'import playwright; print(playwright.__path__[0])')/driver:$PATH
+fi
+[ "${1:-}" != --install ] || exit 0
 PATH=$PWD/node_modules/.bin:$PATH
 [ "${1:-}" != --types ] || POSTINO_WRITE_TYPES=1 exec playwright test api-types
 [ "${1:-}" != --pictures ] || POSTINO_PICTURES=$top/deploy/docs/pictures exec playwright test
