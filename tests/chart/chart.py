@@ -16,6 +16,8 @@ ROLES = ("store", "routing", "queue", "ingress", "access")
 SETS = sorted(name.removesuffix(".yaml") for name in os.listdir(f"{HERE}/values"))
 # The least that is allowed.
 LEAST = {"hostname": "mail.example.org", "tls": {"selfSigned": True}}
+# What helm has rendered, by values and arguments. Many tests start from the same values.
+TEMPLATES = {}
 
 
 class Refused(Exception):
@@ -35,10 +37,16 @@ def values_of(name):
 
 def template(values, *arguments):
     """The manifests as text, from a file of values or a dict."""
-    if isinstance(values, str):
-        return helm("template", RELEASE, CHART, "-n", NAMESPACE, "-f", values, *arguments)
-    with written(values) as path:
-        return template(path, *arguments)
+    if not isinstance(values, str):
+        with written(values) as path:
+            return template(path, *arguments)
+    with open(values) as file:
+        key = (file.read(), *arguments)
+    text = TEMPLATES.get(key) or helm("template", RELEASE, CHART, "-n", NAMESPACE, "-f", values, *arguments)
+    # A Secret may have a random password, and a cluster may answer differently next time.
+    if "kind: Secret" not in text and "--kubeconfig" not in arguments:
+        TEMPLATES[key] = text
+    return text
 
 
 @contextlib.contextmanager

@@ -1,4 +1,5 @@
 """What is rendered is what was right once, and what Kubernetes takes."""
+import functools
 import json
 import os
 import re
@@ -15,6 +16,8 @@ import golden
 
 # The oldest that Chart.yaml allows, and the newest that is known.
 VERSIONS = ("1.30", "1.37")
+# The validator would parse all of Kubernetes' schemas again for each object.
+kubernetes_validate.utils.schema_contents = functools.cache(kubernetes_validate.utils.schema_contents)
 
 
 def custom(kind):

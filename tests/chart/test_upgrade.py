@@ -1,8 +1,6 @@
 """An upgrade that would harm the store that is there is refused; the Job that makes the cluster runs
 when there is something to do."""
 import copy
-import functools
-import json
 import re
 import unittest
 
@@ -10,15 +8,9 @@ import api
 import chart
 
 
-@functools.cache
-def rendered_once(values):
-    """Most tests start from the same installation. `values` is JSON."""
-    return chart.rendered(json.loads(values))
-
-
 def installed(values=None):
     """The objects of an installation, as the API server shows them: numbers and names as it has them."""
-    found = copy.deepcopy(rendered_once(json.dumps(values or {})))
+    found = chart.rendered(values or {})
     stores = chart.named(found, "StatefulSet", "-store")
     stores["status"] = {"readyReplicas": stores["spec"]["replicas"]}
     return [one for one in found if one["kind"] in ("StatefulSet", "Deployment", "ConfigMap", "Job")]
