@@ -2,6 +2,8 @@
 # Stages for tests/run.sh, which sources this file: it runs them, times them, and reports their failures.
 
 log=$(mktemp -d)
+# The names of all stages, in order, if the script sets them.
+plan=()
 # The process groups of the background jobs, by name.
 declare -A jobs_by_name=()
 end_jobs() {
@@ -11,32 +13,66 @@ end_jobs() {
 }
 trap end_jobs EXIT
 
+# label NAME: prints a stage's name, and its place in the plan.
+label() {
+    local index place=
+    for index in "${!plan[@]}"; do
+        [ "${plan[index]}" != "$1" ] || place=" ($((index + 1)) of ${#plan[@]})"
+    done
+    echo "$1$place"
+}
+
 # stage NAME COMMAND…: runs a command, and records its output, status and times. Returns its status.
 stage() {
-    local name=$1 TIMEFORMAT='%0R %0U %0S' status wall user system
-    echo "== $name"
-    { time { "${@:2}" 2>&1 | tee "$log/$name.out"; status=${PIPESTATUS[0]}; }; } 2>"$log/$name.time"
+    local name=$1 TIMEFORMAT='%0R %3U %3S' status=0 wall user system
+    echo "== $(label "$name")"
+    touch "$log/$name".{out,running}
+    # In a subshell: `time` counts all children of its shell, and so would count a job that ends meanwhile.
+    (
+        set -o pipefail
+        time "${@:2}" 2>&1 | tee "$log/$name.out"
+    ) 2>"$log/$name.time" || status=$?
+    rm "$log/$name.running"
     read -r wall user system < <(tail -n 1 "$log/$name.time")
-    echo "$name $status $wall $((user + system))" >>"$log/stages"
+    # CPU time is in milliseconds.
+    echo "$name $status $wall $((10#${user/[.,]/} + 10#${system/[.,]/}))" >>"$log/stages"
     echo "== $name: $wall s"
     return "$status"
 }
 
 # start JOB COMMAND…: begins a command that runs stages, in the background and in its own process group.
 start() {
+    : >"$log/$1.job"
     set -m
-    "${@:2}" >"$log/$1.job" 2>&1 </dev/null &
+    "${@:2}" >>"$log/$1.job" 2>&1 </dev/null &
     jobs_by_name[$1]=$!
     set +m
 }
 
-# finish JOB: waits for it, and prints its output. Returns its status.
+# finish JOB: prints its output until it ends. Returns its status.
 finish() {
     local status=0
+    tail -n +1 -f --pid="${jobs_by_name[$1]}" "$log/$1.job"
     wait "${jobs_by_name[$1]}" || status=$?
     unset "jobs_by_name[$1]"
-    cat "$log/$1.job"
     return "$status"
+}
+
+# report_progress MINUTES SECONDS: at that interval, prints each running stage with its last line. MINUTES is the
+# estimate for the whole run.
+report_progress() {
+    local file name
+    set -m
+    while sleep "$2"; do
+        for file in "$log"/*.running; do
+            [ -e "$file" ] || continue
+            name=$(basename "$file" .running)
+            echo "-- $((SECONDS / 60)) of about $1 min; $(label "$name"): $(tail -n 1 "$log/$name.out" | tr -s ' ' | cut -c 1-100)"
+        done
+    done </dev/null &
+    jobs_by_name[progress]=$!
+    disown
+    set +m
 }
 
 # behind COMMAND…: runs it with the lowest priority. For a job only.
@@ -89,6 +125,14 @@ causes() {
         left > 0 && NF { left--; print substr($0, 1, 300) }' "$log/$1.out"
 }
 
+# Sorts the file $POSTINO_TEST_TIMES, whose lines have a test's CPU seconds and its name, and prints the first twenty.
+costliest() {
+    [ -s "${POSTINO_TEST_TIMES:-}" ] || return 0
+    LC_ALL=C sort -rn -o "$POSTINO_TEST_TIMES" "$POSTINO_TEST_TIMES"
+    printf '\nCPU seconds of the costliest tests; %s has all:\n' "$POSTINO_TEST_TIMES"
+    awk 'NR <= 20 { seconds = $1; $1 = ""; printf "  %6.1f%s\n", seconds, $0 }' "$POSTINO_TEST_TIMES"
+}
+
 # Prints the causes of all failures, the times and the closing line, and ends the run.
 close() {
     local name status wall cpu found passed=0 failed=0 skipped=0 all_cpu=0 table='' counts verdict
@@ -103,10 +147,11 @@ close() {
             printf '%s\n' "${found:-$(tail -n 30 "$log/$name.out" | cut -c 1-300)}"
         fi
         ((passed += counts[0], failed += counts[1], skipped += counts[2], all_cpu += cpu))
-        table+=$(printf '  %-12s %6d %6d%s' "$name" "$wall" "$cpu" "$verdict")$'\n'
+        table+=$(printf '  %-12s %6d %6d%s' "$name" "$wall" $(((cpu + 500) / 1000)) "$verdict")$'\n'
     done <"$log/stages"
+    costliest
     printf '\nseconds by stage; some stages run at the same time:\n  %-12s %6s %6s\n' '' wall CPU
-    printf '%s  %-12s %6d %6d\n\n' "$table" all "$SECONDS" "$all_cpu"
+    printf '%s  %-12s %6d %6d\n\n' "$table" all "$SECONDS" $(((all_cpu + 500) / 1000))
     echo "$passed passed, $failed failed, $skipped skipped"
     exit $((failed > 0))
 }

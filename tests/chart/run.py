@@ -3,6 +3,7 @@ import os
 import sys
 import unittest
 
+import cpu
 import golden
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -12,6 +13,11 @@ class Result(unittest.TextTestResult):
     """Counts passed tests. `testsRun` cannot give that number: it omits classes that skip or fail in their setup."""
 
     passed = 0
+    meter = cpu.Meter()
+
+    def stopTest(self, test):
+        super().stopTest(test)
+        self.meter.charge(test.id())
 
     def addSuccess(self, test):
         super().addSuccess(test)
