@@ -17,6 +17,8 @@ PATIENCE = 60
 ELSEWHERE = "elsewhere.example"
 GRPC = ("store", "routing", "queue")
 CLIENTS = {"ingress": ("smtp", "submission", "submissions"), "access": ("imap", "imaps", "pop3", "pop3s")}
+# Saves CPU time in each login.
+CHEAP_HASHES = "auth.argon2.memory=64KiB"
 
 
 def until(what, condition, patience=PATIENCE):
@@ -65,7 +67,7 @@ class Processes:
     are for every process."""
 
     def __init__(self, config, stores, settings=()):
-        self.settings = [part for setting in settings for part in ("--set", setting)]
+        self.settings = [part for setting in (CHEAP_HASHES, *settings) for part in ("--set", setting)]
         self.config = config
         self.scratch = tempfile.TemporaryDirectory()
         # As the Secrets are made that the chart takes.

@@ -52,6 +52,7 @@ class Postino(contextlib.ExitStack):
         self.callback(processes.end, subprocess.Popen(
             [binary.PATH, "dev", "--data", data, "--dns", DEAD, "--route", f"dead.example={DEAD}",
              "--route", f"secure.example={DEAD}",
+             "--set", "store.shards=3", "--set", processes.CHEAP_HASHES,
              "--set", "store.census_interval=1s", "--set", "routing.dns_timeout=100ms", *archive,
              *(part for setting in (*CHECKS, *processes.unreachable_bucket(self.scratch)) for part in ("--set", setting)),
              *(part for name in LISTENERS for part in (f"--{name}", "127.0.0.1:0"))],

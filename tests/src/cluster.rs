@@ -11,6 +11,7 @@ use rustix::process::Signal;
 use serde::Deserialize;
 use tempfile::TempDir;
 
+use crate::cheap;
 use crate::port::Port;
 use crate::process::{binary, is_alive, signal, tail, top};
 use crate::program::{Output, run};
@@ -59,6 +60,7 @@ pub struct Builder {
     skips_damage: bool,
     is_standby: bool,
     tls: bool,
+    has_product_defaults: bool,
 }
 
 impl Builder {
@@ -167,15 +169,25 @@ impl Builder {
         self
     }
 
+    /// Keeps the product's number of shards and cost of password hashes. Otherwise both are small.
+    #[doc(hidden)]
+    pub fn with_product_defaults(mut self) -> Self {
+        self.has_product_defaults = true;
+        self
+    }
+
     /// Starts the cluster, and waits until every process is ready.
     pub async fn start(self) -> Result<Cluster> {
         let directory = match self.directory {
             Some(directory) => directory,
             None => TempDir::with_prefix("postino-cluster-")?,
         };
-        let mut environment = self.environment;
-        // First, so that whoever sets another one gets it.
-        environment.insert(0, format!("POSTINO_BIN={}", binary()?.display()));
+        let mut environment = vec![format!("POSTINO_BIN={}", binary()?.display())];
+        if !self.has_product_defaults {
+            environment.extend(cheap::SETTINGS.map(|(name, value)| format!("{name}={value}")));
+        }
+        // Last, so that the test's own variables take precedence.
+        environment.extend(self.environment);
         let cluster = Cluster {
             directory,
             environment,
@@ -249,6 +261,7 @@ impl Cluster {
             skips_damage: false,
             is_standby: false,
             tls: false,
+            has_product_defaults: false,
         }
     }
 

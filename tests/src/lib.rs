@@ -7,6 +7,7 @@
 
 pub mod bucket;
 pub mod certificate;
+mod cheap;
 pub mod cluster;
 pub mod copies;
 pub mod dav;

@@ -137,6 +137,7 @@ pub fn archives() -> Result<Vec<PathBuf>> {
 /// its own process only.
 fn builder() -> Builder {
     let builder = Postino::builder()
+        .with_product_defaults()
         .arguments(["--web", "127.0.0.1:0"])
         .set("grpc.advertise", "release.postino.test:2090")
         .set("store.shards", 2)

@@ -10,12 +10,12 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::dns;
 use crate::port::Port;
 use crate::process::{Ports, Process, binary, read_ports};
 use crate::program::{Output, run};
 use crate::status::{HIGHEST, list};
 use crate::wait::{seconds, until};
+use crate::{cheap, dns};
 
 /// Every listener of `dev`; each gets a reserved port, which stays free during a restart.
 const LISTENERS: [&str; 9] = [
@@ -52,6 +52,7 @@ pub struct Builder {
     environment: Vec<(String, String)>,
     archive: Option<PathBuf>,
     uses_resolv_conf: bool,
+    has_product_defaults: bool,
 }
 
 impl Builder {
@@ -87,6 +88,13 @@ impl Builder {
     /// Leaves the choice of the name server to `/etc/resolv.conf`, which the test must have replaced.
     pub fn with_resolv_conf(mut self) -> Self {
         self.uses_resolv_conf = true;
+        self
+    }
+
+    /// Keeps the product's number of shards and cost of password hashes. Otherwise both are small.
+    #[doc(hidden)]
+    pub fn with_product_defaults(mut self) -> Self {
+        self.has_product_defaults = true;
         self
     }
 
@@ -143,6 +151,9 @@ impl Builder {
             }
         }
         command.args(&self.arguments);
+        if !self.has_product_defaults {
+            command.envs(cheap::SETTINGS);
+        }
         command.envs(self.environment.iter().cloned());
         if self.uses_resolv_conf {
             command.env_remove(dns::empty::VARIABLE);
@@ -157,7 +168,7 @@ impl Postino {
         Builder::default()
     }
 
-    /// Starts one with the defaults.
+    /// Starts one with the builder's defaults.
     pub async fn start() -> Result<Self> {
         Self::builder().start().await
     }

@@ -104,6 +104,7 @@ impl Arena {
             .fold(builder, |builder, it| it.configure(builder))
             .stores(plan.stores)
             .stateless(2)
+            .set("store.shards", super::grow::FIRST_SHARDS)
             .directory(directory)
             .hosts(&hosts(plan.stores, &network, &clocks, &drives)?)
             .tls()

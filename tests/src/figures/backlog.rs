@@ -55,6 +55,7 @@ pub async fn run(plan: Plan) -> Result<()> {
         dead.push(hop);
     }
     let builder = Cluster::builder()
+        .with_product_defaults()
         .stores(1)
         .set("routing.dns", dns.address())
         .set("routing.routes", json!(routes))

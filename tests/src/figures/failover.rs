@@ -92,7 +92,10 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Measures and prints.
 pub async fn run(plan: Plan) -> Result<()> {
     space::require(&std::env::temp_dir(), SPACE)?;
-    let builder = Cluster::builder().stores(3).set("store.shards", 1);
+    let builder = Cluster::builder()
+        .with_product_defaults()
+        .stores(3)
+        .set("store.shards", 1);
     let cluster = builder.start().await?;
     let load = Load::start(cluster.smtp()?, plan.senders);
     let mut report = Report::new("failover", &COLUMNS);

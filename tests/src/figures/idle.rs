@@ -44,6 +44,7 @@ const SPACE: u64 = 4 << 30;
 pub async fn run(plan: Plan) -> Result<()> {
     space::require(&std::env::temp_dir(), SPACE)?;
     let builder = Cluster::builder()
+        .with_product_defaults()
         .stores(3)
         .set("store.shards", plan.shards);
     let cluster = builder.start().await?;

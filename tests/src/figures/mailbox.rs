@@ -59,7 +59,7 @@ pub async fn run(plan: Plan) -> Result<()> {
         plan.samples > 0 && plan.samples <= plan.small.min(plan.large),
         "samples: at least 1, and no more than the small mailbox has messages"
     );
-    let mut postino = Postino::start().await?;
+    let mut postino = Postino::builder().with_product_defaults().start().await?;
     let server = Server {
         pid: postino.process().pid(),
         http: postino.address("http"),

@@ -66,7 +66,7 @@ fn event(number: u64, start_ms: u64) -> TrackingEvent {
 /// Fills a history with `events` events, `batch` in each commit, and measures searches in it.
 pub async fn run(events: u64, batch: usize) -> Result<()> {
     space::require(&std::env::temp_dir(), SPACE)?;
-    let mut postino = Postino::start().await?;
+    let mut postino = Postino::builder().with_product_defaults().start().await?;
     let endpoint = format!("http://{}", postino.address("admin"));
     let now_ms = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
     let start_ms = now_ms.saturating_sub(events);

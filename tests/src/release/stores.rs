@@ -25,6 +25,7 @@ const OTHERS: [&str; 4] = ["routing", "queue", "ingress", "access"];
 /// The settings of every cluster.
 pub(super) fn builder(stores: usize) -> Builder {
     let builder = Cluster::builder()
+        .with_product_defaults()
         .stores(stores)
         .set("listen.web", "127.0.0.1:0")
         .set("web.console", true);

@@ -119,7 +119,7 @@ async fn a_backup_under_load_begins_clusters_of_other_sizes() -> Result<()> {
 
     // Nobody listens there: the letter stays in the queue.
     let old = Cluster::builder().arguments(["--route", "remote.test=127.0.0.1:1"]);
-    let old = old.start().await?;
+    let old = old.with_product_defaults().start().await?;
     submit(&old, FAR).await?;
     // Two accounts on two shards: the queue has to file each letter for one of them.
     let load = Letters::to(&old, &[&[ALICE, BOB]]).await?;

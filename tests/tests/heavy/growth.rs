@@ -16,7 +16,7 @@ use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_that_stops_and_starts_again_is_not_noticed() -> Result<()> {
-    let cluster = Cluster::builder().start().await?;
+    let cluster = Cluster::builder().with_product_defaults().start().await?;
     let even = |status: &Value| is_settled(status, 17, 3);
     until_status(&cluster, "store-1", "the leads are even", even).await?;
     let letters = Letters::start(&cluster).await?;

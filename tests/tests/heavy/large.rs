@@ -13,7 +13,7 @@ const ALLOWED: u64 = 200 << 20;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_letters_of_fifty_mebibytes_in_one_process() -> Result<()> {
-    let postino = Postino::start().await?;
+    let postino = Postino::builder().with_product_defaults().start().await?;
     let before = peak_memory(postino.process().pid())?;
     send_ten(postino.smtp()).await?;
     arrived(postino.imap()).await?;
@@ -25,7 +25,8 @@ async fn ten_letters_of_fifty_mebibytes_in_one_process() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_letters_of_fifty_mebibytes_in_separate_processes() -> Result<()> {
-    let cluster = Cluster::builder().stores(1).start().await?;
+    let cluster = Cluster::builder().with_product_defaults().stores(1);
+    let cluster = cluster.start().await?;
     let peaks = || -> Result<Vec<(String, u64)>> {
         let nodes = cluster.nodes()?.into_iter();
         nodes

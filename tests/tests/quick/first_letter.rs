@@ -59,7 +59,8 @@ async fn the_first_command_of_the_readme_starts_it() -> Result<()> {
     // Called with the script, the binary, "dev" and its flags.
     let start = "POSTINO_BIN=$1 exec \"$0\" \"${@:3}\"";
     let wrapper = ["bash", "-c", start, &script];
-    let mut postino = Postino::builder().by(&wrapper).start().await?;
+    let builder = Postino::builder().with_product_defaults();
+    let mut postino = builder.by(&wrapper).start().await?;
     let output = postino.output();
     let (before, _) = output
         .split_once("Postino is ready.\n")
@@ -386,7 +387,7 @@ async fn grpc_stays_on_loopback() -> Result<()> {
 
 #[tokio::test]
 async fn dev_ends_with_its_banner_and_then_logs_deliveries() -> Result<()> {
-    let mut postino = Postino::start().await?;
+    let mut postino = Postino::builder().with_product_defaults().start().await?;
     // After a restart, the queue takes its shards later than the banner appears.
     postino.stop().await?;
     postino.start_again().await?;

@@ -38,7 +38,8 @@ pub(super) fn location(result: &Value) -> Result<&str> {
 
 #[tokio::test]
 async fn an_unchanged_cluster_costs_under_five_percent_and_a_series_keeps_its_rule() -> Result<()> {
-    let cluster = Cluster::builder().start().await?;
+    // Each shard adds to the size of an increment.
+    let cluster = Cluster::builder().with_product_defaults().start().await?;
     let directory = TempDir::with_prefix("postino-backup-")?;
     for (count, size) in [(250, 400), (15, 75_000)] {
         append(&cluster, ALICE, &messages(count, size)).await?;
@@ -121,7 +122,8 @@ async fn an_unchanged_cluster_costs_under_five_percent_and_a_series_keeps_its_ru
 #[tokio::test]
 async fn a_series_in_a_bucket_shares_objects_and_prunes_only_unneeded_ones() -> Result<()> {
     let s3 = S3::start().await?;
-    let cluster = s3.with_environment(Cluster::builder()).start().await?;
+    let builder = Cluster::builder().with_product_defaults();
+    let cluster = s3.with_environment(builder).start().await?;
     let mail = messages(30, 50_000);
     append(&cluster, ALICE, &mail[..20]).await?;
     let root = s3.url("backups");

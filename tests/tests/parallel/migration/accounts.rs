@@ -23,7 +23,6 @@ client.quit()";
 
 async fn start() -> Result<Postino> {
     let builder = Postino::builder()
-        .set("auth.argon2.memory", "64KiB")
         .set("auth.default_domain", "example.org")
         .set("access.login_recheck", "0s")
         .set("access.imap.login_failure_delay", "0s")

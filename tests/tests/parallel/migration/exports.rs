@@ -21,9 +21,7 @@ Van;van;van@example.org;EquipmentMailbox;WAHR;SMTP:van@example.org;;FALSCH\r
 
 #[tokio::test]
 async fn an_export_without_passwords_gets_generated_ones_in_a_private_file() -> Result<()> {
-    let builder = Postino::builder()
-        .set("auth.argon2.memory", "64KiB")
-        .set("access.imap.login_failure_delay", "0s");
+    let builder = Postino::builder().set("access.imap.login_failure_delay", "0s");
     let postino = builder.start().await?;
     postino.until_risen().await?;
     let directory = tempfile::tempdir()?;

@@ -25,7 +25,11 @@ use crate::outbound::with_tls;
 const SECRET: &str = "correct horse";
 
 fn cluster(pools: &str) -> Builder {
-    let builder = Cluster::builder().stores(3).queues(2);
+    // Enough shards for both queue processes to have some.
+    let builder = Cluster::builder()
+        .stores(3)
+        .queues(2)
+        .set("store.shards", 16);
     builder.set("queue.remote.source_pools", pools)
 }
 

@@ -35,7 +35,6 @@ impl Office {
             .set("listen.managesieve", "127.0.0.1:0")
             .set("access.login_recheck", "1s")
             .set("access.imap.login_failure_delay", "0s")
-            .set("auth.argon2.memory", "64KiB")
             .set("ingress.rates.recipient_limits", "on")
             .set("ingress.rates.user_recipients_per_hour", 3)
             .set("ingress.rates.exempt", "[]")

@@ -61,6 +61,8 @@ async fn events_are_signed_retried_and_sent_by_one_process() -> Result<()> {
     let cluster = Cluster::builder()
         .stores(1)
         .queues(2)
+        // Enough for both queue processes to have some.
+        .set("store.shards", 16)
         .tls()
         .set(
             "queue.webhook.url",

@@ -70,8 +70,8 @@ export async function startCluster(nodes: Node[], directory: string, stores: num
   // Stores start first and call routing, so its port is held for it.
   const held = createServer((socket) => socket.destroy()).unref();
   const routingAddress = `127.0.0.1:${await listen(held)}`;
-  // The console is on, as in `postino dev`. Few shards save CPU time.
-  const settings = [`routing_client.endpoints=["http://${routingAddress}"]`, "web.console=true", "store.shards=4"];
+  // The console is on, as in `postino dev`.
+  const settings = [`routing_client.endpoints=["http://${routingAddress}"]`, "web.console=true"];
   function add(role: string, name = role): Node {
     const node = new Node(role, join(directory, name), [...settings.flatMap((one) => ["--set", one]), ...args]);
     nodes.push(node);

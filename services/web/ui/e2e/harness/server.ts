@@ -11,6 +11,8 @@ export { PASSWORD };
 /** With $POSTINO_STORES, the servers of all tests are clusters. 0 stands for `postino dev`. */
 const STORES = Number(process.env.POSTINO_STORES ?? 0);
 if (!Number.isInteger(STORES) || STORES < 0) throw new Error("POSTINO_STORES must be a number of stores, such as 3.");
+/** Few shards and cheap password hashes save CPU time. Screenshots show the product's defaults. */
+const CHEAP = process.env.POSTINO_PICTURES ? [] : ["store.shards=3", "auth.argon2.memory=64KiB"];
 /** Mail from bank.test fails SPF and DMARC; mail from shop.test passes. Send it with `source: "127.0.0.2"`. */
 const RECORDS = [
   "example.org. MX 10 mail.example.org.",
@@ -48,7 +50,7 @@ export class Postino {
     const dns = await startDns(postino.directory, [...RECORDS, ...records]);
     postino.dns = dns.child;
     // A quota warning would arrive in the inbox at an unpredictable time.
-    const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', "quota.warn_at=[]", ...settings];
+    const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', "quota.warn_at=[]", ...CHEAP, ...settings];
     const args = [
       ...["--dns", dns.address, "--hostname", "mail.example.org"],
       ...["--route", `remote.test=${await postino.remote.start()}`],

@@ -9,7 +9,7 @@ use postino_tests::{BOB, PASSWORD, Postino};
 use serde_json::json;
 
 use super::{JMAP, JSON, SESSION, User, login, problem};
-use crate::jmap::client::{basic, http, start, text};
+use crate::jmap::client::{basic, http, text};
 
 /// Turns TOTP on, and returns the secret and the recovery codes.
 pub(super) async fn enrol(user: &User) -> Result<(String, Vec<String>)> {
@@ -131,7 +131,10 @@ async fn with_totp_the_password_alone_opens_nothing() -> Result<()> {
 
 #[tokio::test]
 async fn wrong_codes_are_throttled_and_an_operator_resets_totp() -> Result<()> {
-    let postino = start().await?;
+    // The time of a real hash makes the concurrent logins overlap.
+    let builder = Postino::builder().with_product_defaults();
+    let postino = builder.arguments(["--web", "127.0.0.1:0"]).start().await?;
+    postino.until_risen().await?;
     let web = postino.address("web");
     let bob = User::log_in(web, BOB, PASSWORD).await?;
     let (secret, recovery) = enrol(&bob).await?;

@@ -131,7 +131,6 @@ impl Company {
             .set("access.pop3.login_failure_delay", "0s")
             .set("ingress.login_failure_delay", "0s")
             .set("ingress.max_errors", 1000)
-            .set("auth.argon2.memory", "64KiB")
             .set("auth.throttle.account_failures", 0)
             .set("auth.throttle.network_failures", 0)
             .set("routing.routes", routes);
