@@ -10,6 +10,8 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 settings=$("$top/deploy/cargo-env.sh" --tests)
 eval "$settings"
 unset CARGO_INCREMENTAL
+# Under a plain cargo, the end-to-end tests build the binary themselves (tests/src/rebuild.rs).
+export POSTINO_CARGO_SH=1
 
 # The crates in which the servers of the end-to-end tests spend their time, and those below them.
 optimised=(

@@ -30,6 +30,7 @@ pub mod port;
 pub mod postfix;
 pub mod process;
 pub mod program;
+mod rebuild;
 pub mod release;
 pub mod replicas;
 pub mod rspamd;

@@ -10,13 +10,15 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
-use crate::{dns, wait};
+use crate::{dns, rebuild, wait};
 
-/// The built binary: `POSTINO_BIN`, or the one beside this test in the target directory.
+/// The built binary: `POSTINO_BIN`, or the one beside this test in the target directory. Under a plain
+/// `cargo test`, the first call builds it.
 pub fn binary() -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("POSTINO_BIN") {
         return Ok(path.into());
     }
+    rebuild::once()?;
     beside("postino").context("the binary is not built: tests/cargo.sh build --bin postino")
 }
 

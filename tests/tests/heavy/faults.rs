@@ -11,15 +11,21 @@ use postino_tests::faults::drive::Drive;
 use postino_tests::faults::health;
 use postino_tests::faults::rig::{Rig, isolated};
 use postino_tests::letter::{fresh_id, letter};
-use postino_tests::process::{Process, beside, is_alive};
+use postino_tests::process::{Process, beside, binary, is_alive};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, smtp};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+fn faults() -> Result<Command> {
+    let mut command = Command::new(beside("faults").context("the faults command is not built")?);
+    command.env("POSTINO_BIN", binary()?);
+    Ok(command)
+}
+
 #[tokio::test]
 async fn a_minute_of_faults_breaks_no_promise() -> Result<()> {
-    let mut command = Command::new(beside("faults").context("the faults command is not built")?);
+    let mut command = faults()?;
     command.args(["--seed", "20261125", "--seconds", "60"]);
     // Fewer than a run of its own has: what came in is read whole in the end, also on a busy machine.
     command.args(["--rate", "100"]);
@@ -40,7 +46,7 @@ async fn a_minute_of_faults_breaks_no_promise() -> Result<()> {
 
 #[tokio::test]
 async fn a_run_that_is_stopped_leaves_nothing() -> Result<()> {
-    let mut command = Command::new(beside("faults").context("the faults command is not built")?);
+    let mut command = faults()?;
     command.args(["--seconds", "1", "--rate", "1"]);
     let directory = tempfile::tempdir()?;
     command.env("TMPDIR", directory.path());
