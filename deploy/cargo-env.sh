@@ -1,24 +1,20 @@
 #!/usr/bin/env bash
 # Prints the cargo environment that all scripts share: the target directory, the number of jobs and the RocksDB library.
-# Compiles RocksDB first if it is missing.
+# Gets RocksDB first if it is missing (rocksdb.sh), and tells plain cargo commands where it is.
 #
 #     eval "$(deploy/cargo-env.sh)"
 #
-# With --tests, the library is a copy that is optimised less and compiles sooner, for tests/cargo.sh.
-#
-# cargo would compile RocksDB's 340 files one by one, each with the same headers: an hour of CPU
-# time. Compiling them in batches, as upstream's unity build does, takes a fifth of that. The library is kept in
-# $POSTINO_ROCKSDB (~/.cache/postino-rocksdb).
+# With --tests, it is the environment of tests/cargo.sh, and with --quick that of the demo. Both compile less than the
+# build that is shipped.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-cache=${POSTINO_ROCKSDB:-${HOME:-/tmp}/.cache/postino-rocksdb}
 case ${1:-} in
-    '') optimisation=-O2 ;;
-    --tests) optimisation=-O1 ;;
-    *) echo "usage: cargo-env.sh [--tests]" >&2; exit 2 ;;
+    '') kind=release ;;
+    --tests | --quick) kind=${1#--} ;;
+    *) echo "usage: cargo-env.sh [--tests | --quick]" >&2; exit 2 ;;
 esac
 
-# One compiler per core, but at most one per 1.5 GiB of available memory, also within a container's limit.
+# One compiler per core, but at most one per 2 GiB of available memory, also within a container's limit.
 # $CARGO_BUILD_JOBS overrides it.
 memory=$(($(sed -n 's/^MemAvailable: *\([0-9]*\) kB$/\1/p' /proc/meminfo) * 1024))
 group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
@@ -31,61 +27,24 @@ for file in "${limits[@]}"; do
     limit=$(cat "$file" 2>/dev/null) || continue
     if [ "$limit" != max ] && [ "$limit" -lt "$memory" ]; then memory=$limit; fi
 done
-jobs=$((memory / (1536 << 20)))
+jobs=$((memory / (2048 << 20)))
 jobs=$((jobs < 1 ? 1 : jobs < $(nproc) ? jobs : $(nproc)))
 jobs=${CARGO_BUILD_JOBS:-$jobs}
 
-# What the crate's own build says, with the features of Cargo.toml: lz4 and zstd.
-flags=(-std=c++20 "$optimisation" -fPIC -w -ffunction-sections -fdata-sections -include cstdint
-    -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
-    -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
-    -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT)
-# Hardware CRC32C, for the two files that compute it. On x86-64 this needs SSE4.2 (x86-64-v2); on
-# aarch64 RocksDB asks the kernel at run time.
-case $(uname -m) in
-    x86_64) crc=(-msse4.2) ;;
-    aarch64) crc=(-march=armv8-a+crc+crypto) ;;
-    *) crc=() ;;
-esac
-# Parts that Postino never calls. If it starts to, the link fails and names the symbol.
-unused='^(tools/|test_util/transaction|table/sst_file_dumper|db/repair|db/db_impl/db_impl_follower'
-unused+='|utilities/(agg_merge|backup|blob_db|cache_dump|checkpoint|copy_engine|env_mirror'
-unused+='|fault_injection|option_change|persistent_cache|secondary_index|simulator_cache'
-unused+='|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write)))'
+place=$("$top/deploy/rocksdb.sh" "$kind" "$jobs")
 
-version=$(sed -n '/^name = "librocksdb-sys"$/{n;s/^version = "\(.*\)"$/\1/p}' "$top/Cargo.lock")
-key=$(echo "$(uname -m) ${flags[*]} ${crc[*]} $unused" | sha256sum | cut -c 1-12)
-place=$cache/$version-$key
-if [ ! -e "$place/librocksdb.a" ]; then
-    mkdir -p "$cache"
-    scratch=$(mktemp -d "$cache/partial.XXXXXX")
-    trap 'rm -rf "$scratch"' EXIT
-    # package NAME: where cargo has its sources.
-    metadata=$(cargo metadata --locked --format-version 1 --manifest-path "$top/Cargo.toml")
-    package() {
-        grep -oE "\"manifest_path\":\"[^\"]*/$1-[0-9][^\"/]*/Cargo.toml\"" <<<"$metadata" |
-            head -n 1 | sed 's/^"manifest_path":"\(.*\)\/Cargo.toml"$/\1/'
-    }
-    crate=$(package librocksdb-sys)
-    flags+=(-I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$crate"
-        -I"$(package lz4-sys)/liblz4/lib" -I"$(package zstd-sys)/zstd/lib")
-    echo "compiling RocksDB $version; this takes a while" >&2
-    grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
-        sed 's/.*/#include "&"/' | split -l 26 --additional-suffix=.cc - "$scratch/part-"
-    cp "$crate/build_version.cc" "$scratch/"
-    # Most batches include this header, and with it most others. Precompiled, it is parsed once.
-    echo '#include "db/db_impl/db_impl.h"' >"$scratch/common.h"
-    g++ "${flags[@]}" -x c++-header "$scratch/common.h"
-    printf '%s\0' "$scratch"/*.cc |
-        xargs -0 -P "$jobs" -I{} g++ -include "$scratch/common.h" "${flags[@]}" -c {} -o {}.o
-    for file in crc32c crc32c_arm64; do
-        g++ "${flags[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
-    done
-    ar crs "$scratch/librocksdb.a" "$scratch"/*.o
-    rm "$scratch"/*.cc "$scratch"/*.o "$scratch"/common.h*
-    # In one step: what is there is whole.
-    chmod 755 "$scratch"
-    mv -T "$scratch" "$place" 2>/dev/null || [ -e "$place/librocksdb.a" ]
+# .cargo/config.toml includes this file; the variables that are printed below take precedence over it. It changes only
+# if its library is gone or of another version, since cargo would then compile the store again.
+local_config=$top/.cargo/local.toml
+configured=$(sed -n "s/^ROCKSDB_LIB_DIR = '''\(.*\)'''\$/\1/p" "$local_config" 2>/dev/null) || true
+name=${place##*/}
+if [[ -w $top/.cargo && ! (${configured##*/} == "${name%%-*}"-* && -e $configured/librocksdb.a) ]]; then
+    {
+        printf '%s\n' '# Written by deploy/cargo-env.sh.' '[env]' "ROCKSDB_LIB_DIR = '''$place'''" 'ROCKSDB_STATIC = "1"'
+        # On this library, even `cargo build --release` gives a quick build.
+        [ "$kind" = release ] || echo 'POSTINO_QUICK_BUILD = "1"'
+    } >"$local_config.$$"
+    mv "$local_config.$$" "$local_config"
 fi
 
 # cargo goes by the times of files. If another clone has built there since, this one's count as changed, however old
@@ -98,6 +57,14 @@ if [ "$(cat "$target/clone" 2>/dev/null)" != "$top" ]; then
 fi
 
 printf 'export ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR=%q\n' "$place"
+printf 'export POSTINO_QUICK_BUILD=%q\n' "$([ "$kind" != quick ] || echo 1)"
+if [ "$kind" != release ]; then
+    # aws-lc seeds its random generator from the kernel. Measuring CPU jitter would cost each process about 30 ms.
+    echo 'export AWS_LC_SYS_NO_JITTER_ENTROPY=1'
+    # Debian's build of the same jemalloc release saves two minutes of CPU time.
+    jemalloc=/usr/lib/$(uname -m)-linux-gnu/libjemalloc_pic.a
+    [ ! -e "$jemalloc" ] || printf 'export JEMALLOC_OVERRIDE=%q\n' "$jemalloc"
+fi
 # A failed build of the front end is an error. Set it to the empty string to build without one.
 printf 'export POSTINO_REQUIRE_UI=%q\n' "${POSTINO_REQUIRE_UI-1}"
 # jemalloc refuses to start with larger pages than it was built for, and aarch64 kernels use up to 64 KiB.

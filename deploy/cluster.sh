@@ -31,8 +31,8 @@
 #
 # DIR/cluster.json lists the processes: {"nodes": [{"name", "pid", "roles", "addresses"}]}.
 # DIR/NODE/ is the data directory of a process, DIR/NODE/log what it says.
-# The binary is $POSTINO_BIN; if that is unset, it is built. A process that does not listen after
-# $POSTINO_PATIENCE seconds (60) is ended again, and the command fails.
+# The binary is $POSTINO_BIN; if that is unset, it is that of deploy/run.sh. A process that does not listen
+# after $POSTINO_PATIENCE seconds (60) is ended again, and the command fails.
 set -euo pipefail
 
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
@@ -44,7 +44,7 @@ shift 2
 here=$(cd "$(dirname "$0")" && pwd)
 patience=${POSTINO_PATIENCE:-60}
 
-binary() { POSTINO_BIN=${POSTINO_BIN:-$("$here/build.sh")}; }
+binary() { POSTINO_BIN=${POSTINO_BIN:-$("$here/build.sh" --quick)}; }
 
 names() { cut -d' ' -f1 "$dir/nodes"; }
 role_of() { awk -v name="$1" '$1 == name { print $2 }' "$dir/nodes"; }

@@ -15,6 +15,7 @@ case $#:${1:-} in
 esac
 "$here/packages.sh" release >&2
 POSTINO_BIN=${POSTINO_BIN:-$("$here/build.sh")}
+"$here/refuse-quick.sh" "$POSTINO_BIN"
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -37,6 +37,7 @@ rootfs=$context/rootfs
 [ ! -e "$rootfs" ] || { echo "image.sh: $rootfs is there already" >&2; exit 1; }
 
 POSTINO_BIN=${POSTINO_BIN:-$("$here/build.sh")}
+"$here/refuse-quick.sh" "$POSTINO_BIN"
 
 unpack() {
     local deb name

@@ -17,7 +17,7 @@ esac
 # rustc's own linker reads its bitcode. It is the default only on x86-64.
 set -- "$@" -C link-arg=-fuse-ld=lld -C "link-arg=-B$POSTINO_LLVM/gcc-ld"
 if [ ! -e "$profile" ]; then
-    # The counters keep unused functions alive, which name the parts of RocksDB that cargo-env.sh leaves out.
+    # The counters keep unused functions alive, which name the parts of RocksDB that rocksdb.sh leaves out.
     exec "$@" -C "profile-generate=$POSTINO_PROFILE" -C link-arg=-Wl,--unresolved-symbols=ignore-all,-z,lazy
 fi
 arguments=()

@@ -2,7 +2,7 @@
 # Installs missing Debian packages without starting their daemons. Returns at once if none is missing.
 # usage: packages.sh build|compile|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install
 #   build        tools to build and try Postino
-#   compile      those, and the libraries that only tests/cargo.sh links
+#   compile      those, and the libraries that only the quick build and tests/cargo.sh link
 #   test         those, and the mail clients and servers for the end-to-end tests
 #   bench        those of test, Dovecot's full-text index, and bogofilter
 #   browser      those of build, and tools for tests/web.sh
@@ -25,6 +25,8 @@ build=(g++ make pkg-config perl libclang-dev curl)
 node=()
 command -v npm >/dev/null || node=(nodejs npm ca-certificates)
 build+=("${node[@]}")
+# An allocator, and what the prebuilt RocksDB calls.
+prebuilt=(libjemalloc-dev libsnappy-dev zlib1g-dev)
 test=(
     # Real servers: the far end of remote delivery, the peers of the benchmark, DNS.
     postfix dovecot-core dovecot-imapd dovecot-pop3d dovecot-lmtpd unbound
@@ -83,8 +85,8 @@ unpacked+=(cyrus-common cyrus-imapd)
 
 case ${1:-} in
     build) wanted=("${build[@]}") unpacked=() ;;
-    compile) wanted=("${build[@]}" libjemalloc-dev) unpacked=() ;;
-    test) wanted=("${build[@]}" libjemalloc-dev "${test[@]}") ;;
+    compile) wanted=("${build[@]}" "${prebuilt[@]}") unpacked=() ;;
+    test) wanted=("${build[@]}" "${prebuilt[@]}" "${test[@]}") ;;
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian bogofilter-bdb) ;;
     browser)
         wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv

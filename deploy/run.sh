@@ -1,9 +1,15 @@
 #!/usr/bin/env bash
 # Builds Postino and starts all roles in one process on loopback, with two demo accounts.
-# usage: run.sh [flags of "postino dev"]      e.g. run.sh --smtp 127.0.0.1:0 --data /tmp/mail
+# usage: run.sh [--release] [flags of "postino dev"]      e.g. run.sh --smtp 127.0.0.1:0 --data /tmp/mail
+#   --release   runs the optimised build. Without it, that is used only if it is current; else a quick build is made.
 # Set $POSTINO_BIN to start an existing binary instead of building.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
+
+build=(--quick) flags=()
+for flag; do
+    if [ "$flag" = --release ]; then build=(); else flags+=("$flag"); fi
+done
 
 "$top/deploy/packages.sh" build
 wanted=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' "$top/Cargo.toml")
@@ -16,5 +22,5 @@ Rust $wanted or newer is needed; found: ${found:-none}. Debian's own packages ar
 EOF
     exit 1
 fi
-POSTINO_BIN=${POSTINO_BIN:-$("$top/deploy/build.sh")}
-exec "$POSTINO_BIN" dev "$@"
+POSTINO_BIN=${POSTINO_BIN:-$("$top/deploy/build.sh" "${build[@]}")}
+exec "$POSTINO_BIN" dev "${flags[@]}"

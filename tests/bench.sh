@@ -40,6 +40,7 @@ eval "$settings"
 # BIN: a directory with both programs, already built.
 bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
+deploy/refuse-quick.sh "$bin/postino"
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
 if [[ ${1:-} =~ ^(office|archive|rules|mail|cluster|tracing|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then

@@ -23,10 +23,10 @@ unoptimised=(opt-level=0 codegen-units=16)
 if [ "$1" = --dev ]; then
     optimised=()
     unoptimised=(opt-level=0 codegen-units=256 incremental=true)
-    # Unoptimised futures need more stack.
-    export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
     shift
 else
+    # The stacks of the shipped build, not the larger ones of .cargo/config.toml.
+    export RUST_MIN_STACK=${RUST_MIN_STACK-}
     export RUSTC_WORKSPACE_WRAPPER=$top/tests/rustc.sh
 fi
 profile=(--config "$top/tests/profile.toml")
@@ -36,12 +36,6 @@ while read -r name; do
         profile+=(--config "profile.dev.package.$name.$setting")
     done
 done < <(sed -n 's/^name = "\(postino[a-z0-9-]*\)"$/\1/p' "$top/Cargo.lock")
-
-# aws-lc seeds its random generator from the kernel. Measuring CPU jitter would cost each process about 30 ms.
-export AWS_LC_SYS_NO_JITTER_ENTROPY=1
-# Debian's build of the same jemalloc release saves two minutes of CPU time.
-jemalloc=/usr/lib/$(uname -m)-linux-gnu/libjemalloc_pic.a
-[ ! -e "$jemalloc" ] || export JEMALLOC_OVERRIDE=$jemalloc
 
 cargo=cargo
 command=("$1")

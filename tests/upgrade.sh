@@ -24,7 +24,7 @@ if [ ! -x "$build" ]; then
     fi
     # They build the tree that they lie in, which may be older than they are.
     cp "$top/tests/cargo.sh" "$top/tests/rustc.sh" "$top/tests/profile.toml" "$tree/tests/"
-    cp "$top/deploy/cargo-env.sh" "$tree/deploy/"
+    cp "$top/deploy/cargo-env.sh" "$top/deploy/rocksdb.sh" "$tree/deploy/"
     "$tree/tests/cargo.sh" build --bin postino
     settings=$("$top/deploy/cargo-env.sh" --tests)
     eval "$settings"

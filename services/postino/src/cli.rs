@@ -40,7 +40,7 @@ use postino_telemetry::Role;
 
 /// A mail platform on a replicated store: SMTP, IMAP, POP3, JMAP, web mail, calendars and contacts.
 #[derive(Debug, Parser)]
-#[command(name = "postino", version, arg_required_else_help = true, next_display_order = None)]
+#[command(name = "postino", version = crate::quick::version(), arg_required_else_help = true, next_display_order = None)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,

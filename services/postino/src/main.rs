@@ -6,6 +6,7 @@ mod demo;
 #[cfg(test)]
 mod documented;
 mod listen;
+mod quick;
 mod run;
 
 use std::process::ExitCode;
@@ -29,7 +30,7 @@ fn main() -> ExitCode {
         return code;
     }
     let cli = Cli::read(line);
-    let runtime = match tokio::runtime::Builder::new_multi_thread()
+    let runtime = match quick::size_stacks(&mut tokio::runtime::Builder::new_multi_thread())
         .enable_all()
         .build()
     {

@@ -75,7 +75,7 @@ async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
     let browser = demo::in_a_browser(&web::links(process), &admin).await;
-    output::if_read(&(demo::greeting(&ports) + &browser));
+    output::if_read(&(demo::greeting(&ports) + &browser + &crate::quick::notice()));
     Ok(file)
 }
 
