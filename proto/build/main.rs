@@ -62,7 +62,7 @@ fn generate() -> Result<(), Box<dyn std::error::Error>> {
         .compile_fds(descriptors)?;
     for (package, (unary, single)) in counts {
         let path = generated.join(format!("{package}.rs"));
-        let (source, shared) = unary::share(std::fs::read_to_string(&path)?);
+        let (source, shared) = unary::share(&std::fs::read_to_string(&path)?);
         let (source, bodies) = defaults::add(&source);
         if (shared, bodies) != (2 * unary, single) {
             let advice = "tonic generates other stubs now; update build/unary.rs and defaults.rs";

@@ -1,17 +1,20 @@
 //! One copy of tonic's client and server code for all unary methods.
 //!
 //! tonic is generic over the request and the response, so the compiler would generate its framing, limits and
-//! error handling once for each of some 200 methods. Here tonic sees only bytes and a boxed message. The bytes on the
+//! error handling once for each of some 500 methods. Here tonic sees only bytes and a boxed message. The bytes on the
 //! wire, the limits and the status codes are those of tonic's own stubs.
 
+use std::convert::Infallible;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::{EncodeError, Message};
 use tonic::client::GrpcService;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::codegen::{Body, StdError, http};
+use tonic::codegen::{Body, BoxFuture, StdError, http};
 use tonic::server::UnaryService;
 use tonic::{Request, Response, Status};
 
@@ -138,36 +141,83 @@ pub(crate) fn unimplemented() -> Status {
     Status::unimplemented("this server does not implement the method")
 }
 
-type Answer = Pin<Box<dyn Future<Output = Result<Response<Box<dyn Outgoing>>, Status>> + Send>>;
+type Pending<'a, R> = Pin<Box<dyn Future<Output = Result<Response<R>, Status>> + Send + 'a>>;
+type Answer<'a> = Pending<'a, Box<dyn Outgoing>>;
+
+/// A row in the method table of the service `T`.
+pub(crate) type Handler<T> = for<'a> fn(&'a T, Request<Bytes>) -> Answer<'a>;
+
+/// Decodes a request and calls its method. This and [`Erased`] are compiled for each method, so they use no
+/// combinators, each of which would be compiled as often.
+pub(crate) fn answer<'a, T, Q, R>(
+    service: &'a T,
+    request: Request<Bytes>,
+    method: fn(&'a T, Request<Q>) -> Pending<'a, R>,
+) -> Answer<'a>
+where
+    Q: Message + Default,
+    R: Message + 'static,
+{
+    let (metadata, extensions, bytes) = request.into_parts();
+    match Q::decode(bytes) {
+        Ok(message) => {
+            let request = Request::from_parts(metadata, extensions, message);
+            Box::pin(Erased(method(service, request)))
+        }
+        Err(error) => refuse(error),
+    }
+}
+
+fn refuse(error: prost::DecodeError) -> Answer<'static> {
+    Box::pin(std::future::ready(Err(undecodable(error))))
+}
+
+/// A method's future, without the type of its response.
+struct Erased<'a, R>(Pending<'a, R>);
+
+impl<R: Message + 'static> Future for Erased<'_, R> {
+    type Output = Result<Response<Box<dyn Outgoing>>, Status>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.get_mut().0.as_mut().poll(context) {
+            Poll::Ready(Ok(response)) => {
+                let (metadata, message, extensions) = response.into_parts();
+                let response = Response::from_parts(metadata, outgoing(message), extensions);
+                Poll::Ready(Ok(response))
+            }
+            Poll::Ready(Err(status)) => Poll::Ready(Err(status)),
+            Poll::Pending => Poll::Pending,
+        }
+    }
+}
 
 /// Any unary method.
-struct Method<'a>(&'a mut (dyn FnMut(Request<Bytes>) -> Result<Answer, Status> + Send));
+struct Method<'a>(&'a mut (dyn FnMut(Request<Bytes>) -> Answer<'static> + Send));
 
 impl UnaryService<Bytes> for Method<'_> {
     type Response = Box<dyn Outgoing>;
-    type Future = Answer;
+    type Future = Answer<'static>;
 
-    fn call(&mut self, request: Request<Bytes>) -> Answer {
-        (self.0)(request).unwrap_or_else(|status| Box::pin(std::future::ready(Err(status))))
+    fn call(&mut self, request: Request<Bytes>) -> Self::Future {
+        (self.0)(request)
     }
 }
 
 /// Answers a unary call.
-pub(crate) async fn serve<S, Q, B>(
-    server: &mut tonic::server::Grpc<SharedCodec>,
-    mut method: S,
+pub(crate) fn serve<T, B>(
+    mut server: tonic::server::Grpc<SharedCodec>,
+    service: Arc<T>,
+    handler: Handler<T>,
     request: http::Request<B>,
-) -> http::Response<tonic::body::Body>
+) -> BoxFuture<http::Response<tonic::body::Body>, Infallible>
 where
-    S: UnaryService<Q, Response: Message + 'static, Future: Send + 'static> + Send,
-    Q: Message + Default,
+    T: Send + Sync + 'static,
     B: Body + Send + 'static,
     B::Error: Into<StdError> + Send,
 {
-    let mut typed = |request: Request<Bytes>| -> Result<Answer, Status> {
-        let (metadata, extensions, bytes) = request.into_parts();
-        let answer = method.call(Request::from_parts(metadata, extensions, decode(bytes)?));
-        Ok(Box::pin(async { Ok(answer.await?.map(outgoing)) }))
+    let mut method = move |request: Request<Bytes>| -> Answer<'static> {
+        let service = Arc::clone(&service);
+        Box::pin(async move { handler(&service, request).await })
     };
-    server.unary(Method(&mut typed), request).await
+    Box::pin(async move { Ok(server.unary(Method(&mut method), request).await) })
 }
