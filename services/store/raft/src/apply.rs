@@ -279,7 +279,7 @@ pub(super) fn committed(shard: ShardId, id: LogId, batch: Batch) -> CommittedEnt
     }
 }
 
-type Snapshot = storage::Snapshot<CommittedLeaderId, u64, openraft::BasicNode, ShardSnapshot>;
+type Snapshot = storage::Snapshot<CommittedLeaderId, crate::types::Membership, ShardSnapshot>;
 
 /// Describes the state, which is the snapshot; openraft purges what a snapshot includes.
 pub(crate) struct Builder(io::Result<Meta>, Db);

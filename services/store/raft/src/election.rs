@@ -148,9 +148,9 @@ async fn release_follower(raft: &Raft) {
 
 /// Admits a vote request that this replica sends or receives; `None` while a promise holds.
 pub(crate) fn admit<'a>(lease: &'a Lease, request: &VoteRequest<Config>) -> Option<Ballot<'a>> {
-    let campaign = match request.leadership_transfer {
-        true => Campaign::Transfer,
-        false => Campaign::Timeout,
+    let campaign = match request.leadership_transfer_from {
+        Some(_) => Campaign::Transfer,
+        None => Campaign::Timeout,
     };
     lease.admit(request.vote.leader_id.term, campaign)
 }
@@ -162,10 +162,14 @@ pub(crate) const PROMISED: &str = "this replica follows a live leader";
 pub(crate) async fn vote(
     raft: &Raft,
     lease: &Lease,
-    request: VoteRequest<Config>,
+    mut request: VoteRequest<Config>,
 ) -> Result<VoteResponse<Config>, String> {
     let ballot = admit(lease, &request).ok_or(PROMISED)?;
     release_follower(raft).await;
+    if request.leadership_transfer_from.is_some() {
+        // The lease has admitted the transfer. openraft does so only if it names this replica's own vote.
+        request.leadership_transfer_from = read_state(raft, |state| *state.vote_ref()).await;
+    }
     let response = raft.vote(request).await;
     let response = response.map_err(|error| error.to_string())?;
     if !response.vote_granted {

@@ -100,6 +100,7 @@ impl RaftSettings {
             election_timeout_max: millis(self.election_max),
             // See `pulse`.
             enable_tick: false,
+            enable_elect: false,
             enable_heartbeat: false,
             enable_pre_vote: Some(true),
             // A follower may have started on an old volume. `recall` keeps its vote safe meanwhile.

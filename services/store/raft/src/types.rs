@@ -21,10 +21,10 @@ pub(crate) struct Config;
 pub(crate) type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Vote = openraft::Vote<leader_id_std::LeaderId<u64, u64>>;
-pub(crate) type Payload = EntryPayload<Batch, u64, BasicNode>;
+pub(crate) type Payload = EntryPayload<Batch, Membership>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 pub(crate) type Membership = openraft::Membership<u64, BasicNode>;
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, BasicNode>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
 pub(crate) type Raft = openraft::Raft<Config, StateMachine>;
 
 impl RaftTypeConfig for Config {
@@ -36,6 +36,8 @@ impl RaftTypeConfig for Config {
     // One leader per term, as in the Raft paper: a log id is a term and an index.
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, BasicNode>;
     type Payload = Payload;
     type Entry = Entry;
     type AsyncRuntime = Runtime;

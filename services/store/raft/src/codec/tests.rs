@@ -13,7 +13,7 @@ fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term), index)
 }
 
-fn entry(payload: EntryPayload<Batch, u64, BasicNode>) -> Entry {
+fn entry(payload: crate::types::Payload) -> Entry {
     Entry {
         log_id: log_id(2, 300),
         payload,

@@ -9,8 +9,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{BasicNode, OptionalSend, Snapshot};
 use postino_proto::raft::v1 as proto;
@@ -28,7 +28,7 @@ use crate::retention::Retention;
 use crate::round::Rounds;
 use crate::runtime::{self, Instant, timeout};
 use crate::snapshot::ShardSnapshot;
-use crate::types::{CommittedLeaderId, Config, LogId, Vote};
+use crate::types::{CommittedLeaderId, Config, LogId, Membership, Vote};
 
 type Kind = proto::message::Kind;
 
@@ -172,15 +172,15 @@ async fn append_answer(
     spares: &Spares,
     peer: NodeId,
     sent: Sent,
-) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
+) -> Result<AppendResult<Config>, RPCError<Config>> {
     let answer = timeout(SILENCE, sent.receipt.answer()).await;
     let silent =
         |_| RPCError::Network(NetworkError::from_string("the peer's disk does not answer"));
     match refusal(answer.map_err(silent)?.map_err(link_error)?)? {
         Kind::Appended(response) => {
             network.heard_of_disk(peer, response.disk_full);
-            let response = message::appended_in(response).map_err(codec_error)?;
-            let result = response.into_stream_result(sent.previous, sent.last);
+            let result = message::appended_in(response, sent.previous, sent.last);
+            let result = result.map_err(codec_error)?;
             if let Ok(Some(last)) = result
                 && sent.last != sent.previous
             {
@@ -199,14 +199,15 @@ impl RaftNetworkV2<Config> for Client {
         &mut self,
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Config>, RPCError<Config>> {
+    ) -> Result<AppendResult<Config>, RPCError<Config>> {
         guard::check_commit(&request)?;
         let append = message::append_out(&request).map_err(codec_error)?;
         match self.ask(Kind::Append(append), &option).await? {
             Kind::Appended(response) => {
                 self.network
                     .heard_of_disk(self.link.peer(), response.disk_full);
-                message::appended_in(response).map_err(codec_error)
+                message::appended_in(response, request.prev_log_id, merge::last(&request))
+                    .map_err(codec_error)
             }
             _ => Err(unexpected()),
         }
@@ -221,10 +222,7 @@ impl RaftNetworkV2<Config> for Client {
         _option: RPCOption,
     ) -> BoxFuture<
         's,
-        Result<
-            BoxStream<'s, Result<StreamAppendResult<Config>, RPCError<Config>>>,
-            RPCError<Config>,
-        >,
+        Result<BoxStream<'s, Result<AppendResult<Config>, RPCError<Config>>>, RPCError<Config>>,
     >
     where
         S: Stream<Item = AppendEntriesRequest<Config>> + OptionalSend + Unpin + 'static,
@@ -295,7 +293,7 @@ impl RaftNetworkV2<Config> for Client {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot<CommittedLeaderId, u64, BasicNode, ShardSnapshot>,
+        snapshot: Snapshot<CommittedLeaderId, Membership, ShardSnapshot>,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Config>, StreamingError<Config>> {

@@ -1,7 +1,7 @@
 //! Between openraft's requests and our messages, both ways.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use postino_proto::raft::v1 as proto;
@@ -9,7 +9,7 @@ use postino_types::ShardId;
 
 use crate::codec::{self, CodecError, To, log_id_in, log_id_out, required_vote, vote_out};
 use crate::snapshot::Meta;
-use crate::types::{Config, Vote};
+use crate::types::{Config, LogId, Vote};
 
 pub(crate) fn append_out(
     request: &AppendEntriesRequest<Config>,
@@ -37,15 +37,12 @@ pub(crate) fn append_in(
     })
 }
 
-pub(crate) fn appended_out(response: &AppendEntriesResponse<Config>) -> proto::AppendResponse {
-    use proto::append_response::{Conflict, Partial, Result as Out, Success};
+pub(crate) fn appended_out(response: &AppendResult<Config>) -> proto::AppendResponse {
+    use proto::append_response::{Conflict, Result as Out, Success};
     let result = match response {
-        AppendEntriesResponse::Success => Out::Success(Success {}),
-        AppendEntriesResponse::PartialSuccess(last) => Out::Partial(Partial {
-            last: last.as_ref().map(log_id_out),
-        }),
-        AppendEntriesResponse::Conflict => Out::Conflict(Conflict {}),
-        AppendEntriesResponse::HigherVote(vote) => Out::HigherVote(vote_out(vote)),
+        Ok(_) => Out::Success(Success {}),
+        Err(AppendError::Conflict { .. }) => Out::Conflict(Conflict {}),
+        Err(AppendError::HigherVote(vote)) => Out::HigherVote(vote_out(vote)),
     };
     proto::AppendResponse {
         result: Some(result),
@@ -53,18 +50,22 @@ pub(crate) fn appended_out(response: &AppendEntriesResponse<Config>) -> proto::A
     }
 }
 
+/// The answer to a request whose entries follow `previous` and end at `last`.
 pub(crate) fn appended_in(
     response: proto::AppendResponse,
-) -> Result<AppendEntriesResponse<Config>, CodecError> {
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Result<AppendResult<Config>, CodecError> {
     use proto::append_response::Result as In;
     Ok(
         match response.result.ok_or(CodecError::Missing("the result"))? {
-            In::Success(_) => AppendEntriesResponse::Success,
-            In::Partial(partial) => {
-                AppendEntriesResponse::PartialSuccess(partial.last.as_ref().map(log_id_in))
-            }
-            In::Conflict(_) => AppendEntriesResponse::Conflict,
-            In::HigherVote(vote) => AppendEntriesResponse::HigherVote(codec::vote_in(&vote)),
+            In::Success(_) => Ok(last),
+            In::Partial(partial) => Ok(partial.last.as_ref().map(log_id_in)),
+            In::Conflict(_) => Err(AppendError::Conflict {
+                log_id: previous.ok_or(CodecError::Missing("the conflicting entry"))?,
+                hint: None,
+            }),
+            In::HigherVote(vote) => Err(AppendError::HigherVote(codec::vote_in(&vote))),
         },
     )
 }
@@ -73,17 +74,19 @@ pub(crate) fn vote_request_out(request: &VoteRequest<Config>) -> proto::VoteRequ
     proto::VoteRequest {
         vote: Some(vote_out(&request.vote)),
         last: request.last_log_id.as_ref().map(log_id_out),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
 pub(crate) fn vote_request_in(
     request: &proto::VoteRequest,
 ) -> Result<VoteRequest<Config>, CodecError> {
+    let vote = required_vote(request.vote.as_ref())?;
     Ok(VoteRequest {
-        vote: required_vote(request.vote.as_ref())?,
+        vote,
         last_log_id: request.last.as_ref().map(log_id_in),
-        leadership_transfer: request.leadership_transfer,
+        // The message does not name the leader: `election::vote` fills it in.
+        leadership_transfer_from: request.leadership_transfer.then_some(vote),
     })
 }
 

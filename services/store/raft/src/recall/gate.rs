@@ -133,8 +133,16 @@ impl Gate {
 pub(crate) async fn vote_for_nobody(raft: &Raft, term: u64) -> bool {
     let longest = LogId::new(CommittedLeaderId::new(u64::MAX), u64::MAX);
     let mut request = VoteRequest::new(Vote::new(term, NOBODY), Some(longest));
-    request.leadership_transfer = true;
-    raft.vote(request).await.is_ok()
+    // A request overrides openraft's lease if it names the replica's current vote, which a refusal tells.
+    request.leadership_transfer_from = read_state(raft, |state| *state.vote_ref()).await;
+    loop {
+        match raft.vote(request.clone()).await {
+            Ok(refusal) if refusal.vote.leader_id.term < term => {
+                request.leadership_transfer_from = Some(refusal.vote);
+            }
+            answer => return answer.is_ok(),
+        }
+    }
 }
 
 /// What one replica tells a peer that has started. `removed_at` is as for `release`.

@@ -39,6 +39,14 @@ impl openraft::Instant for Moment {
             None => Self(tokio::time::Instant::now().into_std()),
         }
     }
+
+    fn checked_add(&self, more: Duration) -> Option<Self> {
+        self.0.checked_add(more).map(Self)
+    }
+
+    fn checked_sub(&self, less: Duration) -> Option<Self> {
+        self.0.checked_sub(less).map(Self)
+    }
 }
 
 impl Add<Duration> for Moment {

@@ -12,7 +12,7 @@ use openraft::errors::{
 };
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AsyncRuntime, BasicNode, OptionalSend, Snapshot};
@@ -31,7 +31,7 @@ use crate::network::message;
 use crate::release::{Place, log_end};
 use crate::retention::{LINGER, Retention};
 use crate::snapshot::ShardSnapshot;
-use crate::types::{CommittedLeaderId, Config, Raft, Vote};
+use crate::types::{CommittedLeaderId, Config, Membership, Raft, Vote};
 use crate::{RaftSettings, beat, codec, election};
 
 /// How it is on the network now.
@@ -327,7 +327,7 @@ impl RaftNetworkV2<Config> for Client {
         &mut self,
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Config>, RPCError<Config>> {
+    ) -> Result<AppendResult<Config>, RPCError<Config>> {
         if self.way.wire.lives(self.way.from, self.way.life) {
             self.way.wire.recorder.record(Event::Led {
                 leader: self.way.from,
@@ -342,7 +342,13 @@ impl RaftNetworkV2<Config> for Client {
             async move { known(peer.raft.append_entries(request).await) }
         };
         let answer = self.way.carry("append", &option, ask).await?;
-        Ok(message::appended_in(message::appended_out(&answer)).unwrap())
+        let previous = request.prev_log_id;
+        let last = request
+            .entries
+            .last()
+            .map(|entry| entry.log_id)
+            .or(previous);
+        Ok(message::appended_in(message::appended_out(&answer), previous, last).unwrap())
     }
 
     async fn vote(
@@ -400,7 +406,7 @@ impl RaftNetworkV2<Config> for Client {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot<CommittedLeaderId, u64, BasicNode, ShardSnapshot>,
+        snapshot: Snapshot<CommittedLeaderId, Membership, ShardSnapshot>,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Config>, StreamingError<Config>> {

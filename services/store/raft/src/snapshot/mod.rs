@@ -12,7 +12,7 @@ mod outgoing;
 mod seed;
 mod tally;
 
-use openraft::{BasicNode, SnapshotMeta};
+use openraft::SnapshotMeta;
 use postino_proto::raft::v1 as proto;
 use tokio::sync::mpsc;
 
@@ -24,10 +24,10 @@ pub use seed::{Seed, Staged, enrol, seed, seed_among, stage, unseed};
 pub use tally::{Tally, hash_row};
 
 use super::codec::CodecError;
-use super::types::CommittedLeaderId;
+use super::types::{CommittedLeaderId, Membership};
 use postino_store_db::{Db, DbError, Family, Read, Snapshot, Space};
 
-pub(crate) type Meta = SnapshotMeta<CommittedLeaderId, u64, BasicNode>;
+pub(crate) type Meta = SnapshotMeta<CommittedLeaderId, Membership>;
 
 /// What becomes of a row: its family, its key without the space, its value; the value to keep, or
 /// `None` to leave the row out.

@@ -189,7 +189,7 @@ async fn who_has_let_go_votes_for_nobody_who_may_lack_something() {
     let request = VoteRequest {
         vote: Vote::new(1_000, 2),
         last_log_id: None,
-        leadership_transfer: false,
+        leadership_transfer_from: None,
     };
     let request = message::vote_request_out(&request);
     for kind in [Kind::Vote(request), Kind::PreVote(request)] {
@@ -237,7 +237,7 @@ async fn who_comes_back_does_not_lead_by_a_membership_of_long_ago() {
     // It is to learn the log again, and has got as far as where it was the only member.
     let request = first_entry(&nodes[gone], &nodes[first]);
     let group = nodes[gone].group();
-    group.raft().append_entries(request).await.unwrap();
+    group.raft().append_entries(request).await.unwrap().unwrap();
     let alone = || group.status().voters.len() == 1;
     eventually("it is the only member that it knows", alone).await;
     never_leads(&group).await;

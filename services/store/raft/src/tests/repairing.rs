@@ -66,7 +66,7 @@ fn candidacy() -> [Kind; 2] {
     let request = message::vote_request_out(&VoteRequest {
         vote: Vote::new(1_000, 2),
         last_log_id: None,
-        leadership_transfer: false,
+        leadership_transfer_from: None,
     });
     [Kind::Vote(request), Kind::PreVote(request)]
 }

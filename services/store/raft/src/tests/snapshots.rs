@@ -1,11 +1,11 @@
 //! Snapshots between two storages, and what a crash leaves of one.
 
 use futures::stream;
+use openraft::LogId;
 use openraft::storage::{
     RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftSnapshotBuilder, RaftStateMachine,
     Snapshot,
 };
-use openraft::{BasicNode, LogId};
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
 use postino_store_db::{Db, DbSettings, Family, KeyRange, Read, Space};
@@ -18,9 +18,9 @@ use super::toy;
 use crate::apply::StateMachine;
 use crate::log::LogStore;
 use crate::snapshot::{self, Meta, ShardSnapshot, SnapshotError};
-use crate::types::{CommittedLeaderId, Entry};
+use crate::types::{CommittedLeaderId, Entry, Membership};
 
-type Built = Snapshot<CommittedLeaderId, u64, BasicNode, ShardSnapshot>;
+type Built = Snapshot<CommittedLeaderId, Membership, ShardSnapshot>;
 
 /// A storage whose log has these letters, of which the first `applied` are applied.
 async fn storage(letters: u64, applied: u64) -> (Guard, LogStore, StateMachine) {
