@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use openraft::BasicNode;
-use openraft::storage::RaftLogStorage;
+use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::type_config::TypeConfigExt;
 use postino_client::Channels;
 use postino_store_db::Db;
@@ -380,16 +380,22 @@ impl Starter {
             self.settings.message_bytes,
             alive.clone(),
         );
-        let found = log.get_log_state().await?.last_log_id;
+        let found = log.get_log_state().await?;
         let removed_at = removed_at(&self.db, shard)?;
         let (sync_times, tail) = (log.sync_times(), log.tail());
-        let state = StateMachine::new(
+        let mut state = StateMachine::new(
             self.db.clone(),
             shard,
             Arc::clone(&self.machine),
             self.sync.clone(),
             alive,
         );
+        // openraft refuses to start then, which would keep the whole node from starting.
+        if state.applied_state().await?.0 < found.last_purged_log_id {
+            let why = "the log is purged beyond the applied state";
+            halted.halt(&why, Cure::Rows);
+            return Err(failed(&why));
+        }
         let lease = Arc::new(Lease::new(runtime::uptime(), &self.settings));
         let spares = Arc::default();
         let factory = Factory {
@@ -410,7 +416,7 @@ impl Starter {
             retention: Arc::clone(&retention),
             machine: Arc::clone(&self.machine),
         };
-        let found = found.map_or(0, |id| id.index);
+        let found = found.last_log_id.map_or(0, |id| id.index);
         runtime::spawn(purger.run(self.db.clone(), found, self.network.closed()));
         // Right after its start, the metrics of a replica know of no members yet.
         read_state(&raft, |_| ()).await;

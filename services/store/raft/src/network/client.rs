@@ -61,6 +61,15 @@ impl RaftNetworkFactory<Config> for Factory {
             lease: Arc::clone(&self.lease),
             spares: Arc::clone(&self.spares),
             rounds: Arc::clone(&self.rounds),
+            silence: SILENCE,
+        }
+    }
+
+    /// openraft sends a peer no further heartbeat while one has no answer.
+    async fn new_heartbeat_client(&mut self, target: u64, node: &BasicNode) -> Client {
+        Client {
+            silence: self.network.settings.heartbeat,
+            ..self.new_client(target, node).await
         }
     }
 }
@@ -74,6 +83,8 @@ pub(crate) struct Client {
     lease: Arc<Lease>,
     spares: Arc<Spares>,
     rounds: Arc<Rounds>,
+    /// How long a streamed append may be without an answer.
+    silence: Duration,
 }
 
 /// An append that was sent, and what openraft wants to know when it is answered.
@@ -172,8 +183,9 @@ async fn append_answer(
     spares: &Spares,
     peer: NodeId,
     sent: Sent,
+    silence: Duration,
 ) -> Result<AppendResult<Config>, RPCError<Config>> {
-    let answer = timeout(SILENCE, sent.receipt.answer()).await;
+    let answer = timeout(silence, sent.receipt.answer()).await;
     let silent =
         |_| RPCError::Network(NetworkError::from_string("the peer's disk does not answer"));
     match refusal(answer.map_err(silent)?.map_err(link_error)?)? {
@@ -231,7 +243,7 @@ impl RaftNetworkV2<Config> for Client {
         let (network, peer) = (Arc::clone(&self.network), self.link.peer());
         let pacing = Arc::clone(&network);
         let retention = Arc::clone(&self.retention);
-        let in_flight = self.network.settings.messages_in_flight;
+        let (in_flight, silence) = (self.network.settings.messages_in_flight, self.silence);
         let spares = Arc::clone(&self.spares);
         let (ranks, rounds) = (Arc::clone(&spares), Arc::clone(&self.rounds));
         let is_spare = move |previous| match rounds.is_busy() {
@@ -252,7 +264,7 @@ impl RaftNetworkV2<Config> for Client {
             })
             .map(move |sent| {
                 let (network, spares) = (Arc::clone(&network), Arc::clone(&spares));
-                async move { append_answer(&network, &spares, peer, sent?).await }
+                async move { append_answer(&network, &spares, peer, sent?, silence).await }
             })
             .buffered(in_flight);
         let answers: BoxStream<'s, _> = Box::pin(answers);

@@ -1,5 +1,5 @@
-//! Guards against two faults of openraft 0.10.0-alpha.37. Both are fixed in 0.10.2, and this file can go
-//! with that upgrade.
+//! Guards against two faults that would lose committed entries. openraft had both before 0.10.2, and the
+//! guards keep a regression there from reaching a peer.
 
 use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::AppendEntriesRequest;

@@ -139,6 +139,28 @@ async fn a_replica_gets_a_snapshot_where_the_log_does_not_reach_back() {
     repair(&nodes[first], &nodes[other]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_starts_with_a_replica_whose_log_is_purged_beyond_its_state() {
+    let settings = RaftSettings {
+        log_entries: 8,
+        ..calm_settings()
+    };
+    let (volumes, mut nodes, first, other) = leading_and_following(settings).await;
+    let purged = || nodes[other].group().status().purged_index;
+    eventually("the log is purged", || purged() > 5).await;
+    nodes.remove(other).stop().await;
+    let first = if other < first { first - 1 } else { first };
+    {
+        let db = Db::open(volumes[other].path(), &DbSettings::default()).unwrap();
+        let mut batch = db.batch();
+        batch.delete(Family::Raft, rows::applied_key(db.space(SHARD).unwrap()));
+        db.write(batch).unwrap();
+    }
+    let damaged = volumes[other].start().await;
+    assert!(damaged.group().wants_rows());
+    repair(&nodes[first], &damaged).await;
+}
+
 /// One that had everything, and does not answer, may have begun anew itself: with both mute, nobody could
 /// ever lead again without the leader.
 #[tokio::test(flavor = "multi_thread")]
