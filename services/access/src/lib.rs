@@ -154,7 +154,7 @@ pub async fn run_with(
     });
     let trainer = training::Trainer::start(config.training, &clients.store, &registry);
     if let Some(copies) = extra.copies {
-        tokio::spawn(trainer.clone().follow(clients.store.clone(), copies));
+        postino_task::spawn(trainer.clone().follow(clients.store.clone(), copies));
     }
     let recheck = config.login_recheck.get();
     let logins = |protocol: LoginProtocol| -> Arc<dyn Logins> {

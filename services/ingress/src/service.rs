@@ -72,7 +72,7 @@ impl Submission for SubmissionService {
         };
         let submitting = Delegated::submit(Arc::clone(&self.0), begin, steps);
         // In a task, so that a message is still tracked if the caller goes away during its commit.
-        let task = tokio::spawn(role(Role::Ingress, submitting.in_current_span()));
+        let task = postino_task::spawn(role(Role::Ingress, submitting.in_current_span()));
         let ended = task.await;
         let refusals = ended.map_err(|_| Status::internal("the submission was aborted"))??;
         Ok(Response::new(SubmitResponse { refusals }))

@@ -103,7 +103,7 @@ async fn gzip(body: Body) -> std::io::Result<Vec<u8>> {
         encoder.finish()
     };
     match is_large {
-        true => tokio::task::spawn_blocking(pack).await?,
+        true => postino_task::blocking(pack).await?,
         false => pack(),
     }
 }

@@ -96,7 +96,7 @@ async fn have_space(account: &MailAccount, name: String, size: u64) -> Result<Re
 async fn check(source: Vec<u8>) -> Result<Reply, StoreError> {
     // Compiling regular expressions can take long.
     let compile = move || Script::compile(&source, &Limits::default()).map(drop);
-    match tokio::task::spawn_blocking(compile).await {
+    match postino_task::blocking(compile).await {
         Ok(Ok(())) => Ok(Reply::Done),
         Ok(Err(error)) => Ok(invalid(error.line, error.column, &error.cause)),
         Err(error) => Err(StoreError::Broken(error.to_string())),

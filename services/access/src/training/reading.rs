@@ -112,7 +112,7 @@ impl Reading {
             return;
         }
         let (reading, account) = (Arc::clone(self), account.clone());
-        tokio::spawn(role(Role::Access, async move {
+        postino_task::spawn(role(Role::Access, async move {
             match reading.follow(&account, mailbox, uid).await {
                 Ok(()) | Err(StoreError::NotFound | StoreError::Lost(_)) => {}
                 Err(error) => {

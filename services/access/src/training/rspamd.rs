@@ -54,7 +54,7 @@ impl Rspamd {
             outcomes: outcomes.clone(),
         };
         let (queue, transfers) = mpsc::channel(QUEUE);
-        tokio::spawn(role(Role::Access, worker.run(transfers)));
+        postino_task::spawn(role(Role::Access, worker.run(transfers)));
         Some(Self { queue, outcomes })
     }
 

@@ -81,7 +81,7 @@ impl Samples {
         let start = |_| {
             let (queue, events) = mpsc::channel(QUEUE);
             let (store, outcomes) = (store.clone(), outcomes.clone());
-            tokio::spawn(role(Role::Access, Worker { store, outcomes }.run(events)));
+            postino_task::spawn(role(Role::Access, Worker { store, outcomes }.run(events)));
             queue
         };
         let queues = (0..TASKS).map(start).collect();

@@ -56,6 +56,6 @@ pub(crate) async fn credential(
     params: &Params,
 ) -> Result<Credential, AdminError> {
     let params = params.clone();
-    let made = tokio::task::spawn_blocking(move || make(&password, &params)).await;
+    let made = postino_task::blocking(move || make(&password, &params)).await;
     Ok(made.map_err(|error| AdminError::Input(error.to_string()))??)
 }

@@ -347,7 +347,7 @@ async fn narrow_update(admin: &AdminClient, step: &mut Step) -> Result<(), Admin
     if let Some(wanted) = password.take() {
         let stored = admin.password_hash(&step.name).await?;
         let differs = move |wanted: &GivenPassword| !wanted.matches(&stored);
-        let compared = tokio::task::spawn_blocking(move || Some(wanted).filter(differs));
+        let compared = postino_task::blocking(move || Some(wanted).filter(differs));
         *password = compared
             .await
             .map_err(|error| AdminError::Input(error.to_string()))?;

@@ -336,7 +336,7 @@ impl Writer<'_> {
             return Err(AdminError::Input(why.to_owned()));
         }
         let (password, params) = (password.clone(), self.params.clone());
-        let made = tokio::task::spawn_blocking(move || password.credential(&params)).await;
+        let made = postino_task::blocking(move || password.credential(&params)).await;
         Ok(made.map_err(|error| AdminError::Input(error.to_string()))??)
     }
 }

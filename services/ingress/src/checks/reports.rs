@@ -182,7 +182,7 @@ impl Shared {
 
     async fn parse(&self, bytes: Vec<u8>) -> Vec<Result<postino_report::Report, ReadError>> {
         let permit = Arc::clone(&self.parsing).acquire_owned().await;
-        let parsing = tokio::task::spawn_blocking(move || {
+        let parsing = postino_task::blocking(move || {
             let _permit = permit;
             read_message(&bytes)
         });

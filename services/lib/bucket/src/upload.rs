@@ -98,7 +98,7 @@ impl Uploads {
         mode: PutMode,
     ) -> object_store::Result<()> {
         let hashed = content.clone();
-        let digest = tokio::task::spawn_blocking(move || Md5::digest(&hashed)).await;
+        let digest = postino_task::blocking(move || Md5::digest(&hashed)).await;
         let digest = digest.map_err(|error| object_store::Error::Generic {
             store: "S3",
             source: error.into(),

@@ -123,7 +123,7 @@ impl Link {
         if now >= state.since + age {
             state.since = now;
             drop(state);
-            tokio::spawn(self.renew());
+            postino_task::spawn(self.renew());
         }
     }
 

@@ -116,7 +116,7 @@ impl Subscriptions {
         let (id, account) = (state.last_id, member.account);
         let stream = state.streams.entry(shard).or_insert_with(|| {
             let run = self.clone().run(store.clone(), shard);
-            tokio::spawn(postino_telemetry::in_current_role(run));
+            postino_task::spawn(postino_telemetry::in_current_role(run));
             Stream::default()
         });
         stream.members.insert(id, member);

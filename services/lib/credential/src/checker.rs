@@ -287,7 +287,7 @@ impl Checker {
         let Ok(Ok(permit)) = turn.await else {
             return Err(CheckError::Busy);
         };
-        let work = tokio::task::spawn_blocking(move || {
+        let work = postino_task::blocking(move || {
             // Held by the work, not by who waits for it: that one may be gone.
             let _permit = permit;
             hash()

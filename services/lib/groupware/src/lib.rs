@@ -78,7 +78,7 @@ async fn compute<T: Send + 'static>(
     let (sender, result) = tokio::sync::oneshot::channel();
     // Boxed, so that tokio's task code is generated once.
     let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-    match (tokio::task::spawn_blocking(work).await, result.await) {
+    match (postino_task::blocking(work).await, result.await) {
         (_, Ok(result)) => result,
         (Err(error), _) if error.is_panic() => {
             Err(Error::InvalidData("the data cannot be processed".into()))

@@ -59,7 +59,7 @@ pub(crate) fn start(store: &StoreClient, account: Account, uid: String) {
         return;
     }
     let access = Access::whole(store, account);
-    tokio::spawn(in_current_role(async move {
+    postino_task::spawn(in_current_role(async move {
         let mut delays = DELAYS.into_iter();
         while take_change(&key) {
             let Err(error) = run(&access, &key.1).await else {

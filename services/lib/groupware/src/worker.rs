@@ -86,12 +86,12 @@ impl Worker {
         let mut offers = self.store.take_itip(request).await?;
         while let Some(mut offer) = offers.try_next().await? {
             if let Some(departure) = offer.departure.take() {
-                tokio::spawn(in_current_role(self.clone().depart(departure)));
+                postino_task::spawn(in_current_role(self.clone().depart(departure)));
             }
             if let Some(message) = offer.message.take() {
                 let span = span(&message, &offer);
                 let work = self.clone().work(message, offer).instrument(span);
-                tokio::spawn(in_current_role(work));
+                postino_task::spawn(in_current_role(work));
             }
         }
         Ok(())
@@ -141,7 +141,7 @@ impl Worker {
     }
 
     async fn work(self, mut message: IncomingItip, offer: ItipOffer) {
-        let decoding = tokio::task::spawn_blocking(move || decode(&offer));
+        let decoding = postino_task::blocking(move || decode(&offer));
         let Ok(calendar) = decoding.await else {
             return;
         };

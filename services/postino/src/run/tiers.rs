@@ -98,7 +98,7 @@ impl Tiers {
     pub(crate) fn catch_signals(&self) -> std::io::Result<()> {
         let second_signal = self.stop.clone().catch_signals()?;
         let all = self.tiers.each_ref().map(|tier| tier.shutdown.clone());
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             second_signal.await;
             all.iter().for_each(Shutdown::abort);
         });

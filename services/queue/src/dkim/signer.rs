@@ -81,7 +81,7 @@ impl Signer {
         header: Vec<u8>,
         body_hash: Vec<u8>,
     ) -> Result<String, CallError> {
-        let signing = tokio::task::spawn_blocking(move || {
+        let signing = postino_task::blocking(move || {
             let fields: Vec<_> = fields(&header)
                 .map(|field| (field.name, field.raw))
                 .collect();

@@ -160,7 +160,7 @@ impl Proxy {
         let Some((_, file)) = self.login.clone() else {
             return Ok(None);
         };
-        let read = tokio::task::spawn_blocking(move || read_password(&file)).await;
+        let read = postino_task::blocking(move || read_password(&file)).await;
         read.map_err(|error| error.to_string())?.map(Some)
     }
 

@@ -315,7 +315,7 @@ fn is_reachable(address: SocketAddr) -> bool {
 fn put_back(slot: &Slot<Session>, session: Option<Box<Session>>) {
     match session {
         Some(session) if session.may_be_kept() => slot.keep(*session),
-        Some(session) => drop(tokio::spawn(session.quit())),
+        Some(session) => drop(postino_task::spawn(session.quit())),
         None => {}
     }
 }

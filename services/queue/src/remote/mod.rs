@@ -288,7 +288,7 @@ impl Remote {
         loop {
             tokio::time::sleep(Duration::from_secs(1).min(self.config.idle.get())).await;
             for session in self.sites.expire(Instant::now()) {
-                tokio::spawn(session.quit());
+                postino_task::spawn(session.quit());
             }
         }
     }

@@ -146,7 +146,7 @@ pub(super) async fn relay_of(
     }
     let mut credentials = None;
     if let Some((username, file)) = settings.login.clone() {
-        let read = tokio::task::spawn_blocking(move || read_password(&file)).await;
+        let read = postino_task::blocking(move || read_password(&file)).await;
         let password = read.unwrap_or_else(|error| Err(error.to_string()));
         let password = password.map_err(|why| misconfigured(&format!("password_file: {why}")))?;
         credentials = Some(Plain::new(username, password));

@@ -68,7 +68,7 @@ impl SessionSettings {
                     Some(file) => {
                         let timeout = self.config.tls_timeout.get();
                         let load = move || ClientTls::with_ca_file(&file, timeout);
-                        let loaded = tokio::task::spawn_blocking(load).await;
+                        let loaded = postino_task::blocking(load).await;
                         loaded.map_err(|error| ClientTlsError::Setup(error.to_string()))??
                     }
                     None => self.tls.clone(),

@@ -54,7 +54,7 @@ impl Remote {
         let content = match self.content(parcel, session.takes_eight_bit()).await {
             Ok(content) => content,
             Err(error) => {
-                tokio::spawn(session.quit());
+                postino_task::spawn(session.quit());
                 return unread(parcel, &error);
             }
         };
@@ -74,7 +74,7 @@ impl Remote {
                 content
             }
             Err(error) => {
-                tokio::spawn(session.quit());
+                postino_task::spawn(session.quit());
                 return not_signed(parcel, &error);
             }
         };

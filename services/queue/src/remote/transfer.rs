@@ -24,7 +24,7 @@ impl Remote {
         // Routing gives no such host. This holds even if a route comes from elsewhere.
         if parcel.options.needs_tls() && !is_verified(&session.target().security) {
             let failure = Failure::ours(lacks_tls(&session.target().host));
-            tokio::spawn(session.quit());
+            postino_task::spawn(session.quit());
             return Transacted::NotBegun(failure);
         }
         let offered = session.offered();

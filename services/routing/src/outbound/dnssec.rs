@@ -75,7 +75,7 @@ impl Dnssec {
         if started.is_none_or(|(_, latest)| now >= latest + INTERVAL) {
             *started = Some((first, now));
             let this = Arc::clone(self);
-            tokio::spawn(async move { this.probe().await });
+            postino_task::spawn(async move { this.probe().await });
         }
         first
     }

@@ -204,7 +204,7 @@ impl Archiver {
 
     async fn note(&self) -> Result<ArchiveNote, Status> {
         let db = self.shards().db().clone();
-        let read = tokio::task::spawn_blocking(move || {
+        let read = postino_task::blocking(move || {
             let row = Read::get(&db, Family::Meta, NOTE).map_err(broken)?;
             let note = row.map(|row| ArchiveNote::decode(&row[..])).transpose();
             Ok(note.map_err(internal)?.unwrap_or_default())
@@ -214,7 +214,7 @@ impl Archiver {
 
     async fn write_note(&self, note: &ArchiveNote) -> Result<(), Status> {
         let (db, row) = (self.shards().db().clone(), note.encode_to_vec());
-        let written = tokio::task::spawn_blocking(move || {
+        let written = postino_task::blocking(move || {
             let mut batch = db.batch();
             batch.put(Family::Meta, NOTE, row);
             db.write_synced(batch)

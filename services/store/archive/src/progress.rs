@@ -183,7 +183,7 @@ impl Archiver {
     /// As [`Self::progress`], on a thread that may wait for the disk.
     pub(crate) async fn own_progress(&self) -> NodeProgress {
         let archiver = self.clone();
-        let progress = tokio::task::spawn_blocking(move || archiver.progress()).await;
+        let progress = postino_task::blocking(move || archiver.progress()).await;
         progress.unwrap_or_default()
     }
 

@@ -111,7 +111,7 @@ impl Archiver {
             }
         }
         let db = self.shards().db().clone();
-        let own = tokio::task::spawn_blocking(move || mark_at(&db, shard, end.index)).await;
+        let own = postino_task::blocking(move || mark_at(&db, shard, end.index)).await;
         let own = own.map_err(internal)?.map_err(broken)?;
         Ok(match own.is_none_or(|own| own.agrees(end)) {
             true => Outcome::Same,

@@ -149,7 +149,7 @@ impl Archiver {
             self.confirm_reach(asking).await;
         }
         let db = self.shards().db().clone();
-        let contents = tokio::task::spawn_blocking(move || runs::read(&db, &orders)).await;
+        let contents = postino_task::blocking(move || runs::read(&db, &orders)).await;
         let contents = contents.map_err(internal)?;
         for (shard, lacks_after) in contents.lacks {
             self.book().shards.entry(shard).or_default().lacks_after = lacks_after;

@@ -119,7 +119,7 @@ impl Sieve for FilterService {
         let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let source = request.source.clone();
         let level = self.shards.level(group.shard());
-        let checked = tokio::task::spawn_blocking(move || super::check_source(&source, level));
+        let checked = postino_task::blocking(move || super::check_source(&source, level));
         let refusal = checked.await.map_err(internal)?.err();
         if refusal.is_some() {
             return Ok(Response::new(SetDomainScriptResponse { refusal }));

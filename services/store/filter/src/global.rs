@@ -37,7 +37,7 @@ pub(super) async fn set(
         )));
     }
     let source = request.source.clone();
-    let checked = tokio::task::spawn_blocking(move || super::check_source(&source, level));
+    let checked = postino_task::blocking(move || super::check_source(&source, level));
     if let Err(refusal) = check_name(&request.name).and(checked.await.map_err(internal)?) {
         return Ok(Err(refusal));
     }

@@ -182,7 +182,7 @@ impl Scripts for FilterService {
         });
         // The record must follow, also if the caller goes away.
         let service = self.clone();
-        let change = tokio::spawn(
+        let change = postino_task::spawn(
             async move {
                 let response = match service.shards.propose(&group, command, None).await?.answer {
                     Answer::Scripts(response) => response,

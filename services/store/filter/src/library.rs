@@ -260,11 +260,7 @@ impl Library {
             found = shared.get(&hash);
             if found.is_none() {
                 let compile = move || shared.get_with(&hash, || Arc::new(compile()));
-                found = Some(
-                    tokio::task::spawn_blocking(compile)
-                        .await
-                        .map_err(internal)?,
-                );
+                found = Some(postino_task::blocking(compile).await.map_err(internal)?);
             }
         }
         self.domains.insert(key.to_owned(), found.clone());

@@ -72,7 +72,7 @@ impl Outgoing {
 
     /// Adds what one script sends. Returns the scripts that it includes.
     pub(super) async fn add(&mut self, source: Bytes) -> Result<Vec<Include>, Status> {
-        let parsed = tokio::task::spawn_blocking(move || {
+        let parsed = postino_task::blocking(move || {
             let limits = Limits::default();
             let needs = Script::compile(&source, &limits).ok()?.needs().clone();
             let redirects = postino_sieve::redirects(&source, &limits).ok()?;

@@ -22,7 +22,7 @@ impl OwnAccounts {
             return self.credential(password).await;
         }
         let params = self.params.clone();
-        let made = tokio::task::spawn_blocking(move || given.credential(&params));
+        let made = postino_task::blocking(move || given.credential(&params));
         made.await.map_err(internal)?.map_err(internal)
     }
 }

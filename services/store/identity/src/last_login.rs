@@ -42,7 +42,7 @@ impl IdentityService {
     /// Records a web login or the use of a token, in the background.
     pub(crate) fn report_login(&self, account: u64, shard: u32) {
         let (store, account) = (self.everywhere.clone(), Some(Account { account, shard }));
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             if let Err(error) = store.record_login(LastLoginRequest { account }).await {
                 tracing::debug!(%error, "the login was not recorded");
             }

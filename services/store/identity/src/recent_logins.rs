@@ -125,7 +125,7 @@ impl IdentityService {
             }),
         };
         let store = self.everywhere.clone();
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             if let Err(error) = store.report_login(report).await {
                 tracing::debug!(%error, "a login was not reported");
             }

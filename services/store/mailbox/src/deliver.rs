@@ -182,7 +182,7 @@ impl MailboxService {
         if let Some(recent) = db.recent(id) {
             return Ok(recent);
         }
-        let stored = tokio::task::spawn_blocking(move || db.shared(id)).await;
+        let stored = postino_task::blocking(move || db.shared(id)).await;
         if let Some(stored) = stored.map_err(internal)?.map_err(broken)? {
             return Ok(stored);
         }

@@ -102,7 +102,7 @@ impl Sharing for MailboxService {
         let by = self.filter.audit().admit(user, command.owner).await?;
         // The record must follow, also if the caller goes away.
         let acls = self.acls();
-        let change = tokio::spawn(async move {
+        let change = postino_task::spawn(async move {
             acls.change_links(Kind::SetSendGrant(command)).await?;
             if let Some(by) = by {
                 by.record_send_grant(command).await;

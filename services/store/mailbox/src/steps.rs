@@ -58,7 +58,7 @@ impl MailboxService {
             drop(work);
             outcome
         };
-        let changed = tokio::spawn(change.in_current_span()).await;
+        let changed = postino_task::spawn(change.in_current_span()).await;
         changed.unwrap_or_else(|_| Err(unfinished("the change was interrupted")))
     }
 }

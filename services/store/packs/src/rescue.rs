@@ -121,7 +121,7 @@ impl Job<'_> {
             if !self.renew(survey).await? {
                 return Ok(());
             }
-            let draft = tokio::task::spawn_blocking(move || {
+            let draft = postino_task::blocking(move || {
                 let mut draft = Draft::new();
                 for (body, content) in bodies {
                     draft.add(body, &content, Source::Pack(id));

@@ -108,7 +108,7 @@ impl Job<'_> {
         if bodies.is_empty() {
             return Ok(());
         }
-        let finished = tokio::task::spawn_blocking(move || builder.finish());
+        let finished = postino_task::blocking(move || builder.finish());
         let (content, mut pack) = finished.await.map_err(internal)?;
         pack.cluster = self.packs.cluster()?;
         pack.shard = self.group.shard().get();

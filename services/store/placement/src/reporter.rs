@@ -80,7 +80,7 @@ async fn tell(context: &Context, node: &RaftNode, outvoted: &mut Outvoted) -> Re
     }
     if let Some(count) = answer.shards {
         // Beside the reports, which others wait for.
-        tokio::spawn(super::growth::follow(context.clone(), count));
+        postino_task::spawn(super::growth::follow(context.clone(), count));
     }
     if !answer.rise_pending {
         context.placement.rise();
@@ -101,11 +101,13 @@ async fn tell(context: &Context, node: &RaftNode, outvoted: &mut Outvoted) -> Re
     // Beside the reports, which others wait for.
     if let Some(shard) = answer.left.first() {
         let shard = ShardId::new(*shard);
-        tokio::spawn(renewal::release(context.clone(), node.clone(), shard));
+        postino_task::spawn(renewal::release(context.clone(), node.clone(), shard));
     }
     for group in node.groups().into_iter().filter(Group::wants_rows) {
         let (context, node) = (context.clone(), node.clone());
-        tokio::spawn(async move { renewal::begin_anew(&context, &node, group.shard()).await });
+        postino_task::spawn(
+            async move { renewal::begin_anew(&context, &node, group.shard()).await },
+        );
     }
     Ok(())
 }

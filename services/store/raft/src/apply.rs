@@ -254,7 +254,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     if super::simulation::is_simulated() {
         return Ok(work());
     }
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = postino_task::blocking(work).await;
     done.map_err(io::Error::other)
 }
 

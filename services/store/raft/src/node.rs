@@ -332,7 +332,7 @@ impl RaftNode {
             .unwrap_or_else(PoisonError::into_inner)
             .take();
         // Its end waits for a last sync.
-        let _ = tokio::task::spawn_blocking(move || drop(sync)).await;
+        let _ = postino_task::blocking(move || drop(sync)).await;
     }
 }
 

@@ -177,7 +177,7 @@ impl Acls {
             let _work = work;
             acls.change(&group, command, delegate, across).await
         };
-        let changed = tokio::spawn(change.in_current_span()).await;
+        let changed = postino_task::spawn(change.in_current_span()).await;
         changed.map_err(|_| Fault::new(FaultKind::Unknown, "the change was interrupted"))?
     }
 
@@ -208,7 +208,7 @@ impl Acls {
             }
             outcome
         };
-        let changed = tokio::spawn(change.in_current_span()).await;
+        let changed = postino_task::spawn(change.in_current_span()).await;
         changed.map_err(|_| Fault::new(FaultKind::Unknown, "the change was interrupted"))?
     }
 

@@ -70,6 +70,6 @@ where
             let _ = failures.send(Err(status)).await;
         }
     };
-    tokio::spawn(work.in_current_span());
+    postino_task::spawn(work.in_current_span());
     Box::pin(ReceiverStream::new(receiver))
 }

@@ -41,7 +41,7 @@ pub fn forget_account(shards: &Shards, account: u64) {
         return;
     }
     let (shards, account) = (shards.clone(), Some(account));
-    tokio::spawn(async move {
+    postino_task::spawn(async move {
         let command = Kind::ForgetSamples(ForgetSamplesCommand { account });
         if let Err(status) = shards.propose_anywhere(SHARD, command).await {
             tracing::info!(account, %status, "cannot delete an erased account's spam samples");

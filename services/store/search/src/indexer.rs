@@ -77,7 +77,7 @@ impl Indexer {
         };
         jobs.running.insert(source, job);
         let indexer = Arc::clone(self);
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             let outcome = indexer.run(source, plan.ranges).await;
             let mut jobs = indexer.jobs();
             if let Err(error) = outcome {
@@ -119,7 +119,7 @@ impl Indexer {
             return Ok(None);
         }
         let indexer = Arc::clone(self);
-        tokio::task::spawn_blocking(move || work(&indexer))
+        postino_task::blocking(move || work(&indexer))
             .await?
             .map(Some)
     }

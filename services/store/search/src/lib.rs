@@ -66,7 +66,7 @@ impl SearchService {
     /// Starts the task that deletes the index of removed mail. It ends at [`Self::shutdown`].
     pub fn start_sweeping(&self) {
         let nodes = self.shards.cluster().nodes();
-        tokio::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
+        postino_task::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
     }
 
     /// On a node with a key, deletes the index that it wrote without one. Searches build it again.
@@ -134,7 +134,7 @@ impl SearchIndex for SearchService {
         };
         let indexer = Arc::clone(&self.indexer);
         let find = move || query::find(&indexer.files, source, uid_next, &needles);
-        let matches = tokio::task::spawn_blocking(find).await;
+        let matches = postino_task::blocking(find).await;
         let matches = matches.map_err(|_| Status::internal("the search index failed"))?;
         Ok(Response::new(FindTextResponse { matches, indexing }))
     }

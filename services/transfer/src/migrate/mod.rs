@@ -163,7 +163,7 @@ async fn spam_training(
 /// Copies an account on its own thread, which may block on files and scan messages.
 async fn copy(migration: Arc<Migration>, login: Login) -> AccountReport {
     let (address, shared) = (login.address.clone(), Arc::clone(&migration));
-    let copied = tokio::task::spawn_blocking(move || {
+    let copied = postino_task::blocking(move || {
         Handle::current().block_on(Box::pin(account::copy(&shared, &login)))
     });
     let report = copied.await.unwrap_or_else(|error| AccountReport {

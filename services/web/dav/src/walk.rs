@@ -94,7 +94,7 @@ impl Walk {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    tokio::task::spawn_blocking(work)
+    postino_task::blocking(work)
         .await
         .map_err(Problem::unavailable)?
 }

@@ -55,7 +55,7 @@ pub(crate) async fn serve(
     })?;
     let request = Request::parse(&body).map_err(|error| problem(&error))?;
     // In a task, so that a client that disconnects does not stop a method between two of its writes.
-    let running = tokio::spawn(postino_telemetry::in_current_role(async move {
+    let running = postino_task::spawn(postino_telemetry::in_current_role(async move {
         let responses = run(Call::new(server, caller), request).await;
         drop(permit);
         Json(responses).into_response()

@@ -90,6 +90,6 @@ fn kind(error: &Error) -> Option<&'static str> {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, MethodError> {
-    let outcome = tokio::task::spawn_blocking(work).await;
+    let outcome = postino_task::blocking(work).await;
     outcome.map_err(|_| MethodError::described("serverFail", "The request failed."))
 }

@@ -228,7 +228,7 @@ impl Backend for StoreBackend {
 
     fn request_rehash(&self, account: AccountId, proof: Proof) {
         let (store, proof) = (self.store().clone(), Some(proof));
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             if let Err(error) = store.rehash_password(RehashPasswordRequest { proof }).await {
                 tracing::info!(%account, %error, "imported password hash not replaced");
             }

@@ -29,7 +29,7 @@ impl LoginReports {
         }
         self.0.insert(account, now_ms + RETRY_MS);
         let (store, due) = (store.clone(), self.0.clone());
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             let request = LastLoginRequest {
                 account: Some(Account::on(account, shard)),
             };

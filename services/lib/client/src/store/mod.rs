@@ -325,7 +325,7 @@ impl StoreClient {
             Some(_) => {
                 drop(refreshed);
                 let client = self.clone();
-                tokio::spawn(async move { client.refresh(&[]).await });
+                postino_task::spawn(async move { client.refresh(&[]).await });
             }
             None => {
                 drop(refreshed);

@@ -299,7 +299,7 @@ impl StoreClient {
         let stream = streams.entry(shard).or_insert_with(|| {
             let stream = Arc::<ShardStream>::default();
             let run = self.clone().run_read_stream(shard, Arc::clone(&stream));
-            tokio::spawn(postino_telemetry::in_current_role(run));
+            postino_task::spawn(postino_telemetry::in_current_role(run));
             stream
         });
         Arc::clone(stream)

@@ -41,7 +41,7 @@ impl Reports {
         let Ok(permit) = Arc::clone(&self.in_progress).try_acquire_owned() else {
             return;
         };
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             if let Ok(Err(error)) = timeout(TIMEOUT, report).await {
                 tracing::debug!(%error, "a login was not reported");
             }

@@ -35,7 +35,7 @@ impl Scheduler {
             let (task, workers) = mpsc::unbounded_channel();
             let (scheduler, group) = (self.clone(), group.clone());
             let term = group.leadership().borrow().term;
-            tokio::spawn(async move {
+            postino_task::spawn(async move {
                 tokio::select! {
                     () = led_until(group.leadership(), term) => {}
                     Err(status) = scheduler.dispatch(&group, workers) => {

@@ -126,7 +126,7 @@ impl IdentityService {
             (stored.grant, stored.is_grant_withheld) = (None, true);
         }
         if token::is_use_due(&row, now_ms()) {
-            tokio::spawn(self.clone().record_use_of(account, row.id));
+            postino_task::spawn(self.clone().record_use_of(account, row.id));
             self.report_login(account, stored.entry.shard);
         }
         Ok((stored, row))

@@ -42,7 +42,7 @@ fn aside(work: impl FnOnce() + Send + 'static) {
         work();
         return;
     }
-    tokio::task::spawn_blocking(work);
+    postino_task::blocking(work);
 }
 
 /// A shard's rows as they were at one moment, which wait to be read. Dropped, they go.

@@ -182,10 +182,10 @@ impl UserChange {
         match verdict {
             Verdict::JoinsSummary => {}
             Verdict::Record => {
-                tokio::spawn(async move { audit.store(id, own).await });
+                postino_task::spawn(async move { audit.store(id, own).await });
             }
             Verdict::BeginsSummary => {
-                tokio::spawn(async move {
+                postino_task::spawn(async move {
                     sleep(REGAINED).await;
                     let summary = audit.budgets().take(key);
                     let change = format!("{} more changes; the log has each", summary.changes);

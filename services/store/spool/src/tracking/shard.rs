@@ -75,7 +75,7 @@ impl History {
         }
         let shards = self.shards.clone();
         // A task, so that the lock is held even if the caller goes away.
-        let appended = tokio::spawn(async move {
+        let appended = postino_task::spawn(async move {
             let _floor = floor;
             let kind = Kind::AppendEvents(command);
             shards.propose(&group, kind, None).await

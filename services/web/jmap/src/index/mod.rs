@@ -80,7 +80,7 @@ pub(crate) async fn compute<T: Send + 'static>(
     if items <= INLINE {
         return Ok(work());
     }
-    tokio::task::spawn_blocking(work).await.map_err(|error| {
+    postino_task::blocking(work).await.map_err(|error| {
         tracing::warn!(%error, "a JMAP method failed");
         MethodError::new("serverFail")
     })

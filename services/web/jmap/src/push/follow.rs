@@ -109,7 +109,7 @@ impl Follower {
         }
         busy.insert(account, None);
         let follower = Arc::clone(self);
-        tokio::spawn(postino_telemetry::in_current_role(async move {
+        postino_task::spawn(postino_telemetry::in_current_role(async move {
             let mut next = Some(change);
             while let Some(change) = next {
                 tokio::join!(follower.push(&change), follower.remind(&change));

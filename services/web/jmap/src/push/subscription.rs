@@ -157,7 +157,7 @@ async fn create(call: &Call, given: &Object) -> Result<Value, SetError> {
         "verificationCode": subscription.verification_code,
     });
     let pusher = Arc::clone(&outside.pusher);
-    tokio::spawn(postino_telemetry::in_current_role(async move {
+    postino_task::spawn(postino_telemetry::in_current_role(async move {
         pusher.send(&subscription, "verification", &message).await;
     }));
     Ok(created)

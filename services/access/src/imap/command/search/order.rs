@@ -83,7 +83,7 @@ async fn load_and_arrange(
     if is_small {
         return Ok(work());
     }
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = postino_task::blocking(work).await;
     done.map_err(|error| StoreError::Broken(format!("sorting failed: {error}")))
 }
 
