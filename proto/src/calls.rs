@@ -73,6 +73,7 @@ pub enum FieldPolicy {
     OwnGrantor,
     Targets,
     Principals,
+    Destination,
 }
 
 impl Call {

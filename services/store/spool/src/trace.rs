@@ -60,10 +60,16 @@ pub(crate) fn story(
     id: &QueueId,
 ) -> Result<FindMarksResponse, DbError> {
     let mut known = FindMarksResponse::default();
-    let page = |id: &QueueId| rows.page(Family::Spool, &spool::story_of(space, id), usize::MAX);
-    let (own, late) = (page(id)?, page(&spool::late_story_id(id))?);
-    for (_, row) in own.into_iter().chain(late) {
-        let row: StoryRow = decode(row)?;
+    let read = |id: &QueueId| -> Result<Vec<StoryRow>, DbError> {
+        let page = rows.page(Family::Spool, &spool::story_of(space, id), usize::MAX)?;
+        page.into_iter().map(|(_, row)| decode(row)).collect()
+    };
+    let mut story = read(id)?;
+    // Only the final row has the envelope, so no row under the late id follows it.
+    if story.last().is_none_or(|row| row.envelope.is_empty()) {
+        story.extend(read(&spool::late_story_id(id))?);
+    }
+    for row in story {
         if !row.envelope.is_empty() {
             known.envelope = Some(Envelope::decode(row.envelope).map_err(DbError::corrupt)?);
         }

@@ -7,7 +7,7 @@
 mod entry;
 mod served;
 
-use postino_proto::calls::{Audit, Reach, Role};
+use postino_proto::calls::{Audit, FieldPolicy, Reach, Role};
 use tonic::{Request, Status};
 
 use super::audit::{Act, AuditLog, Caller, is_handed_on};
@@ -47,9 +47,9 @@ pub(super) async fn enter(
     let is_global_only = call.scope == Some(Reach::Global);
     // No store forwards these, so the flag cannot hide that mail is read.
     let is_on_mailboxes = matches!(call.audit, Some(Audit::PerAccount | Audit::ByHandler));
-    let has_target = arguments
-        .iter()
-        .any(|it| it.name == "into" && !it.value.is_empty());
+    let has_destination = entry.claims.iter().any(|(policy, names)| {
+        *policy == FieldPolicy::Destination && names.iter().any(|name| !name.is_empty())
+    });
     let act = match (&principal, entry.how) {
         (Principal::Administrator(session), _) if is_global_only && !session.is_global() => {
             let why = "this needs a global administrator";
@@ -91,7 +91,7 @@ pub(super) async fn enter(
     // The mailbox that mail is recovered into may be shared with the caller.
     if let Principal::Administrator(session) = principal
         && session.person.role != Role::Full
-        && has_target
+        && has_destination
     {
         let why = "the help desk can recover mail only to its original mailboxes";
         return act.end(Err(Status::permission_denied(why)));

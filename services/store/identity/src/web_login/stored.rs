@@ -55,6 +55,18 @@ pub(super) fn invalid_token() -> Status {
     Status::unauthenticated(INVALID_TOKEN)
 }
 
+/// Completes an argon2id record with a hash of 32 zero bytes, which no password has.
+fn with_zero_hash(head: &str) -> String {
+    format!("{head}${}", "A".repeat(43))
+}
+
+/// A password hash with this salt that no password matches.
+#[doc(hidden)]
+pub fn unmatched_hash(salt: u64) -> String {
+    let (cost, _) = ARGON2.rsplit_once('$').unwrap_or_default();
+    with_zero_hash(&format!("{cost}${salt:016x}"))
+}
+
 /// A credential for `GetCredential`. With TOTP on or a one-time password, no password matches it, at the
 /// usual cost, so processes of any release accept only app passwords.
 pub fn without_secrets(mut credential: Credential) -> Credential {
@@ -65,9 +77,7 @@ pub fn without_secrets(mut credential: Credential) -> Credential {
     let own = credential.one_time_hash();
     let own = own.unwrap_or(&credential.password_hash).rsplit_once('$');
     let own = own.filter(|(head, _)| head.starts_with("$argon2id$"));
-    let head = own.map_or(ARGON2, |(head, _)| head);
-    // 32 zero bytes.
-    let password_hash = format!("{head}${}", "A".repeat(43));
+    let password_hash = with_zero_hash(own.map_or(ARGON2, |(head, _)| head));
     Credential {
         epoch: credential.epoch,
         password_hash,

@@ -72,7 +72,7 @@ fn own_arguments(
     }
     let mut concerns_own = false;
     arguments.retain_mut(|argument| match call.policy_of(&argument.name) {
-        FieldPolicy::Shown => true,
+        FieldPolicy::Shown | FieldPolicy::Destination => true,
         FieldPolicy::Restricted => false,
         FieldPolicy::OwnDomain | FieldPolicy::OwnDomainAlias => {
             let is_own = view.side_of_domain(&argument.value) == Side::Own;

@@ -64,6 +64,7 @@ impl Session {
             FieldPolicy::OwnPrincipal => self.check_owner(name).await,
             FieldPolicy::OwnGrantor => self.check_grantor(name).await,
             FieldPolicy::Shown
+            | FieldPolicy::Destination
             | FieldPolicy::Restricted
             | FieldPolicy::Targets
             | FieldPolicy::Principals => Ok(()),

@@ -1,6 +1,7 @@
 //! The part of the mail traffic that an administrator may see.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -78,8 +79,16 @@ impl View {
     }
 
     pub(in crate::admin) fn side(&self, address: &str) -> Side {
-        let domain = address.rsplit_once('@').map_or("", |(_, domain)| domain);
-        self.side_of_domain(domain)
+        self.side_of_domain(domain_of(address))
+    }
+
+    /// The text without those of `addresses` that are in a hosted domain outside the view.
+    pub(in crate::admin) fn redact(&self, text: &str, mut addresses: Vec<&str>) -> String {
+        addresses.retain(|address| self.side(address) == Side::Other);
+        // One address may be a part of another.
+        addresses.sort_by_key(|address| Reverse(address.len()));
+        let hide = |text: String, address| text.replace(address, "an address in another domain");
+        addresses.into_iter().fold(text.to_owned(), hide)
     }
 
     pub(in crate::admin) fn side_of_domain(&self, domain: &str) -> Side {
@@ -181,6 +190,11 @@ impl View {
     }
 }
 
+/// The text after the last `@`; empty if there is none.
+pub(in crate::admin) fn domain_of(address: &str) -> &str {
+    address.rsplit_once('@').map_or("", |(_, domain)| domain)
+}
+
 /// Removes the targets in hosted domains outside the view, and returns their number.
 pub(in crate::admin) fn hide(view: &View, targets: &mut Vec<String>) -> u32 {
     let all = targets.len();
@@ -202,6 +216,20 @@ mod tests {
     fn view() -> View {
         let hosted = ["own.test", "other.test"].map(String::from);
         View::of(vec!["own.test".into()], hosted.into())
+    }
+
+    #[test]
+    fn a_text_loses_only_the_addresses_of_other_hosted_domains() {
+        let addresses = vec![
+            "a@other.test",
+            "anna@other.test",
+            "b@own.test",
+            "y@far.test",
+        ];
+        assert_eq!(
+            view().redact(&addresses.join(", "), addresses),
+            "an address in another domain, an address in another domain, b@own.test, y@far.test"
+        );
     }
 
     #[test]

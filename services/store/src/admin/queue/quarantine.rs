@@ -80,7 +80,7 @@ impl Quarantine for DirectoryAdmin {
         request: Request<ChangeQuarantineRequest>,
     ) -> Reply<QuarantineChanges> {
         let request = request.into_inner();
-        let search = Search::new(self, Scope::Global, request.filter.clone())?;
+        let mut search = Search::new(self, Scope::Global, request.filter.clone())?;
         let changes = search.change(QuarantineStep::Release, &request).await?;
         Ok(Response::new(changes))
     }
@@ -90,7 +90,7 @@ impl Quarantine for DirectoryAdmin {
         request: Request<ChangeQuarantineRequest>,
     ) -> Reply<QuarantineChanges> {
         let request = request.into_inner();
-        let search = Search::new(self, Scope::Global, request.filter.clone())?;
+        let mut search = Search::new(self, Scope::Global, request.filter.clone())?;
         let changes = search.change(QuarantineStep::Delete, &request).await?;
         Ok(Response::new(changes))
     }

@@ -9,7 +9,6 @@ use postino_proto::console::v1::{Empty, NewNamedAccount};
 use postino_types::Secret;
 use tonic::Status;
 
-use crate::admin::console::view::Side;
 use crate::admin::console::{Session, local};
 use crate::admin::gate::Entry;
 
@@ -22,14 +21,8 @@ impl Session {
         let response = Names::offboard_account(&self.context.directory, local(request)).await?;
         let (mut response, view) = (response.into_inner(), self.view("").await?);
         for step in &mut response.steps {
-            let words = step.text.split(' ').map(|word| {
-                let address = word.trim_end_matches(',');
-                match address.contains('@') && view.side(address) == Side::Other {
-                    true => "an address in another domain",
-                    false => word,
-                }
-            });
-            step.text = Vec::from_iter(words).join(" ");
+            let words = step.text.split(' ').map(|word| word.trim_end_matches(','));
+            step.text = view.redact(&step.text, words.collect());
         }
         Ok(response)
     }

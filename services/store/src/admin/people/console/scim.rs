@@ -27,16 +27,13 @@ use postino_store_state::model::{self, Flow, Rows, decode, groups};
 use prost::Message as _;
 use tonic::{Code, Status};
 
+use crate::admin::console::view::domain_of;
 use crate::admin::console::{PAGE, Session};
 use crate::admin::people::offboarding::is_provisioned;
 use crate::admin::people::scim_addresses;
 
 /// A page takes no more resources once it has this many bytes.
 const PAGE_BYTES: usize = 512 << 10;
-
-fn domain_of(address: &str) -> &str {
-    address.rsplit_once('@').map_or("", |split| split.1)
-}
 
 fn kind_of(principal: &PrincipalEntry) -> ExternalKind {
     match principal.is_group {

@@ -27,17 +27,12 @@ impl Session {
     ) -> Result<(), Status> {
         let view = self.view("").await?;
         for step in steps.iter_mut().filter(|it| it.kind() != Kind::Share) {
-            for address in std::mem::take(&mut step.addresses) {
-                if view.side(&address) != Side::Other {
-                    step.addresses.push(address);
-                    continue;
-                }
-                step.action = step
-                    .action
-                    .replace(&address, "an address in another domain");
-                if step.kind() == Kind::Forwarding {
-                    step.restore.clear();
-                }
+            let count = step.addresses.len();
+            let addresses = step.addresses.iter().map(String::as_str);
+            step.action = view.redact(&step.action, addresses.collect());
+            step.addresses.retain(|it| view.side(it) != Side::Other);
+            if step.addresses.len() < count && step.kind() == Kind::Forwarding {
+                step.restore.clear();
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::targets::gone_addresses;
 use postino_types::EmailAddress;
 
-use crate::admin::console::view::{Side, View, hide};
+use crate::admin::console::view::{Side, View, domain_of, hide};
 
 /// Where mail for one address goes next.
 enum Hop {
@@ -72,7 +72,7 @@ impl<'a, R: Rows> Targets<'a, R> {
 
     /// Whether an address is in a hosted domain outside the view, or in a domain alias of one.
     fn leads_outside(&self, target: &str) -> Result<bool, DbError> {
-        let domain = target.rsplit_once('@').map_or("", |(_, domain)| domain);
+        let domain = domain_of(target);
         let key = directory::domain(self.space, domain);
         let row: Option<DomainRow> = self.rows.row(Family::Directory, key)?;
         let main = row.unwrap_or_default().alias_of;

@@ -9,6 +9,7 @@ use postino_proto::store::v1::{
     CountRecipientsRequest, Credential, GetCredentialRequest, SetCredentialCommand,
 };
 use postino_store_cluster::shards::broken;
+use postino_store_identity::web_login::unmatched_hash;
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -19,9 +20,8 @@ use crate::admin::people::external::Standing;
 
 /// A credential that no password matches. Its salt is new, which ends the old one's push subscriptions.
 fn without_password() -> Credential {
-    let (salt, zeros) = (fastrand::u64(..), "A".repeat(43));
     Credential {
-        password_hash: format!("$argon2id$v=19$m=19456,t=2,p=1${salt:016x}${zeros}"),
+        password_hash: unmatched_hash(fastrand::u64(..)),
         ..Credential::default()
     }
 }

@@ -66,7 +66,7 @@ impl Session {
         request: ChangeQuarantineRequest,
     ) -> Result<QuarantineChanges, Status> {
         let entry = Entry::stated(&QUARANTINE.release_quarantined, &request);
-        let search = self.quarantine(request.filter.clone())?;
+        let mut search = self.quarantine(request.filter.clone())?;
         self.pass(entry, search.change(QuarantineStep::Release, &request))
             .await
     }
@@ -76,7 +76,7 @@ impl Session {
         request: ChangeQuarantineRequest,
     ) -> Result<QuarantineChanges, Status> {
         let entry = Entry::stated(&QUARANTINE.delete_quarantined, &request);
-        let search = self.quarantine(request.filter.clone())?;
+        let mut search = self.quarantine(request.filter.clone())?;
         self.pass(entry, search.change(QuarantineStep::Delete, &request))
             .await
     }

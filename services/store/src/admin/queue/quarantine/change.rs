@@ -25,10 +25,11 @@ use crate::admin::service::DirectoryAdmin;
 impl Search<'_> {
     /// Takes a step for the named messages, or for a page of those that match.
     pub(in crate::admin) async fn change(
-        &self,
+        &mut self,
         step: QuarantineStep,
         request: &ChangeQuarantineRequest,
     ) -> Result<QuarantineChanges, Status> {
+        self.shows_headlines = false;
         let (found, next) = self.selected(request).await?;
         let mut changes = QuarantineChanges {
             next,

@@ -14,7 +14,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_identity::administrators::Scope;
 use postino_store_request::{convert, names};
-use postino_types::QueueId;
+use postino_types::{EmailAddress, QueueId};
 use prost::Message as _;
 use tonic::{Code, Status};
 
@@ -35,6 +35,10 @@ pub(in crate::admin) struct Search<'a> {
     pub(super) scope: Scope,
     /// Its texts are in lower case.
     pub(super) filter: QuarantineFilter,
+    /// `filter.recipient`, folded.
+    recipient: Option<String>,
+    /// Whether the caller needs the From field and the subject of each message.
+    pub(super) shows_headlines: bool,
 }
 
 /// A message, and its recipients that match.
@@ -91,7 +95,9 @@ impl<'a> Search<'a> {
         Ok(Self {
             admin,
             scope,
+            recipient: folded(&filter.recipient),
             filter,
+            shows_headlines: true,
         })
     }
 
@@ -203,7 +209,7 @@ impl<'a> Search<'a> {
             };
             let address = self.address(to);
             let (present, domain) = self.present_names(&state, &envelope, to).await?;
-            if matches(filter, &state, [address, &to.original, &present], &domain)
+            if self.matches(&state, [address, &to.original, &present], &domain)
                 && self.may_see(&domain, &envelope, to).await?
             {
                 indexes.push(one.recipient);
@@ -219,7 +225,9 @@ impl<'a> Search<'a> {
         if indexes.is_empty() {
             return Ok(None);
         }
+        let is_filtered = !filter.sender.is_empty() || !filter.subject.is_empty();
         let (from, subject) = match letter.email {
+            _ if !self.shows_headlines && !is_filtered => Default::default(),
             Some(email) => preview::headline(&Headline::of_envelope(&email.envelope)),
             None => match super::content(self.admin, &letter.queue_id, HEADER).await {
                 Ok(start) => preview::headline_of(&start),
@@ -322,22 +330,19 @@ impl<'a> Search<'a> {
         let found = self.admin.everywhere.cached_principals(&ids).await?;
         Ok(found.iter().all(Option::is_some))
     }
+
+    fn matches(&self, state: &QuarantineState, addresses: [&str; 3], domain: &str) -> bool {
+        let filter = &self.filter;
+        let is_named = |address: &&str| folded(address) == self.recipient;
+        (filter.recipient.is_empty() || addresses.iter().any(is_named))
+            && (filter.domain.is_empty()
+                || filter.domain == state.domain
+                || filter.domain == domain)
+            && (filter.rule.is_empty() || filter.rule == state.rule || filter.rule == state.cause())
+            && (filter.removal == 0 || filter.removal == state.removal)
+    }
 }
 
-fn matches(
-    filter: &QuarantineFilter,
-    state: &QuarantineState,
-    addresses: [&str; 3],
-    domain: &str,
-) -> bool {
-    let folded = |text: &str| {
-        text.parse::<postino_types::EmailAddress>()
-            .map(|it| it.folded())
-            .ok()
-    };
-    let is_named = |address: &&str| folded(address) == folded(&filter.recipient);
-    (filter.recipient.is_empty() || addresses.iter().any(is_named))
-        && (filter.domain.is_empty() || filter.domain == state.domain || filter.domain == domain)
-        && (filter.rule.is_empty() || filter.rule == state.rule || filter.rule == state.cause())
-        && (filter.removal == 0 || filter.removal == state.removal)
+fn folded(address: &str) -> Option<String> {
+    address.parse().ok().map(|it: EmailAddress| it.folded())
 }

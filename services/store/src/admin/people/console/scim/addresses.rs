@@ -8,8 +8,8 @@ use postino_store_request::principals;
 use postino_store_state::model::{Rows, directory, external};
 use tonic::Status;
 
-use super::domain_of;
 use crate::admin::console::Session;
+use crate::admin::console::view::domain_of;
 use crate::admin::people::scim_addresses::{self, current, is_same};
 
 /// The user other than `own` who has this alias from SCIM.

@@ -9,9 +9,9 @@ use postino_store_db::{DbError, Space};
 use postino_store_state::model::{Rows, account_status, external};
 use tonic::Status;
 
-use super::domain_of;
 use super::write::missing;
 use crate::admin::console::Session;
+use crate::admin::console::view::domain_of;
 use crate::admin::retention::removed_accounts::command;
 
 /// Whether an external id is only a name, which a successor may have too. Entra ID's default is the mail nickname.

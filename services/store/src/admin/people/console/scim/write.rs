@@ -23,8 +23,9 @@ use postino_types::Secret;
 use tokio::sync::{Mutex, MutexGuard};
 use tonic::{Code, Status};
 
-use super::{domain_of, failed, scope_of};
+use super::{failed, scope_of};
 use crate::admin::audit::{Arguments as _, How};
+use crate::admin::console::view::domain_of;
 use crate::admin::console::{Session, local};
 use crate::admin::gate::Entry;
 
