@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use postino_proto::store::v1::EndHoldCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_store_admin_people::domain_usage;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::Family;
@@ -100,7 +101,7 @@ async fn change(context: &Jobs, group: &Group) {
         tokio::join!(
             complete(context),
             postino_store_directory::index_aliases(&context.shards, group),
-            crate::domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
+            domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
             expire_history(&context.shards, &context.config, group),
             context.accounts.conduct_moves()
         );

@@ -10,9 +10,7 @@
 //! goes back, and `notify` tells the watchers. Reads pass a barrier and look at a snapshot. [`backup`]
 //! takes all shards out as files, and in again.
 
-mod admin;
 mod census;
-mod domain_usage;
 mod encryption;
 mod exported;
 mod extract;
@@ -29,9 +27,9 @@ mod store;
 mod tests;
 mod upkeep;
 
-pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
 pub use postino_seal::{EncryptionConfig, Keyring};
+pub use postino_store_admin_console::AdminConsole;
 pub use postino_store_archive::ArchiveConfig;
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{

@@ -14,12 +14,11 @@ use postino_proto::cluster::v1::RepairReplicaRequest;
 use postino_proto::cluster::v1::placement_server::Placement as _;
 use postino_proto::store::v1::checksums_server::Checksums as _;
 use postino_proto::store::v1::{CompareRequest, CompareResponse, ReplicaChecksum};
+use postino_store_admin_nodes::checksums::Comparer;
 use postino_store_placement as placement;
 use postino_types::ShardId;
 use tokio::time::sleep;
 use tonic::{Request, Status};
-
-use crate::admin::nodes::checksums::Comparer;
 
 /// The pause before it is looked whose turn it is. Who has just come to lead has other things to do.
 const LOOK: Duration = Duration::from_secs(600);

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use postino_config::AuthConfig;
+use postino_store_admin::{AdminParts, AdminServices};
+use postino_store_admin_nodes::checksums::Comparer;
 use postino_store_archive::{Archiver, Opened};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -25,8 +27,6 @@ use postino_store_state::notify::Notifier;
 use tokio::sync::Notify;
 use tonic::service::Routes;
 
-use crate::admin::nodes::checksums::Comparer;
-use crate::admin::{AdminParts, AdminServices};
 use crate::lead::Jobs;
 use crate::scrub::Scrubber;
 

@@ -19,6 +19,7 @@ use postino_proto::console::v1::scim_server::ScimServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
+use postino_store_admin_console::AdminConsole;
 use postino_store_archive::Opened;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -42,7 +43,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::admin::console::AdminConsole;
 use crate::encryption::{self, Converter};
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
 use crate::service::Services;
@@ -252,7 +252,7 @@ impl Store {
         let services = Services::new(config, shards, notifier, checksummer, archive);
         tokio::spawn(services.jobs.archiver.clone().run(stop.clone()));
         services.search.start_sweeping();
-        let expiring = services.admin.clone().expire();
+        let expiring = services.admin.retention.clone().expire();
         tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
         let syncing = services.admin.clone().sync_directories();
         tokio::spawn(stop.clone().run_until_cancelled_owned(syncing));

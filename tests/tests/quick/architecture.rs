@@ -40,7 +40,7 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 16] = [
+const STORE: [&str; 26] = [
     "postino-store-db",
     "postino-store-raft",
     "postino-store-state",
@@ -56,6 +56,16 @@ const STORE: [&str; 16] = [
     "postino-store-spool",
     "postino-store-mailbox",
     "postino-store-collections",
+    "postino-store-admin-base",
+    "postino-store-admin-external",
+    "postino-store-admin-mail",
+    "postino-store-admin-nodes",
+    "postino-store-admin-queue",
+    "postino-store-admin-retention",
+    "postino-store-admin-sharing",
+    "postino-store-admin-people",
+    "postino-store-admin",
+    "postino-store-admin-console",
     "postino-store",
 ];
 /// The crates of the web service, bottom first.

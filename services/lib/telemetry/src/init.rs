@@ -200,13 +200,21 @@ pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError
     Ok(Guard { exporters })
 }
 
+/// Translates the log targets that the manual of an earlier release names.
+fn with_present_targets(filter: &str) -> String {
+    filter
+        .replace("postino_store::admin::", "postino_store_admin_")
+        .replace("postino_store::admin", "postino_store_admin")
+}
+
 type BoxedLayer<S> = Box<dyn Layer<S> + Send + Sync>;
 
 fn logs<S>(config: &TelemetryConfig) -> Result<BoxedLayer<S>, InitError>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {
-    let filter = EnvFilter::try_new(&config.log)?.add_directive(AUDIT.parse()?);
+    let filter =
+        EnvFilter::try_new(with_present_targets(&config.log))?.add_directive(AUDIT.parse()?);
     let logged = filter_fn(|metadata| !metadata.is_span() || !UNLOGGED.contains(&metadata.name()));
     let filter = FilterExt::<S>::and(filter, logged.with_max_level_hint(Level::TRACE));
     let is_written =
@@ -223,4 +231,26 @@ where
             .with_filter(filter)
             .boxed(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_former_admin_targets_select_the_admin_crates() {
+        for (filter, present) in [
+            (
+                "info,postino_store::admin=debug",
+                "info,postino_store_admin=debug",
+            ),
+            (
+                "postino_store::admin::mail::dkim=off",
+                "postino_store_admin_mail::dkim=off",
+            ),
+            ("postino_store=debug", "postino_store=debug"),
+        ] {
+            assert_eq!(with_present_targets(filter), present);
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! Tests of the lower crates that need a whole store.
 
+mod admin;
 mod backup;
 mod body;
 mod checksum;

@@ -1,0 +1,327 @@
+//! The part of the mail traffic that an administrator may see.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+
+use postino_proto::console::v1::DomainView;
+use postino_proto::store::v1::{Letter, RecipientStatus, TrackingEvent, TrackingKind};
+use postino_types::Domain;
+
+/// Everything, or the mail of some domains. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub struct View(Option<Arc<Domains>>);
+
+#[derive(Debug)]
+struct Domains {
+    own: BTreeSet<String>,
+    hosted: HashSet<String>,
+}
+
+/// Whose an address is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    Own,
+    /// In a hosted domain outside the view.
+    Other,
+    /// Not hosted, or no address at all.
+    Remote,
+}
+
+/// A queued message without the recipients that are outside the view.
+pub struct Queued {
+    pub letter: Letter,
+    /// Whether some of those are pending.
+    pub is_shared: bool,
+}
+
+impl View {
+    /// The view of the `own` domains. Both lists are folded.
+    pub fn of(own: Vec<String>, hosted: HashSet<String>) -> Self {
+        let own = own.into_iter().collect();
+        Self(Some(Arc::new(Domains { own, hosted })))
+    }
+
+    /// The same view, in which `domain` belongs to somebody else.
+    pub fn without(&self, domain: &str) -> Self {
+        let Some(domains) = &self.0 else {
+            return Self::default();
+        };
+        let (mut own, mut hosted) = (domains.own.clone(), domains.hosted.clone());
+        hosted.extend(own.take(domain));
+        Self(Some(Arc::new(Domains { own, hosted })))
+    }
+
+    /// The view for another node; `None` if it shows everything.
+    pub fn to_message(&self) -> Option<DomainView> {
+        self.0.as_ref().map(|domains| DomainView {
+            own: domains.own.iter().cloned().collect(),
+            hosted: domains.hosted.iter().cloned().collect(),
+        })
+    }
+
+    /// The inverse of [`Self::to_message`].
+    pub fn from_message(view: Option<DomainView>) -> Self {
+        let of = |view: DomainView| Self::of(view.own, view.hosted.into_iter().collect());
+        view.map(of).unwrap_or_default()
+    }
+
+    /// The domains; `None` if it shows everything.
+    pub fn domains(&self) -> Option<&BTreeSet<String>> {
+        self.0.as_ref().map(|domains| &domains.own)
+    }
+
+    /// The domain of a view that has exactly one; otherwise empty.
+    pub fn only_domain(&self) -> String {
+        let one = self.domains().filter(|domains| domains.len() == 1);
+        one.and_then(BTreeSet::first).cloned().unwrap_or_default()
+    }
+
+    pub fn side(&self, address: &str) -> Side {
+        self.side_of_domain(domain_of(address))
+    }
+
+    /// The text without those of `addresses` that are in a hosted domain outside the view.
+    pub fn redact(&self, text: &str, mut addresses: Vec<&str>) -> String {
+        addresses.retain(|address| self.side(address) == Side::Other);
+        // One address may be a part of another.
+        addresses.sort_by_key(|address| Reverse(address.len()));
+        let hide = |text: String, address| text.replace(address, "an address in another domain");
+        addresses.into_iter().fold(text.to_owned(), hide)
+    }
+
+    pub fn side_of_domain(&self, domain: &str) -> Side {
+        let Some(domains) = &self.0 else {
+            return Side::Own;
+        };
+        let is_folded = domain.is_ascii() && !domain.bytes().any(|it| it.is_ascii_uppercase());
+        let domain = match is_folded {
+            true => Cow::Borrowed(domain),
+            false => match domain.parse::<Domain>() {
+                Ok(domain) => Cow::Owned(domain.to_string()),
+                Err(_) => return Side::Remote,
+            },
+        };
+        match domain.as_ref() {
+            name if domains.own.contains(name) => Side::Own,
+            name if domains.hosted.contains(name) => Side::Other,
+            _ => Side::Remote,
+        }
+    }
+
+    /// The sender's side. Anyone can claim a sender, so another domain's user outweighs it.
+    fn sender(&self, sender: &str, user: &str) -> Side {
+        match (self.side(user), self.side(sender)) {
+            (Side::Other, _) => Side::Other,
+            (Side::Own, _) => Side::Own,
+            (Side::Remote, side) => side,
+        }
+    }
+
+    /// Whether a recipient is shown. `original` is the address in RCPT; empty if it is the same.
+    fn shows(&self, sender: Side, address: &str, original: &str) -> bool {
+        match (self.side(address), self.side(original)) {
+            (Side::Own, _) | (Side::Remote, Side::Own) => true,
+            // Where another domain forwards its mail is that domain's business.
+            (Side::Other, _) | (Side::Remote, Side::Other) => false,
+            (Side::Remote, Side::Remote) => sender == Side::Own,
+        }
+    }
+
+    /// The visible part of an event.
+    pub fn event(&self, mut event: TrackingEvent) -> Option<TrackingEvent> {
+        if self.0.is_none() {
+            return Some(event);
+        }
+        // It does not name the alias that led to a recipient. The deferral has the same reason.
+        if event.kind() == TrackingKind::TlsFailed && !event.queue_id.is_empty() {
+            return None;
+        }
+        // The From field decides nothing: with it, any sender could show a message to any domain.
+        let claimed = event.sender.as_deref().unwrap_or_default();
+        let sender = self.sender(claimed, &event.user);
+        let original = &event.original_recipient;
+        let had_recipients = !event.recipients.is_empty();
+        event
+            .recipients
+            .retain(|address| self.shows(sender, address, original));
+        if event.recipients.is_empty() && (had_recipients || sender != Side::Own) {
+            return None;
+        }
+        if self.side(original) == Side::Other {
+            event.original_recipient.clear();
+        }
+        if sender == Side::Other {
+            event.user.clear();
+            event.client.clear();
+            event.helo.clear();
+        }
+        // Global rules have no domain, so they are hidden too.
+        event
+            .rules
+            .retain(|rule| self.side_of_domain(&rule.domain) == Side::Own);
+        // The trace has all recipients.
+        event.trace_id.clear();
+        Some(event)
+    }
+
+    /// A queued message with the states of its visible recipients only.
+    pub fn queued(&self, mut letter: Letter) -> Queued {
+        let mut is_shared = false;
+        if let (Some(_), Some(envelope)) = (&self.0, &mut letter.envelope) {
+            let origin = envelope.origin.as_ref();
+            let user = origin.map_or("", |origin| origin.authenticated_address.as_str());
+            let sender = self.sender(&envelope.reverse_path, user);
+            if sender == Side::Other {
+                // A filter must not find the message by its user.
+                envelope.origin = None;
+            }
+            letter.recipients.retain(|state| {
+                let to = envelope.recipient(state.recipient);
+                // An archive may be that of a global rule, or of another domain's.
+                let to = to.filter(|to| !envelope.is_journal(to));
+                let is_shown = to.is_some_and(|to| self.shows(sender, &to.address, &to.original));
+                is_shared |= !is_shown && state.status() == RecipientStatus::Pending;
+                is_shown
+            });
+        }
+        Queued { letter, is_shared }
+    }
+}
+
+/// The text after the last `@`; empty if there is none.
+pub fn domain_of(address: &str) -> &str {
+    address.rsplit_once('@').map_or("", |(_, domain)| domain)
+}
+
+/// Removes the targets in hosted domains outside the view, and returns their number.
+pub fn hide(view: &View, targets: &mut Vec<String>) -> u32 {
+    let all = targets.len();
+    // A Sieve script may write `Name <address>`.
+    targets.retain(|target| {
+        let mut words = target.split(['<', '>', '(', ')', ' ']);
+        !words.any(|word| view.side(word) == Side::Other)
+    });
+    u32::try_from(all - targets.len()).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::{Envelope, Recipient};
+    use postino_proto::store::v1::RecipientState;
+
+    use super::*;
+
+    fn view() -> View {
+        let hosted = ["own.test", "other.test"].map(String::from);
+        View::of(vec!["own.test".into()], hosted.into())
+    }
+
+    #[test]
+    fn a_text_loses_only_the_addresses_of_other_hosted_domains() {
+        let addresses = vec![
+            "a@other.test",
+            "anna@other.test",
+            "b@own.test",
+            "y@far.test",
+        ];
+        assert_eq!(
+            view().redact(&addresses.join(", "), addresses),
+            "an address in another domain, an address in another domain, b@own.test, y@far.test"
+        );
+    }
+
+    #[test]
+    fn events_and_the_queue_show_the_same_recipients() {
+        // Sender, recipient, the address in RCPT, and whether the recipient is shown.
+        let table = [
+            ("x@far.test", "a@own.test", "", true),
+            ("x@far.test", "a@OWN.test", "", true),
+            ("x@far.test", "a@sub.own.test", "", false),
+            ("x@far.test", "b@other.test", "", false),
+            ("x@far.test", "y@far.test", "a@own.test", true),
+            ("x@far.test", "b@other.test", "a@own.test", false),
+            ("a@own.test", "y@far.test", "", true),
+            ("a@own.test", "b@Other.test", "", false),
+            ("a@own.test", "y@far.test", "b@other.test", false),
+            ("b@other.test", "y@far.test", "", false),
+            ("b@other.test", "a@own.test", "list@other.test", true),
+            ("", "y@far.test", "", false),
+        ];
+        for (sender, to, original, is_shown) in table {
+            let event = TrackingEvent {
+                sender: Some(sender.into()),
+                recipients: vec![to.into()],
+                original_recipient: original.into(),
+                ..TrackingEvent::default()
+            };
+            let case = format!("{sender} {to} {original}");
+            assert_eq!(View::default().event(event.clone()), Some(event.clone()));
+            assert_eq!(view().event(event).is_some(), is_shown, "{case}");
+            let queued = view().queued(Letter {
+                envelope: Some(Envelope {
+                    reverse_path: sender.into(),
+                    recipients: vec![Recipient {
+                        address: to.into(),
+                        original: original.into(),
+                        ..Recipient::default()
+                    }],
+                    ..Envelope::default()
+                }),
+                recipients: vec![RecipientState {
+                    status: RecipientStatus::Pending.into(),
+                    ..RecipientState::default()
+                }],
+                ..Letter::default()
+            });
+            assert_eq!(queued.letter.recipients.is_empty(), !is_shown, "{case}");
+            assert_eq!(queued.is_shared, !is_shown, "{case}");
+        }
+    }
+
+    #[test]
+    fn mail_from_another_domain_hides_its_user_and_its_other_recipients() {
+        let rule = |domain: &str| postino_proto::mail::v1::RuleMatch {
+            domain: domain.into(),
+            ..Default::default()
+        };
+        let event = TrackingEvent {
+            sender: Some("info@other.test".into()),
+            user: "b@other.test".into(),
+            client: "192.0.2.1".into(),
+            helo: "laptop".into(),
+            trace_id: "1".into(),
+            rules: ["", "other.test", "own.test"].map(rule).into(),
+            original_recipient: "list@other.test".into(),
+            recipients: ["c@other.test", "a@own.test", "y@far.test"]
+                .map(String::from)
+                .into(),
+            ..TrackingEvent::default()
+        };
+        let expected = TrackingEvent {
+            sender: Some("info@other.test".into()),
+            recipients: vec!["a@own.test".into()],
+            rules: vec![rule("own.test")],
+            ..TrackingEvent::default()
+        };
+        assert_eq!(view().event(event), Some(expected));
+    }
+
+    #[test]
+    fn a_refusal_without_recipients_belongs_to_its_user_or_sender() {
+        for (sender, user, is_shown) in [
+            (None, "", false),
+            (Some("a@own.test"), "", true),
+            (Some("x@far.test"), "a@own.test", true),
+            (Some("a@own.test"), "b@other.test", false),
+        ] {
+            let event = TrackingEvent {
+                sender: sender.map(String::from),
+                user: user.into(),
+                ..TrackingEvent::default()
+            };
+            assert_eq!(view().event(event).is_some(), is_shown, "{sender:?} {user}");
+        }
+    }
+}

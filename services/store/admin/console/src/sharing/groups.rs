@@ -1,0 +1,107 @@
+//! Groups and their members.
+
+use postino_proto::admin::v1::groups_server::Groups;
+use postino_proto::admin::v1::{
+    GetGroupRequest, GetGroupResponse, GroupSummary, ListGroupsRequest, ListedMember,
+};
+use postino_proto::console::v1::{GroupPage, ListMembersRequest, Listing, Name};
+use postino_store_admin_base::console::view::{Side, View, hide};
+use postino_store_admin_base::console::{SEARCHED_PAGES, cut_by_id, id_cursor, local, page_size};
+use tonic::Status;
+
+use crate::Session;
+
+fn visible(view: &View, mut group: GroupSummary) -> GroupSummary {
+    hide(view, &mut group.senders);
+    group
+}
+
+impl Session {
+    pub(crate) async fn list_groups(&self, listing: Listing) -> Result<GroupPage, Status> {
+        let (listed, view) = (self.view(&listing.domain).await?, self.view("").await?);
+        let (text, limit) = (listing.text.to_lowercase(), page_size(listing.limit));
+        let has_text = |value: &str| value.to_lowercase().contains(&text);
+        let is_shown = |it: &GroupSummary| {
+            listed.side(&it.address) == Side::Own && (has_text(&it.address) || has_text(&it.name))
+        };
+        let (mut after, mut groups) = (id_cursor(&listing.after)?, Vec::new());
+        for _ in 0..SEARCHED_PAGES {
+            let request = ListGroupsRequest {
+                domain: listed.only_domain(),
+                after,
+                member: String::new(),
+            };
+            let page = Groups::list_groups(&self.context.sharing, local(request));
+            let page = page.await?.into_inner();
+            let shown = page.groups.into_iter().filter(is_shown);
+            groups.extend(shown.map(|group| visible(&view, group)));
+            after = page.next;
+            if after == 0 || groups.len() > limit {
+                break;
+            }
+        }
+        let next = cut_by_id(&mut groups, limit, after, |it| it.id);
+        Ok(GroupPage { groups, next })
+    }
+
+    async fn read_group(&self, request: GetGroupRequest) -> Result<GetGroupResponse, Status> {
+        let page = Groups::get_group(&self.context.sharing, local(request)).await?;
+        Ok(page.into_inner())
+    }
+
+    pub(crate) async fn get_group(&self, request: Name) -> Result<GroupSummary, Status> {
+        self.check_owner(&request.name).await?;
+        let request = GetGroupRequest {
+            address: request.name,
+            limit: 1,
+            ..GetGroupRequest::default()
+        };
+        let group = self.read_group(request).await?.group.unwrap_or_default();
+        Ok(visible(&self.view("").await?, group))
+    }
+
+    pub(crate) async fn list_members(
+        &self,
+        request: ListMembersRequest,
+    ) -> Result<GetGroupResponse, Status> {
+        self.check_owner(&request.address).await?;
+        let view = self.view("").await?;
+        let (text, limit) = (request.text.to_lowercase(), page_size(request.limit));
+        let has_text = |value: &str| value.to_lowercase().contains(&text);
+        let is_shown = |it: &ListedMember| {
+            view.side(&it.address) != Side::Other && (has_text(&it.address) || has_text(&it.name))
+        };
+        let mut read = GetGroupRequest {
+            address: request.address,
+            after: request.after,
+            limit: 0,
+        };
+        let mut members = Vec::new();
+        for _ in 0..SEARCHED_PAGES {
+            let mut page = self.read_group(read.clone()).await?;
+            let surplus = (0..)
+                .zip(&page.members)
+                .filter(|(_, it)| is_shown(it))
+                .nth(limit - members.len())
+                .map(|(index, _)| index);
+            if let Some(limit) = surplus {
+                // Only the end of a page has a cursor.
+                let shorter = GetGroupRequest {
+                    limit,
+                    ..read.clone()
+                };
+                page = self.read_group(shorter).await?;
+            }
+            members.extend(page.members.into_iter().filter(is_shown));
+            read.after = page.next;
+            if read.after.is_empty() || members.len() >= limit {
+                break;
+            }
+        }
+        Ok(GetGroupResponse {
+            group: None,
+            members,
+            next: read.after,
+        })
+    }
+}

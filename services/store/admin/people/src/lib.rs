@@ -1,0 +1,35 @@
+//! Accounts, aliases and forwarding; securing and offboarding an account.
+
+#![doc(hidden)]
+
+pub mod aliases;
+mod bulk;
+mod disabling;
+pub mod domain_usage;
+mod forwards;
+mod help_desk;
+mod names;
+mod offboarding;
+mod outside;
+mod rooms;
+mod securing;
+mod split;
+mod usage;
+
+use postino_store_admin_base::directory::DirectoryAdmin;
+use postino_store_admin_sharing::SharingAdmin;
+
+/// The handlers for accounts and aliases.
+#[derive(Clone)]
+pub struct PeopleAdmin {
+    pub directory: DirectoryAdmin,
+    pub sharing: SharingAdmin,
+}
+
+impl std::ops::Deref for PeopleAdmin {
+    type Target = DirectoryAdmin;
+
+    fn deref(&self) -> &DirectoryAdmin {
+        &self.directory
+    }
+}

@@ -1,0 +1,10 @@
+//! The queue, and the history of its messages.
+
+#![doc(hidden)]
+
+pub mod quarantine;
+pub mod queue_control;
+pub mod queue_survey;
+pub mod removal;
+pub mod trace;
+pub mod tracking;

@@ -1,0 +1,281 @@
+//! A search for the console: in pages, newest first, and within a view. Conditions are tested on the
+//! visible part of an event, so that a match reveals nothing that is hidden.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use postino_proto::admin::v1::Timeline;
+use postino_proto::console::v1::{FoundEvents, SearchMessagesRequest, TimelinePage};
+use postino_proto::store::v1::TrackingEvent;
+use postino_store_admin_base::console::View;
+use postino_store_db::{DbError, Space};
+use postino_store_spool::tracking::search::{self, RESPONSE_BYTES, visit};
+use postino_store_spool::tracking::{cursor, events_of, terms};
+use postino_store_state::model::tracking::{self, BatchEntry, Class};
+use postino_store_state::model::{Flow, Rows};
+use prost::Message as _;
+use tonic::Status;
+
+/// Events that one page of a search for parts of addresses reads.
+pub const SCANNED: u64 = 100_000;
+
+/// The order of results: an event's time, then its queue id.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position(u64, String);
+
+impl Position {
+    /// Reads `TimelinePage::next`. The empty text is the start.
+    pub fn parse(text: &str) -> Option<Self> {
+        if text.is_empty() {
+            return Some(Self(u64::MAX, String::new()));
+        }
+        let (at_ms, id) = text.split_once('-')?;
+        Some(Self(at_ms.parse().ok()?, id.to_owned()))
+    }
+
+    fn of(event: &TrackingEvent) -> Self {
+        let id = match event.queue_id.as_str() {
+            // Tells refusals of one millisecond apart. The whole cursor would count all domains' events.
+            "" => format!("{:02x}", cursor::low_part(event.cursor)),
+            id => id.to_owned(),
+        };
+        Self(event.at_ms, id)
+    }
+}
+
+/// One search.
+pub(super) struct Browse {
+    view: View,
+    terms: Vec<u64>,
+    parts: Option<Parts>,
+    /// With `parts`, the events that one page reads of a shard.
+    budget: u64,
+    /// A batch has visible mail only if it has one of these. `None`: everything is visible.
+    domain_terms: Option<Vec<u64>>,
+    since_ms: u64,
+    until_ms: u64,
+    before: Position,
+    limit: usize,
+}
+
+/// Text that the sender and a recipient must contain, in lower case.
+struct Parts {
+    from: String,
+    to: String,
+}
+
+impl Parts {
+    fn matches(&self, event: &TrackingEvent) -> bool {
+        let has = |address: &String, part: &str| address.to_lowercase().contains(part);
+        let mut recipients = event.recipients.iter().chain([&event.original_recipient]);
+        let has_sender = match self.from.as_str() {
+            "" => true,
+            "<>" => event.sender.as_deref() == Some(""),
+            part => event
+                .sender
+                .iter()
+                .chain([&event.header_from])
+                .any(|it| has(it, part)),
+        };
+        has_sender && recipients.any(|to| has(to, &self.to))
+    }
+}
+
+/// The time back to which the newest batches have `budget` events; 0 if all have no more. A batch is
+/// given as the time of its latest event and its number of events.
+fn horizon(mut batches: Vec<(u64, u32)>, budget: u64) -> u64 {
+    batches.sort_unstable();
+    let mut events = 0;
+    let last = batches.into_iter().rev().find(|(_, count)| {
+        events += u64::from(*count);
+        events > budget
+    });
+    last.map_or(0, |(latest_ms, _)| latest_ms)
+}
+
+/// The latest matching events, one for each message.
+#[derive(Default)]
+struct Hits {
+    events: BTreeMap<Position, TrackingEvent>,
+    /// The time of each message's event.
+    times: HashMap<String, u64>,
+}
+
+impl Browse {
+    /// With `request.partial`, `from` and `to` are parts of addresses, and a shard reads `budget` events.
+    pub(super) fn new(
+        view: View,
+        request: SearchMessagesRequest,
+        budget: u64,
+    ) -> Result<Self, Status> {
+        let before = Position::parse(&request.after);
+        let before = before.ok_or_else(|| Status::invalid_argument("the cursor is not valid"))?;
+        let mut search = request.search.unwrap_or_default();
+        let parts = request.partial.then(|| {
+            let [from, to] = [&mut search.from, &mut search.to].map(std::mem::take);
+            let [from, to] = [from, to].map(|part| part.trim().to_lowercase());
+            Parts { from, to }
+        });
+        let of_domains =
+            |own: &BTreeSet<String>| own.iter().flat_map(|it| terms::of_domain(it)).collect();
+        Ok(Self {
+            domain_terms: view.domains().map(of_domains),
+            view,
+            terms: terms::of_search(&search),
+            parts,
+            budget,
+            since_ms: search.since_ms,
+            until_ms: match search.until_ms {
+                0 => u64::MAX,
+                until_ms => until_ms,
+            },
+            before,
+            limit: search::limit(&search),
+        })
+    }
+
+    /// The time before which this page reads nothing; 0 if it has no such limit.
+    fn horizon(&self, rows: &impl Rows, space: Space) -> Result<u64, DbError> {
+        if self.parts.is_none() {
+            return Ok(0);
+        }
+        let (head, mut batches) = (tracking::head(rows, space)?, Vec::new());
+        for class in Class::ALL {
+            let segments = tracking::segments(space, class, head.extent(class));
+            visit(rows, &segments, |entry| {
+                if self.may_match(entry, class) {
+                    batches.push((entry.latest_ms, entry.count));
+                }
+                Ok(Flow::Continue(()))
+            })?;
+        }
+        // The next page must start earlier than this one.
+        Ok(horizon(batches, self.budget).min(self.before.0.saturating_sub(1)))
+    }
+
+    /// The hits of one shard.
+    pub(super) fn find(&self, rows: &impl Rows, space: Space) -> Result<FoundEvents, DbError> {
+        let head = tracking::head(rows, space)?;
+        let segments = |class| tracking::segments(space, class, head.extent(class));
+        let (mut hits, horizon_ms) = (Hits::default(), self.horizon(rows, space)?);
+        for class in Class::ALL {
+            visit(rows, &segments(class).reverse(), |entry| {
+                if entry.latest_ms >= horizon_ms
+                    && self.may_match(entry, class)
+                    && !hits.is_past(entry.latest_ms, self.limit)
+                {
+                    let events = events_of(rows, space, class, entry)?.into_iter();
+                    for event in events.filter_map(|event| self.view.event(event)) {
+                        if event.at_ms >= horizon_ms
+                            && self.matches(&event)
+                            && Position::of(&event) < self.before
+                        {
+                            hits.add(event, self.limit);
+                        }
+                    }
+                }
+                Ok(Flow::Continue(()))
+            })?;
+        }
+        let events = search::shortened(hits.events.into_values().rev().collect());
+        Ok(FoundEvents { events, horizon_ms })
+    }
+
+    /// The hits of all shards, back to the time that every one of them has searched.
+    pub(super) fn combine(&self, parts: Vec<FoundEvents>) -> FoundEvents {
+        let horizon_ms = parts.iter().map(|part| part.horizon_ms).max().unwrap_or(0);
+        let mut hits = Hits::default();
+        for event in parts.into_iter().flat_map(|part| part.events) {
+            if event.at_ms >= horizon_ms {
+                hits.add(event, self.limit);
+            }
+        }
+        let events = hits.events.into_values().rev().collect();
+        FoundEvents { events, horizon_ms }
+    }
+
+    /// The hits that belong on the page.
+    pub(super) fn shown<'a>(&self, found: &'a FoundEvents) -> &'a [TrackingEvent] {
+        &found.events[..found.events.len().min(self.limit)]
+    }
+
+    /// The page, from the timelines of the first hits.
+    pub(super) fn page(&self, found: &FoundEvents, timelines: Vec<Timeline>) -> TimelinePage {
+        let mut has_more = found.events.len() > timelines.len();
+        let (mut page, mut bytes) = (TimelinePage::default(), 0);
+        for (hit, mut timeline) in found.events.iter().zip(timelines) {
+            // A refusal is its hit, which is within the view already.
+            if !hit.queue_id.is_empty() {
+                let events = timeline.events.into_iter();
+                timeline.events = events.filter_map(|it| self.view.event(it)).collect();
+            }
+            bytes += timeline.encoded_len();
+            if bytes > RESPONSE_BYTES && !page.next.is_empty() {
+                has_more = true;
+                break;
+            }
+            let Position(at_ms, id) = Position::of(hit);
+            page.next = format!("{at_ms}-{id}");
+            let was_listed =
+                |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
+            if !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
+                timeline.events.iter_mut().for_each(|it| it.cursor = 0);
+                page.timelines.push(timeline);
+            }
+        }
+        if !has_more {
+            page.next = match found.horizon_ms {
+                0 => String::new(),
+                horizon_ms => format!("{horizon_ms}-"),
+            };
+        }
+        page
+    }
+
+    fn may_match(&self, entry: &BatchEntry, class: Class) -> bool {
+        let has = |term: &u64| terms::has(&entry.terms, *term);
+        // A refusal may be visible by its user alone, which is not a term.
+        let domains = self.domain_terms.as_ref();
+        let domains = domains.filter(|_| matches!(class, Class::Mail));
+        entry.latest_ms >= self.since_ms
+            && entry.earliest_ms <= self.until_ms.min(self.before.0)
+            && self.terms.iter().all(has)
+            && domains.is_none_or(|terms| terms.iter().any(has))
+    }
+
+    fn matches(&self, event: &TrackingEvent) -> bool {
+        let mut own = Vec::new();
+        if !self.terms.is_empty() {
+            terms::of_event(event, &mut own);
+        }
+        (self.since_ms..=self.until_ms).contains(&event.at_ms)
+            && self.terms.iter().all(|term| own.contains(term))
+            && self.parts.as_ref().is_none_or(|parts| parts.matches(event))
+    }
+}
+
+impl Hits {
+    /// Whether an event of this time is too old to get in.
+    fn is_past(&self, at_ms: u64, limit: usize) -> bool {
+        let oldest = self.events.keys().next();
+        self.events.len() > limit && oldest.is_some_and(|oldest| at_ms < oldest.0)
+    }
+
+    /// Keeps one more than `limit`, which shows that there is another page.
+    fn add(&mut self, event: TrackingEvent, limit: usize) {
+        let position = Position::of(&event);
+        if !event.queue_id.is_empty() {
+            let known = self.times.entry(event.queue_id.clone()).or_default();
+            if *known > event.at_ms {
+                return;
+            }
+            self.events.remove(&Position(*known, position.1.clone()));
+            *known = event.at_ms;
+        }
+        self.events.insert(position, event);
+        if self.events.len() > limit + 1
+            && let Some((_, oldest)) = self.events.pop_first()
+        {
+            self.times.remove(&oldest.queue_id);
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Searches and counts over all shards: `ShardHistory` gives each shard's part, and the node that took
+//! the request combines them.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::ops::Range;
+
+use postino_clock::now_ms;
+use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
+use postino_proto::console::v1::shard_history_client::ShardHistoryClient;
+use postino_proto::console::v1::shard_history_server::ShardHistory;
+use postino_proto::console::v1::{
+    BrowseEventsRequest, CountEventsRequest, FindEventsRequest, Flow, FoundEvents,
+    SearchMessagesRequest, TimelinePage,
+};
+use postino_store_admin_base::console::View;
+use postino_store_cluster::shards::broken;
+use postino_store_spool::lead_or_forward;
+use postino_store_spool::tracking::gather::{SEARCH_TIMEOUT, gather};
+use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
+use postino_types::ShardId;
+use prost::Message as _;
+use tonic::{Request, Response, Status};
+
+use super::browse::Browse;
+use super::{TrackingAdmin, flow};
+
+impl TrackingAdmin {
+    /// The timelines of the latest messages that match.
+    pub(super) async fn search(
+        &self,
+        search: SearchHistoryRequest,
+    ) -> Result<SearchHistoryResponse, Status> {
+        let call = |shard: ShardId| {
+            let (shard, search) = (shard.get(), Some(search.clone()));
+            self.find_events(Request::new(FindEventsRequest { shard, search }))
+        };
+        let found = gather(self.history.parts()?, SEARCH_TIMEOUT, &call).await;
+        let mut unavailable_shards = found.unavailable;
+        let hits = found.answers.into_iter().flat_map(|(_, it)| it.events);
+        let (mut hits, mut seen): (Vec<_>, _) = (hits.collect(), HashSet::new());
+        hits.sort_by_key(|hit| Reverse((hit.at_ms, hit.cursor)));
+        hits.retain(|hit| hit.queue_id.is_empty() || seen.insert(hit.queue_id.clone()));
+        let shown = &hits[..hits.len().min(search::limit(&search))];
+        let timelines = self.history.timelines(shown, &mut unavailable_shards);
+        let (mut timelines, mut bytes) = (timelines.await?, 0);
+        timelines.retain(|timeline| {
+            bytes += timeline.encoded_len();
+            bytes <= RESPONSE_BYTES
+        });
+        let more = timelines.len() < hits.len();
+        timelines.retain(|timeline| !timeline.events.is_empty());
+        timelines.sort_by_key(|timeline| timeline.events.first().map(|it| (it.at_ms, it.cursor)));
+        Ok(SearchHistoryResponse {
+            timelines,
+            more,
+            unavailable_shards,
+        })
+    }
+
+    /// A page of the console's search. A search for parts of addresses reads about `budget` events.
+    #[postino_boxed::boxed]
+    pub async fn browse(
+        &self,
+        view: View,
+        request: SearchMessagesRequest,
+        budget: u64,
+    ) -> Result<TimelinePage, Status> {
+        let shards = self.history.parts()?;
+        // A shard's share must be several batches, or the pages hardly advance.
+        let budget = budget / shards.len().clamp(1, 20) as u64;
+        let call = |shard: ShardId| {
+            self.browse_events(Request::new(BrowseEventsRequest {
+                shard: shard.get(),
+                search: Some(request.clone()),
+                view: view.to_message(),
+                budget,
+            }))
+        };
+        let browse = Browse::new(view.clone(), request.clone(), budget)?;
+        let found = gather(shards, SEARCH_TIMEOUT, &call).await;
+        let mut unavailable_shards = found.unavailable;
+        let found = browse.combine(found.answers.into_iter().map(|(_, it)| it).collect());
+        let hits = browse.shown(&found);
+        let timelines = self
+            .history
+            .timelines(hits, &mut unavailable_shards)
+            .await?;
+        Ok(TimelinePage {
+            unavailable_shards,
+            ..browse.page(&found, timelines)
+        })
+    }
+
+    /// The buckets that start within `period`, in Unix milliseconds.
+    #[postino_boxed::boxed]
+    pub async fn flow(&self, view: &View, period: Range<u64>) -> Result<Flow, Status> {
+        let shards = self.history.parts()?;
+        let pages = flow::PAGES.div_ceil(u32::try_from(shards.len().max(1)).unwrap_or(u32::MAX));
+        let call = |shard: ShardId| {
+            self.count_events(Request::new(CountEventsRequest {
+                shard: shard.get(),
+                view: view.to_message(),
+                since_ms: period.start,
+                until_ms: period.end,
+                pages,
+            }))
+        };
+        let found = gather(shards, SEARCH_TIMEOUT, &call).await;
+        Ok(Flow {
+            unavailable_shards: found.unavailable,
+            ..flow::sum(found.answers.into_iter().map(|(_, flow)| flow))
+        })
+    }
+}
+
+#[tonic::async_trait]
+impl ShardHistory for TrackingAdmin {
+    async fn find_events(
+        &self,
+        request: Request<FindEventsRequest>,
+    ) -> Result<Response<FoundEvents>, Status> {
+        let (group, request) =
+            lead_or_forward!(self.shards, request, ShardHistoryClient.find_events);
+        let wanted = request.search.unwrap_or_default();
+        let hits = self.shards.read(&group, move |snapshot, space| {
+            search::hits(snapshot, space, &wanted).map_err(broken)
+        });
+        let (events, horizon_ms) = (search::shortened(hits.await?), 0);
+        Ok(Response::new(FoundEvents { events, horizon_ms }))
+    }
+
+    async fn browse_events(
+        &self,
+        request: Request<BrowseEventsRequest>,
+    ) -> Result<Response<FoundEvents>, Status> {
+        let (group, request) =
+            lead_or_forward!(self.shards, request, ShardHistoryClient.browse_events);
+        let view = View::from_message(request.view);
+        let browse = Browse::new(view, request.search.unwrap_or_default(), request.budget)?;
+        let found = self.shards.read(&group, move |snapshot, space| {
+            browse.find(snapshot, space).map_err(broken)
+        });
+        found.await.map(Response::new)
+    }
+
+    async fn count_events(
+        &self,
+        request: Request<CountEventsRequest>,
+    ) -> Result<Response<Flow>, Status> {
+        let (group, request) =
+            lead_or_forward!(self.shards, request, ShardHistoryClient.count_events);
+        let flows = self.flows.clone();
+        let flow = self.shards.read(&group, move |snapshot, space| {
+            flows
+                .read(snapshot, space, request, now_ms())
+                .map_err(broken)
+        });
+        flow.await.map(Response::new)
+    }
+}

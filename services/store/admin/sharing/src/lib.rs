@@ -1,0 +1,24 @@
+//! Groups, shares, calendars and address books.
+
+#![doc(hidden)]
+
+mod collections;
+mod groups;
+mod organisations;
+mod shares;
+
+use postino_store_admin_base::directory::DirectoryAdmin;
+
+/// The handlers for groups, shares and organisations.
+#[derive(Clone)]
+pub struct SharingAdmin {
+    pub directory: DirectoryAdmin,
+}
+
+impl std::ops::Deref for SharingAdmin {
+    type Target = DirectoryAdmin;
+
+    fn deref(&self) -> &DirectoryAdmin {
+        &self.directory
+    }
+}

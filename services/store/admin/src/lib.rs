@@ -1,0 +1,228 @@
+//! The services for operators. This crate builds the handlers of all subjects, and serves them behind the gate.
+
+#![doc(hidden)]
+
+mod served;
+mod service;
+
+use std::sync::Arc;
+
+use postino_client::StoreClient;
+use postino_config::AuthConfig;
+use postino_proto::admin::v1::CredentialCost;
+use postino_proto::cluster::v1::balancer_server::BalancerServer;
+use postino_proto::console::v1::shard_history_server::ShardHistoryServer;
+use postino_proto::store::v1::checksums_server::ChecksumsServer;
+use postino_proto::store::v1::domains_server::DomainsServer;
+use postino_proto::store::v1::external_identities_server::ExternalIdentitiesServer;
+use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
+use postino_store_admin_base::admin_queue::QueueAdmin;
+use postino_store_admin_base::audit::AuditLog;
+use postino_store_admin_base::directory::DirectoryAdmin;
+use postino_store_admin_external::ExternalService;
+use postino_store_admin_external::directories::LdapAdmin;
+use postino_store_admin_mail::archive::MailAdmin;
+use postino_store_admin_mail::dkim::DkimAdmin;
+use postino_store_admin_mail::reports::Intake;
+use postino_store_admin_mail::reports::ReportAdmin;
+use postino_store_admin_mail::rules::RuleAdmin;
+use postino_store_admin_mail::spam::SpamAdmin;
+use postino_store_admin_mail::web::WebAdmin;
+use postino_store_admin_nodes::backup::Backups;
+use postino_store_admin_nodes::checksums::Comparer;
+use postino_store_admin_nodes::placement::NodeAdmin;
+use postino_store_admin_nodes::restores::RestoreAdmin;
+use postino_store_admin_nodes::switchover::SwitchoverAdmin;
+use postino_store_admin_people::PeopleAdmin;
+use postino_store_admin_queue::quarantine::QuarantineAdmin;
+use postino_store_admin_queue::queue_control::QueueControlAdmin;
+use postino_store_admin_queue::tracking::TrackingAdmin;
+use postino_store_admin_retention::RetentionAdmin;
+use postino_store_admin_sharing::SharingAdmin;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use postino_store_directory::accounts::Accounts;
+use postino_store_filter::FilterService;
+use postino_store_identity::IdentityService;
+use postino_store_packs::Packs;
+use postino_store_placement::{self as placement, Placement};
+use postino_store_request::add_routes;
+use postino_store_request::router::Router;
+use postino_store_request::work::Work;
+use postino_store_spool::SpoolService;
+
+pub use served::Audited;
+pub use service::GeneralAdmin;
+
+/// The admin services of a node. Each has its own state; the audit log and the console call them.
+#[derive(Clone)]
+pub struct AdminServices {
+    pub shards: Shards,
+    pub audit: AuditLog,
+    pub directory: DirectoryAdmin,
+    pub general: GeneralAdmin,
+    pub people: PeopleAdmin,
+    pub sharing: SharingAdmin,
+    pub retention: RetentionAdmin,
+    pub queue: QueueControlAdmin,
+    pub quarantine: QuarantineAdmin,
+    pub web: WebAdmin,
+    pub mail: MailAdmin,
+    pub switchover: SwitchoverAdmin,
+    pub dkim: DkimAdmin,
+    pub packs: Packs,
+    pub reports: ReportAdmin,
+    pub rules: RuleAdmin,
+    pub tracking: TrackingAdmin,
+    pub restores: RestoreAdmin,
+    pub nodes: NodeAdmin,
+    pub backups: Backups,
+    pub archiver: postino_store_archive::Archiver,
+    pub identity: IdentityService,
+    pub filter: FilterService,
+    pub spam: SpamAdmin,
+    pub ldap: LdapAdmin,
+    /// Held while the console takes an administrator's access away.
+    pub demotions: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The parts of a node that operators act on.
+pub struct AdminParts {
+    pub config: Arc<StoreConfig>,
+    pub shards: Shards,
+    pub everywhere: StoreClient,
+    pub work: Work,
+    pub placement: Arc<Placement>,
+    pub placer: placement::Context,
+    pub comparer: Comparer,
+    pub packs: Packs,
+    pub accounts: Accounts,
+    pub archiver: postino_store_archive::Archiver,
+    pub spool: SpoolService,
+    pub identity: IdentityService,
+    pub filter: FilterService,
+}
+
+impl AdminServices {
+    pub fn new(parts: AdminParts) -> Self {
+        let AdminParts { config, shards, .. } = parts;
+        let audit = AuditLog::new(Arc::clone(&config), shards.clone());
+        let history = parts.spool.history();
+        let switchover = SwitchoverAdmin {
+            shards: shards.clone(),
+            everywhere: parts.everywhere.clone(),
+            archiver: parts.archiver.clone(),
+            leases: parts.spool.leases(),
+        };
+        let queue = QueueAdmin {
+            shards: shards.clone(),
+            spool: parts.spool,
+        };
+        let directory = DirectoryAdmin {
+            config: Arc::clone(&config),
+            shards: shards.clone(),
+            accounts: parts.accounts,
+            identity: parts.identity.clone(),
+            queue: queue.clone(),
+            everywhere: parts.everywhere.clone(),
+        };
+        let external = ExternalService::new(directory.clone(), audit.clone());
+        let sharing = SharingAdmin {
+            directory: directory.clone(),
+        };
+        let people = PeopleAdmin {
+            directory: directory.clone(),
+            sharing: sharing.clone(),
+        };
+        let retention = RetentionAdmin::new(directory.clone());
+        Self {
+            general: GeneralAdmin {
+                people: people.clone(),
+                retention: retention.clone(),
+                credential_cost: CredentialCost::default(),
+            },
+            quarantine: QuarantineAdmin {
+                shards: shards.clone(),
+                everywhere: parts.everywhere.clone(),
+                queue: queue.clone(),
+            },
+            web: WebAdmin {
+                shards: shards.clone(),
+            },
+            directory,
+            people,
+            sharing,
+            retention,
+            switchover,
+            mail: MailAdmin {
+                everywhere: parts.everywhere.clone(),
+                audit: audit.clone(),
+                work: parts.work,
+            },
+            spam: SpamAdmin {
+                shards: shards.clone(),
+                everywhere: parts.everywhere.clone(),
+            },
+            ldap: LdapAdmin::new(shards.clone(), parts.identity.clone(), external),
+            rules: RuleAdmin::new(
+                shards.clone(),
+                parts.identity.clone(),
+                parts.everywhere.clone(),
+            ),
+            demotions: Arc::default(),
+            restores: RestoreAdmin {
+                config: Arc::clone(&config),
+                cluster: shards.cluster().clone(),
+            },
+            dkim: DkimAdmin {
+                shards: shards.clone(),
+            },
+            packs: parts.packs.clone(),
+            reports: ReportAdmin {
+                shards: shards.clone(),
+            },
+            tracking: TrackingAdmin {
+                shards: shards.clone(),
+                everywhere: parts.everywhere,
+                placement: parts.placement,
+                history,
+                flows: Arc::default(),
+            },
+            nodes: NodeAdmin {
+                placer: parts.placer.clone(),
+                comparer: parts.comparer,
+            },
+            backups: Backups::new(config, shards.clone(), parts.placer, parts.packs),
+            archiver: parts.archiver,
+            identity: parts.identity,
+            filter: parts.filter,
+            shards,
+            audit,
+            queue: QueueControlAdmin(queue),
+        }
+    }
+
+    /// Starts the directory syncs that are due, until the future is dropped.
+    pub async fn sync_directories(self) {
+        self.ldap.schedule().await;
+    }
+
+    /// Adds the admin services. `auth` sets the credential cost that they report to clients.
+    pub fn add_routes(&self, router: &mut Router, auth: &AuthConfig) {
+        let scram = auth.scram.then_some(auth.scram_iterations);
+        let mut audited = Audited(self.clone());
+        audited.0.general.credential_cost = CredentialCost {
+            argon2_memory: auth.argon2.memory.get(),
+            argon2_passes: auth.argon2.passes,
+            argon2_lanes: auth.argon2.lanes,
+            scram_iterations: scram.unwrap_or(0),
+        };
+        audited.add_routes(router);
+        add_routes!(router, self.ldap.external => ExternalIdentitiesServer);
+        add_routes!(router, self.nodes.placer => BalancerServer);
+        add_routes!(router, self.general => DomainsServer);
+        add_routes!(router, self.tracking => ShardHistoryServer);
+        add_routes!(router, Intake::new(self.reports.clone()) => ReportIntakeServer);
+        add_routes!(router, self.nodes.comparer => ChecksumsServer);
+    }
+}

@@ -1,0 +1,5 @@
+//! Tests of the admin crates.
+
+mod audit;
+mod reports;
+mod tracking;
