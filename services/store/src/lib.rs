@@ -1,9 +1,9 @@
 //! The replicated store: mailboxes, spool and directory, in Raft groups on RocksDB.
 //!
-//! This crate has the admin services, the background jobs (`lead`) and the wiring (`service`). The
+//! This crate has the background jobs (`lead`) and the wiring (`service`). The
 //! layers below it are crates of their own, bottom first: `postino-store-db`, `-raft`, `-state`,
 //! `-cluster`, `-placement`, `-request`, `-packs` and `-archive`, then the service groups `-search`, `-filter`, `-identity`,
-//! `-directory`, `-spool` and `-mailbox`. They are internal; the public API is what this crate exports.
+//! `-directory`, `-spool`, `-mailbox` and `-admin`. They are internal; the public API is what this crate exports.
 //!
 //! How a call travels: a service checks it and proposes a command to the group of its shard; [`raft`]
 //! has it on disk at a quorum; the state's `apply` changes the rows of the shard in [`db`]; the answer
@@ -18,6 +18,7 @@ mod lead;
 mod metrics;
 mod quota_warning;
 mod reaper;
+mod released;
 mod scrub;
 mod service;
 mod standby;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use postino_bucket::Bucket;
 use postino_config::AuthConfig;
 use postino_store_admin::{AdminParts, AdminServices};
 use postino_store_admin_nodes::checksums::Comparer;
@@ -25,10 +26,12 @@ use postino_store_spool::SpoolService;
 use postino_store_state::checksum::Checksummer;
 use postino_store_state::notify::Notifier;
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
 use crate::lead::Jobs;
 use crate::scrub::Scrubber;
+use crate::{ObjectStorageConfig, QuotaConfig, StartOptions, quota_warning};
 
 /// The service groups and background jobs of a node. Only the `Store` and its metrics see them all.
 #[derive(Clone)]
@@ -42,7 +45,6 @@ pub(crate) struct Services {
     pub(crate) mailbox: MailboxService,
     pub(crate) collections: CollectionService,
     pub(crate) admin: AdminServices,
-    pub(crate) everywhere: postino_client::StoreClient,
     pub(crate) uploads: Uploads,
     pub(crate) work: Work,
     pub(crate) jobs: Jobs,
@@ -55,9 +57,15 @@ impl Services {
         notifier: Arc<Notifier>,
         checksummer: Arc<Checksummer>,
         archive: Opened,
+        options: &StartOptions,
     ) -> Self {
-        let everywhere = shards.client();
+        shards.configure_recovery(options.recovery.clone());
+        shards.configure_reads(&options.reads);
+        let everywhere = shards.client_with(&options.directory);
         let (reaper, placement) = (Arc::<Notify>::default(), Arc::<Placement>::default());
+        if let Some(balancer) = &options.balancer {
+            placement.configure(balancer.clone());
+        }
         let (uploads, work) = (
             Uploads::new(config.clone(), shards.clone()),
             Work::default(),
@@ -83,6 +91,9 @@ impl Services {
         let reader = DirectoryReader::new(shards.clone(), notifier.clone());
         let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone());
         let identity = IdentityService::new(config.clone(), shards.clone(), everywhere.clone());
+        if let Some(routing) = &options.routing {
+            identity.use_routing(routing.clone());
+        }
         let spool = SpoolService::new(
             config.clone(),
             shards.clone(),
@@ -97,6 +108,9 @@ impl Services {
             everywhere.clone(),
             notifier.clone(),
         );
+        if let Some(limits) = options.invitation_limits {
+            scheduler.limit(limits);
+        }
         let collections =
             CollectionService::new(shards.clone(), everywhere.clone(), work.clone(), scheduler);
         let mailbox = MailboxService::new(
@@ -111,7 +125,7 @@ impl Services {
         let admin = AdminServices::new(AdminParts {
             config: config.clone(),
             shards: shards.clone(),
-            everywhere: everywhere.clone(),
+            everywhere,
             work: work.clone(),
             placement: placement.clone(),
             placer: placer.clone(),
@@ -150,10 +164,28 @@ impl Services {
             mailbox,
             collections,
             admin,
-            everywhere,
             uploads,
             work,
         }
+    }
+
+    /// Starts to keep old bodies in `bucket`.
+    pub(crate) fn use_bucket(
+        &self,
+        config: &ObjectStorageConfig,
+        bucket: Bucket,
+        stop: &CancellationToken,
+    ) {
+        self.jobs.shards.cluster().find_packs_in(bucket.clone());
+        let probing = self.jobs.packs.configure(config, bucket);
+        tokio::spawn(stop.clone().run_until_cancelled_owned(probing));
+    }
+
+    /// Starts to warn users who are near their quota, on the shards that this node leads.
+    pub(crate) fn warn_of_quotas(&self, config: QuotaConfig, stop: &CancellationToken) {
+        let interval = self.jobs.config.census_interval.get();
+        let job = quota_warning::run(self.jobs.shards.clone(), config, interval);
+        tokio::spawn(stop.clone().run_until_cancelled_owned(job));
     }
 
     /// The routes of all groups. `auth` sets the cost of new credentials and the login throttle.

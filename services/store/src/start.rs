@@ -1,9 +1,16 @@
 //! The options and errors of [`crate::Store::start_with`].
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+use postino_bucket::BucketError;
+use postino_client::{DirectoryConfig, RoutingClient};
 use postino_seal::Keyring;
 use postino_store_db::KeyError;
 
-use crate::{ArchiveConfig, RecoveryConfig, StoreError};
+use crate::{
+    ArchiveConfig, BalancerConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig, RecipientLimits,
+    RecoveryConfig, StoreError,
+};
 
 /// What a store starts with, beside its [`crate::StoreConfig`].
 #[derive(Debug, Clone, Default)]
@@ -15,7 +22,25 @@ pub struct StartOptions {
     pub recovery: RecoveryConfig,
     /// The log archive.
     pub archive: ArchiveConfig,
+    /// The bucket for old bodies, if it names one. A bucket that is down is no error.
+    pub object_storage: ObjectStorageConfig,
+    /// How the shards that this node leads confirm their reads.
+    pub reads: ReadsConfig,
+    /// How the store's own client looks up addresses, for Sieve and invitations.
+    pub directory: DirectoryConfig,
+    /// The client through which the store reaches directories and OpenID Connect providers.
+    pub routing: Option<RoutingClient>,
+    /// The balancer's settings; `None`: its defaults.
+    pub balancer: Option<BalancerConfig>,
+    /// When users are warned that they are near their quota; `None`: never.
+    pub quota: Option<QuotaConfig>,
+    /// The sending limits for invitations; `None`: no limits.
+    pub invitation_limits: Option<RecipientLimits>,
 }
+
+// Earlier releases had these traits, which `routing` does not have.
+impl UnwindSafe for StartOptions {}
+impl RefUnwindSafe for StartOptions {}
 
 /// Why the store could not start.
 #[derive(Debug, thiserror::Error)]
@@ -27,7 +52,10 @@ pub enum StartError {
     /// The keys or credentials of the log archive cannot be read.
     #[error("archive: {0}")]
     Archive(crate::backup::BackupError),
-    /// Any other reason.
+    /// The database or the cluster cannot be opened, or a setting is wrong.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The settings or credentials of the bucket for old bodies are unusable.
+    #[error("object_storage")]
+    ObjectStorage(#[source] BucketError),
 }

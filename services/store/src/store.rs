@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use postino_bucket::Bucket;
 use postino_client::Channels;
 use postino_client::credential::Authenticator;
 use postino_config::{AuthConfig, SettingError};
@@ -46,7 +47,7 @@ use tonic::service::interceptor::InterceptedService;
 use crate::encryption::{self, Converter};
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
 use crate::service::Services;
-use crate::{QuotaConfig, ReadsConfig, StartError, StartOptions, lead, metrics, quota_warning};
+use crate::{StartError, StartOptions, lead, metrics};
 
 /// The database's directory within the store's.
 pub(crate) const DATABASE: &str = "db";
@@ -111,13 +112,20 @@ pub enum Readiness {
     Newcomer,
 }
 
+/// What is opened or chosen before the database is.
+pub(crate) struct Prepared {
+    pub(crate) levels: Levels,
+    pub(crate) archive: Opened,
+    pub(crate) bucket: Option<Bucket>,
+}
+
 /// The store of one node. Clones share it.
 #[derive(Clone)]
 pub struct Store {
     cluster: Cluster,
-    services: Services,
+    pub(crate) services: Services,
     encryption: encryption::Status,
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
 }
 
 impl Store {
@@ -126,18 +134,7 @@ impl Store {
     /// it to the others.
     ///
     /// A node that belongs to no cluster yet waits: see [`Cluster::init`] and
-    /// [`postino_store_cluster::form`].
-    pub async fn start(
-        config: StoreConfig,
-        directory: &Path,
-        endpoint: String,
-        channels: Channels,
-    ) -> Result<Self, StoreError> {
-        let levels = Levels::of_this_process();
-        Self::start_at(levels, config, directory, endpoint, channels).await
-    }
-
-    /// As [`Self::start`], with options. A missing or wrong key changes no file.
+    /// [`postino_store_cluster::form`]. A missing or wrong key changes no file.
     pub async fn start_with(
         config: StoreConfig,
         directory: &Path,
@@ -150,39 +147,31 @@ impl Store {
         options.archive.check().map_err(StoreError::from)?;
         let archive = Opened::new(options.archive.clone(), options.keyring.as_ref());
         let archive = archive.map_err(StartError::Archive)?;
-        Ok(Self::assemble(
-            levels, config, directory, endpoint, channels, options, archive,
-        )
-        .await?)
-    }
-
-    /// As [`Self::start`], with these feature levels.
-    pub(crate) async fn start_at(
-        levels: Levels,
-        config: StoreConfig,
-        directory: &Path,
-        endpoint: String,
-        channels: Channels,
-    ) -> Result<Self, StoreError> {
-        Db::check_key(&directory.join(DATABASE), None).map_err(DbError::from)?;
-        let (options, archive) = (StartOptions::default(), Opened::default());
-        Self::assemble(
-            levels, config, directory, endpoint, channels, options, archive,
-        )
-        .await
+        options.directory.check().map_err(StoreError::from)?;
+        let bucket = options.object_storage.open();
+        let parts = Prepared {
+            levels,
+            archive,
+            bucket: bucket.map_err(StartError::ObjectStorage)?,
+        };
+        Ok(Self::assemble(config, directory, endpoint, channels, options, parts).await?)
     }
 
     /// The caller has checked the key, so that a damaged database is not replaced under a wrong one.
     #[postino_boxed::boxed]
-    async fn assemble(
-        levels: Levels,
+    pub(crate) async fn assemble(
         config: StoreConfig,
         directory: &Path,
         endpoint: String,
         channels: Channels,
         options: StartOptions,
-        archive: Opened,
+        prepared: Prepared,
     ) -> Result<Self, StoreError> {
+        let Prepared {
+            levels,
+            archive,
+            bucket,
+        } = prepared;
         config.check()?;
         let config = Arc::new(config);
         let channels = channels.of_one_cluster();
@@ -217,9 +206,33 @@ impl Store {
         }
         let cluster = cluster?;
         let stop = CancellationToken::new();
-        if let Some(root) = archive.archive().filter(|_| archive.config().standby) {
-            let (interval, peers) = (archive.config().interval.get(), others.clone());
-            tokio::spawn(cluster.stand_by(root.clone(), interval, peers, stop.clone()));
+        let followed = archive
+            .archive()
+            .filter(|_| archive.config().standby)
+            .cloned();
+        let interval = archive.config().interval.get();
+        let shards = Shards::new(
+            db.clone(),
+            cluster.clone(),
+            channels,
+            config.forward_patience.get(),
+        );
+        let services = Services::new(
+            config.clone(),
+            shards,
+            notifier,
+            checksummer,
+            archive,
+            &options,
+        );
+        if let Some(bucket) = bucket {
+            services.use_bucket(&options.object_storage, bucket, &stop);
+        }
+        if let Some(quota) = options.quota {
+            services.warn_of_quotas(quota, &stop);
+        }
+        if let Some(root) = followed {
+            tokio::spawn(cluster.stand_by(root, interval, others.clone(), stop.clone()));
         }
         let room = RoomWatch::new(db.clone(), config.database.room());
         tokio::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
@@ -242,14 +255,6 @@ impl Store {
             }
         });
         let reserve = config.database.reserve.get();
-        let shards = Shards::new(
-            db.clone(),
-            cluster.clone(),
-            channels,
-            config.forward_patience.get(),
-        );
-        shards.configure_recovery(options.recovery);
-        let services = Services::new(config, shards, notifier, checksummer, archive);
         tokio::spawn(services.jobs.archiver.clone().run(stop.clone()));
         services.search.start_sweeping();
         let expiring = services.admin.retention.clone().expire();
@@ -305,55 +310,6 @@ impl Store {
     /// octets of one message, each way.
     pub fn routes(&self, auth: &AuthConfig, max_message: usize) -> Routes {
         self.services.routes(auth, max_message)
-    }
-
-    /// Applies the sending limits of submission to invitations.
-    pub fn limit_invitations(&self, limits: crate::RecipientLimits) {
-        self.services.collections.scheduler().limit(limits);
-    }
-
-    /// Sets the client through which the store reaches directories and OpenID Connect providers.
-    pub fn use_routing(&self, routing: postino_client::RoutingClient) {
-        self.services.identity.use_routing(routing);
-    }
-
-    /// Sets `directory.recipient_delimiters`, for Sieve and invitations.
-    #[doc(hidden)]
-    pub fn set_recipient_delimiters(&self, delimiters: &str) {
-        self.services
-            .everywhere
-            .set_recipient_delimiters(delimiters);
-    }
-
-    /// Sets how the shards that this node leads confirm their reads.
-    pub fn configure_reads(&self, config: &ReadsConfig) {
-        self.shards().configure_reads(config);
-    }
-
-    /// Replaces the balancer's default settings.
-    pub fn balance_with(&self, config: cluster::BalancerConfig) {
-        self.services.jobs.placement.configure(config);
-    }
-
-    /// Starts to keep old bodies in the bucket that `config` names, if any. Fails if its credentials
-    /// cannot be read; a bucket that is down is no error.
-    pub fn use_object_storage(
-        &self,
-        config: &crate::ObjectStorageConfig,
-    ) -> Result<(), postino_bucket::BucketError> {
-        if let Some(bucket) = config.open()? {
-            self.cluster.find_packs_in(bucket.clone());
-            let probing = self.services.jobs.packs.configure(config, bucket);
-            tokio::spawn(self.stop.clone().run_until_cancelled_owned(probing));
-        }
-        Ok(())
-    }
-
-    /// Starts to warn users who are near their quota, on the shards that this node leads.
-    pub fn warn_of_quotas(&self, config: QuotaConfig) {
-        let interval = self.services.jobs.config.census_interval.get();
-        let job = quota_warning::run(self.shards().clone(), config, interval);
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(job));
     }
 
     /// The store as clients in this process may read it: see [`Channels::read_locally`].

@@ -93,6 +93,13 @@ pub struct RoutingClient {
     turn: Arc<AtomicUsize>,
 }
 
+impl std::fmt::Debug for RoutingClient {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut client = f.debug_struct("RoutingClient");
+        client.field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
 macro_rules! reads {
     ($($(#[$doc:meta])* $stub:ident::$name:ident($request:ty) -> $response:ty;)*) => {
         $(

@@ -46,16 +46,14 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     options.keyring = process.keyring.clone();
     options.recovery = process.config.recovery.clone();
     options.archive = process.config.archive.clone();
+    options.object_storage = process.config.object_storage.clone();
+    options.reads = process.config.store_reads.clone();
+    options.directory = process.config.directory.clone();
+    options.routing = Some(process.routing.clone());
+    options.balancer = Some(process.config.balancer.clone());
+    options.quota = Some(process.config.quota.clone());
+    options.invitation_limits = invitation_limits(&process.config.ingress.rates);
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
-    store.configure_reads(&process.config.store_reads);
-    store.set_recipient_delimiters(&process.config.directory.recipient_delimiters);
-    store.use_routing(process.routing.clone());
-    store.balance_with(process.config.balancer.clone());
-    store
-        .use_object_storage(&process.config.object_storage)
-        .context("object_storage")?;
-    store.warn_of_quotas(process.config.quota.clone());
-    limit_invitations(&store, &process.config.ingress.rates);
     store.cluster().guard(demo::gate(process.authenticator()?));
     *grpc = Grpc::from(store.routes(&process.config.auth, max_message));
     grpc.add_local(store.local());
@@ -133,12 +131,12 @@ fn abort_after(limit: Duration) {
 }
 
 /// Scheduling messages pass no ingress, so the store applies the limits of submission.
-fn limit_invitations(store: &Store, rates: &RatesConfig) {
-    if rates.recipient_limits != RecipientLimits::Off {
+fn invitation_limits(rates: &RatesConfig) -> Option<postino_store::RecipientLimits> {
+    (rates.recipient_limits != RecipientLimits::Off).then(|| {
         let mut limits = postino_store::RecipientLimits::default();
         limits.per_hour = rates.user_recipients_per_hour;
         limits.per_day = rates.user_recipients_per_day;
         limits.only_if_new = rates.recipient_limits == RecipientLimits::Auto;
-        store.limit_invitations(limits);
-    }
+        limits
+    })
 }

@@ -335,11 +335,17 @@ impl Shards {
 
     /// A client that finds each account where it lives, from this node on.
     pub fn client(&self) -> StoreClient {
+        self.client_with(&postino_client::DirectoryConfig::default())
+    }
+
+    /// The same, with the settings of `[directory]`.
+    #[doc(hidden)]
+    pub fn client_with(&self, directory: &postino_client::DirectoryConfig) -> StoreClient {
         let config = StoreClientConfig {
             endpoints: vec![self.inner.cluster.endpoint().to_owned()],
             ..StoreClientConfig::default()
         };
-        StoreClient::new(config, self.inner.channels.of_store())
+        StoreClient::with_directory(config, directory, self.inner.channels.of_store())
     }
 
     /// A channel to the node at `endpoint`. Fails at once while that node is skipped after a timeout, with a

@@ -7,3 +7,4 @@ mod checksum;
 mod records;
 mod restore;
 mod shards;
+mod start;

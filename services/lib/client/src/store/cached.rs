@@ -54,7 +54,7 @@ pub(super) struct State {
     known: Known,
     colleagues: colleagues::Listings,
     outage: Outage,
-    delimiters: Mutex<String>,
+    delimiters: String,
     /// Held by the lookup that renews the lease.
     renewal: tokio::sync::Mutex<()>,
     old_stores_until: Mutex<Option<Instant>>,
@@ -66,7 +66,7 @@ impl State {
             known: Known::new(client.directory_entries, client.directory_ttl.get()),
             colleagues: colleagues::Listings::default(),
             outage: Outage::new(directory),
-            delimiters: Mutex::new(directory.recipient_delimiters.clone()),
+            delimiters: directory.recipient_delimiters.clone(),
             renewal: tokio::sync::Mutex::default(),
             old_stores_until: Mutex::default(),
         }

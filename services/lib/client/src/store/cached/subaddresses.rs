@@ -5,16 +5,9 @@
 use postino_proto::store::v1::{PastHolders, RecordKind};
 use postino_types::EmailAddress;
 
-use super::lock;
 use crate::{CallError, StoreClient};
 
 impl StoreClient {
-    /// Replaces `directory.recipient_delimiters` in this client and its clones.
-    #[doc(hidden)]
-    pub fn set_recipient_delimiters(&self, delimiters: &str) {
-        delimiters.clone_into(&mut lock(&self.0.directory.delimiters));
-    }
-
     /// The plus form of a hosted address that is not in the directory. The longest name before a delimiter
     /// wins. A name that had a holder is never split, so a removed `anne-marie@` does not lead to `anne@`.
     ///
@@ -25,7 +18,7 @@ impl StoreClient {
         &self,
         address: &EmailAddress,
     ) -> Result<Option<EmailAddress>, CallError> {
-        let forms = plus_forms(address, &lock(&self.0.directory.delimiters));
+        let forms = plus_forms(address, &self.0.directory.delimiters);
         if forms.is_empty() {
             return Ok(None);
         }
