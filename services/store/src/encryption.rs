@@ -67,8 +67,8 @@ impl Converter {
         let (is_pending, stop) = (Arc::clone(&status.is_pending), stop.child_token());
         // A runtime that ends drops its tasks, and then waits for its blocking threads.
         let ends_with_task = stop.clone().drop_guard();
-        let job = tokio::task::spawn_blocking(move || self.run(&stop, &is_pending));
-        tokio::spawn(async move {
+        let job = postino_task::blocking(move || self.run(&stop, &is_pending));
+        postino_task::spawn(async move {
             let _ends_with_task = ends_with_task;
             job.await
         });

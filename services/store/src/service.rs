@@ -178,14 +178,14 @@ impl Services {
     ) {
         self.jobs.shards.cluster().find_packs_in(bucket.clone());
         let probing = self.jobs.packs.configure(config, bucket);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(probing));
+        postino_task::spawn(stop.clone().run_until_cancelled_owned(probing));
     }
 
     /// Starts to warn users who are near their quota, on the shards that this node leads.
     pub(crate) fn warn_of_quotas(&self, config: QuotaConfig, stop: &CancellationToken) {
         let interval = self.jobs.config.census_interval.get();
         let job = quota_warning::run(self.jobs.shards.clone(), config, interval);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(job));
+        postino_task::spawn(stop.clone().run_until_cancelled_owned(job));
     }
 
     /// The routes of all groups. `auth` sets the cost of new credentials and the login throttle.

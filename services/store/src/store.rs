@@ -232,35 +232,35 @@ impl Store {
             services.warn_of_quotas(quota, &stop);
         }
         if let Some(root) = followed {
-            tokio::spawn(cluster.stand_by(root, interval, others.clone(), stop.clone()));
+            postino_task::spawn(cluster.stand_by(root, interval, others.clone(), stop.clone()));
         }
         let room = RoomWatch::new(db.clone(), config.database.room());
-        tokio::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
+        postino_task::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
         let least = config.database.deleted_size.get();
-        tokio::spawn(disk::reclaim(db.clone(), least, stop.clone()));
-        tokio::spawn(end_with_damage(db.damage(), db.path().to_owned()));
-        tokio::spawn(end_with_failure(db.failure()));
+        postino_task::spawn(disk::reclaim(db.clone(), least, stop.clone()));
+        postino_task::spawn(end_with_damage(db.damage(), db.path().to_owned()));
+        postino_task::spawn(end_with_failure(db.failure()));
         let clearing = damage::clear(
             cluster.clone(),
             directory.to_owned(),
             endpoint.clone(),
             others.clone(),
         );
-        tokio::spawn(stop.clone().run_until_cancelled_owned(clearing));
+        postino_task::spawn(stop.clone().run_until_cancelled_owned(clearing));
         let (seeker, stopped) = (cluster.clone(), stop.clone());
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             tokio::select! {
                 () = stopped.cancelled() => {}
                 () = cluster::seek(&seeker, &endpoint, &others) => {}
             }
         });
         let reserve = config.database.reserve.get();
-        tokio::spawn(services.jobs.archiver.clone().run(stop.clone()));
+        postino_task::spawn(services.jobs.archiver.clone().run(stop.clone()));
         services.search.start_sweeping();
         let expiring = services.admin.retention.clone().expire();
-        tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
+        postino_task::spawn(stop.clone().run_until_cancelled_owned(expiring));
         let syncing = services.admin.clone().sync_directories();
-        tokio::spawn(stop.clone().run_until_cancelled_owned(syncing));
+        postino_task::spawn(stop.clone().run_until_cancelled_owned(syncing));
         let encryption = options.keyring.map(|keyring| {
             let search = services.search.clone();
             Converter {
@@ -273,8 +273,8 @@ impl Store {
             .start(&stop)
         });
         let (reader, stopped) = (services.reader.clone(), stop.clone());
-        tokio::spawn(async move { stopped.run_until_cancelled(reader.track_age()).await });
-        tokio::spawn(look_after(
+        postino_task::spawn(async move { stopped.run_until_cancelled(reader.track_age()).await });
+        postino_task::spawn(look_after(
             services.jobs.clone(),
             cluster.nodes(),
             stop.clone(),
@@ -491,7 +491,7 @@ impl Store {
         };
         node.transfer_leaderships(deadline).await;
         for group in node.groups() {
-            tokio::spawn(shun_lead(group, self.stop.clone()));
+            postino_task::spawn(shun_lead(group, self.stop.clone()));
         }
         // To one that still leads, others come all the time.
         if !node.groups().iter().any(Group::is_leader) {
@@ -593,7 +593,7 @@ async fn look_after(
     let Some(node) = node else { return };
     let renewed = node.renewed();
     for group in node.groups() {
-        tokio::spawn(lead::run(context.clone(), group, stop.clone()));
+        postino_task::spawn(lead::run(context.clone(), group, stop.clone()));
     }
     tokio::join!(
         look_after_renewed(&context, renewed, &stop),
@@ -611,7 +611,7 @@ async fn look_after_renewed(
         tokio::select! {
             () = stop.cancelled() => return,
             group = renewed.recv() => match group {
-                Ok(group) => drop(tokio::spawn(lead::run(context.clone(), group, stop.clone()))),
+                Ok(group) => drop(postino_task::spawn(lead::run(context.clone(), group, stop.clone()))),
                 Err(broadcast::error::RecvError::Closed) => return,
                 Err(broadcast::error::RecvError::Lagged(missed)) => {
                     tracing::error!(missed, "reset Raft groups are no longer supervised: restart the process");

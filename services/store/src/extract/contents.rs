@@ -98,7 +98,7 @@ impl SavedAccount {
         let (sender, local) = mpsc::channel(AHEAD);
         let (source, shard) = (source.clone(), layout.shard);
         let copies = source.copies(shard);
-        tokio::task::spawn_blocking(move || {
+        postino_task::blocking(move || {
             let send = |body| sender.blocking_send(body).is_ok();
             if let Err(error) = read_local(&source, shard, &ids, &|body| send(Ok(body))) {
                 send(Err(error));

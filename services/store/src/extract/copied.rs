@@ -18,7 +18,7 @@ pub(super) async fn read(
         return Ok(None);
     }
     let (copies, pack, places) = (copies.clone(), pack.clone(), places.to_vec());
-    let read = tokio::task::spawn_blocking(move || read_frames(&copies, &pack, &places));
+    let read = postino_task::blocking(move || read_frames(&copies, &pack, &places));
     read.await.map_err(internal)?
 }
 

@@ -99,7 +99,7 @@ impl SavedAccount {
 async fn blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {
-    let read = tokio::task::spawn_blocking(read).await;
+    let read = postino_task::blocking(read).await;
     read.map_err(|error| BackupError::Refused(format!("reading was interrupted: {error}")))?
 }
 

@@ -40,7 +40,7 @@ async fn new_key(
     selector: &str,
     make: impl FnOnce() -> Result<SigningKey, KeyError> + Send + 'static,
 ) -> Result<DkimKey, Status> {
-    let key = tokio::task::spawn_blocking(make).await;
+    let key = postino_task::blocking(make).await;
     let key = key.map_err(internal)?.map_err(invalid)?;
     let algorithm = key.algorithm().as_str();
     let selector = match selector {

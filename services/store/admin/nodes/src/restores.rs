@@ -38,7 +38,7 @@ impl Restores for RestoreAdmin {
     ) -> Result<Response<RestoreTarget>, Status> {
         self.cluster.check_not_standby()?;
         let node = self.clone();
-        let target = tokio::task::spawn_blocking(move || node.describe()).await;
+        let target = postino_task::blocking(move || node.describe()).await;
         target.map_err(internal)?.map(Response::new)
     }
 

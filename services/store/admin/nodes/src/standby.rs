@@ -20,7 +20,7 @@ impl Standby for RestoreAdmin {
         let thaw = request.into_inner().thaw;
         let mut frozen = self.cluster.freeze_standby(thaw).await?;
         let node = self.clone();
-        let target = tokio::task::spawn_blocking(move || node.describe()).await;
+        let target = postino_task::blocking(move || node.describe()).await;
         frozen.target = Some(target.map_err(internal)??);
         Ok(Response::new(frozen))
     }

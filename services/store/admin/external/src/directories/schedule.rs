@@ -96,7 +96,7 @@ impl LdapAdmin {
         let run = self.runs.begin(&request)?;
         let started = run.sync.borrow().clone();
         let (admin, mut leadership) = (self.clone(), group.leadership());
-        tokio::spawn(async move {
+        postino_task::spawn(async move {
             let result = tokio::select! {
                 _ = leadership.wait_for(|now| !now.is_leader) => Err(Status::aborted(INTERRUPTED)),
                 () = run.interruption.cancelled() => Err(Status::aborted(INTERRUPTED)),

@@ -174,7 +174,7 @@ impl Security for PeopleAdmin {
         let (group, request) = control_or_forward!(self, request, security_at.secure_account);
         let admin = self.clone();
         // A long queue may outlast the caller's timeout.
-        let run = tokio::spawn(async move {
+        let run = postino_task::spawn(async move {
             let run = Securing::begin(&admin, &group, &request.address, request.dry_run).await?;
             Box::pin(run.secure()).await
         });

@@ -20,7 +20,7 @@ impl Search<'_> {
     #[postino_boxed::boxed]
     pub async fn preview(&self, found: &Found) -> Result<QuarantinePreview, Status> {
         let content = super::content(self.admin, &found.message.queue_id, 0).await?;
-        let preview = tokio::task::spawn_blocking(move || preview(&content)).await;
+        let preview = postino_task::blocking(move || preview(&content)).await;
         Ok(QuarantinePreview {
             message: Some(found.message.clone()),
             ..preview.map_err(|_| Status::internal("the message cannot be previewed"))?
