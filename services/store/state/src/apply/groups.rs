@@ -6,7 +6,7 @@ use postino_proto::groups::{MAX_MEMBERS, NAME_PREFIX};
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     DeleteGroupCommand, Done, ExternalSource, GroupChanged, GroupEntry, GroupMember,
-    PutGroupCommand, RefusalKind, RemoveAliasCommand, RenameGroupCommand,
+    PutGroupCommand, RefusalKind, RenameGroupCommand,
 };
 use postino_store_db::Family;
 
@@ -75,13 +75,8 @@ pub(super) fn rename(commit: &mut Commit<'_>, command: RenameGroupCommand) -> Ou
         }
     }
     let (domain, local_part) = (command.domain, command.local_part);
-    if let Some(taken) = commit.address(&domain, &local_part)?
-        && matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&group.address))
-    {
-        targets::redirect(commit, (&domain, &local_part), &group.address)?;
-        let (domain, local_part) = (domain.clone(), local_part.clone());
-        super::directory::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
-    }
+    // `put` refuses the address if another principal or alias still has it.
+    super::names::remove_own_alias(commit, (&domain, &local_part), &group.address)?;
     let change = PutGroupCommand {
         group: group.id,
         address: command.address,

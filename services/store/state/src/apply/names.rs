@@ -132,19 +132,32 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
 
 /// Removes the alias at the new address if it leads only to the account, and refuses anything else there.
 fn vacate(commit: &mut Commit<'_>, old: &AccountRow, new: &RenameAccountCommand) -> Outcome<()> {
-    let Some(taken) = commit.address(&new.domain, &new.local_part)? else {
-        return Ok(());
-    };
-    if !matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&old.address)) {
+    if !remove_own_alias(commit, (&new.domain, &new.local_part), &old.address)? {
         let why = format!(
             "{} is in use by another account, alias or group",
             new.address
         );
         return Err(refuse(RefusalKind::AlreadyExists, why));
     }
-    targets::redirect(commit, (&new.domain, &new.local_part), &old.address)?;
-    let (domain, local_part) = (new.domain.clone(), new.local_part.clone());
-    entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part }).map(drop)
+    Ok(())
+}
+
+/// Removes the alias at `name` if `owner` is its only target. Returns whether the address is free.
+pub(super) fn remove_own_alias(
+    commit: &mut Commit<'_>,
+    name: (&str, &str),
+    owner: &str,
+) -> Outcome<bool> {
+    let Some(taken) = commit.address(name.0, name.1)? else {
+        return Ok(true);
+    };
+    if !matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(owner)) {
+        return Ok(false);
+    }
+    targets::redirect(commit, name, owner)?;
+    let (domain, local_part) = (name.0.to_owned(), name.1.to_owned());
+    entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
+    Ok(true)
 }
 
 /// Moves an account's rows to a free address, and marks the change as pending for its shard. The caller
