@@ -40,8 +40,9 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 26] = [
+const STORE: [&str; 27] = [
     "postino-store-db",
+    "postino-store-model",
     "postino-store-raft",
     "postino-store-state",
     "postino-store-cluster",

@@ -1,14 +1,9 @@
-//! The replicated state of a shard: its rows (`model`), the commands of its log (`command`) and what
-//! each one changes (`apply`). Apply is deterministic and never parses mail.
+//! The state machine of a shard: what each command of its log changes (`apply`). Apply is deterministic
+//! and never parses mail. Rows, commands and feature levels come from `postino-store-model`.
 
 pub mod apply;
 pub mod checksum;
-pub mod command;
 pub mod directory_changes;
-pub mod levels;
-#[expect(
-    missing_docs,
-    reason = "the table at the top of each module documents its rows and keys"
-)]
-pub mod model;
 pub mod notify;
+
+pub use postino_store_model::{command, levels, model};

@@ -46,13 +46,12 @@ pub(super) fn archived(commit: &mut Commit<'_>, command: &ArchivedCommand) -> Ou
 /// Turns archiving on, for the entries after the current one.
 pub(super) fn start(commit: &mut Commit<'_>, history: &str) -> Result<(), DbError> {
     let earlier = commit.extension.archive.take().unwrap_or_default();
-    commit.extension.archive = Some(ArchiveState {
-        history: history.to_owned(),
-        upto: commit.index,
-        since: commit.index,
-        since_ms: commit.stamp_ms(),
-        ..earlier.ended()
-    });
+    let mut state = earlier.ended();
+    state.history = history.to_owned();
+    state.upto = commit.index;
+    state.since = commit.index;
+    state.since_ms = commit.stamp_ms();
+    commit.extension.archive = Some(state);
     undo::forget_known(commit)
 }
 

@@ -13,11 +13,10 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &ClosedCommand) -> Outcome {
     let Ok(closure) = Closure::try_from(command.closure) else {
         return Err(refuse(RefusalKind::Invalid, "the closure is unknown"));
     };
-    let mut row = commit.extension.closed.unwrap_or(ClosedRow {
-        index: commit.index,
-        since_ms: commit.stamp_ms(),
-        ..ClosedRow::default()
-    });
+    let mut first = ClosedRow::default();
+    first.index = commit.index;
+    first.since_ms = commit.stamp_ms();
+    let mut row = commit.extension.closed.unwrap_or(first);
     row.fenced_by = row.fenced_by.max(command.fenced_by);
     if closure == Closure::Sealed && !row.sealed {
         (row.sealed, row.index) = (true, commit.index);

@@ -76,10 +76,9 @@ fn with_aliases(commit: &Commit<'_>, mut domains: Vec<String>) -> Outcome<Vec<St
 }
 
 pub(super) fn join(commit: &mut Commit<'_>, name: &str, domain: &str) {
-    let row = MemberRow {
-        organisation: name.to_owned(),
-        domain: domain.to_owned(),
-    };
+    let mut row = MemberRow::default();
+    row.organisation = name.to_owned();
+    row.domain = domain.to_owned();
     let space = commit.space();
     commit.put(Family::Directory, organisations::key(space, domain), &row);
     let indexed = organisations::index_key(space, name, domain);

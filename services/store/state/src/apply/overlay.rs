@@ -232,8 +232,8 @@ impl Rows for Overlay<'_> {
             return Ok(());
         }
         let pending = &self.families[place(family)];
-        let mut pending = pending.range(&range.start, &range.end, range.direction);
-        let forward = range.direction == Direction::Forward;
+        let mut pending = pending.range(&range.start, &range.end, range.direction());
+        let forward = range.direction() == Direction::Forward;
         let mut next = pending.next();
         let mut ended = false;
         Rows::visit(self.db, family, range, &mut |key, value| {

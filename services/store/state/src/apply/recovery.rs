@@ -38,16 +38,15 @@ impl Commit<'_> {
 
     /// The row that keeps a message which is in no mailbox.
     pub(super) fn kept_row(&self, message: &MessageRow, reason: KeptReason) -> KeptRow {
-        KeptRow {
-            email: message.email,
-            size: message.size,
-            reason: reason.into(),
-            deleted_ms: self.now_ms(),
-            system_flags: (message.system_flags & !DELETED).into(),
-            date_ms: message.date_ms,
-            date_offset: message.date_offset.into(),
-            ..KeptRow::default()
-        }
+        let mut row = KeptRow::default();
+        row.email = message.email;
+        row.size = message.size;
+        row.reason = reason.into();
+        row.deleted_ms = self.now_ms();
+        row.system_flags = (message.system_flags & !DELETED).into();
+        row.date_ms = message.date_ms;
+        row.date_offset = message.date_offset.into();
+        row
     }
 
     /// The row that keeps a message of a mailbox.
@@ -57,13 +56,12 @@ impl Commit<'_> {
         mailbox: &MailboxRow,
         message: &MessageRow,
     ) -> KeptRow {
-        KeptRow {
-            mailbox_id: id,
-            mailbox: mailbox.name.clone(),
-            special_use: mailbox.special_use,
-            keywords: mailbox.keyword_names(message.keywords),
-            ..self.kept_row(message, KeptReason::Deleted)
-        }
+        let mut row = self.kept_row(message, KeptReason::Deleted);
+        row.mailbox_id = id;
+        row.mailbox.clone_from(&mailbox.name);
+        row.special_use = mailbox.special_use;
+        row.keywords = mailbox.keyword_names(message.keywords);
+        row
     }
 
     /// Takes the reference of an expunged message, for [`Self::keep_last_copies`].
@@ -212,7 +210,9 @@ impl Commit<'_> {
 pub(super) fn set_hold(commit: &mut Commit<'_>, account: u64, held: bool) -> Outcome<()> {
     let old = commit.kept_state(account)?;
     if old.held != held {
-        commit.put_kept_state(account, &old, &KeptState { held, ..old });
+        let mut new = old;
+        new.held = held;
+        commit.put_kept_state(account, &old, &new);
     }
     Ok(())
 }

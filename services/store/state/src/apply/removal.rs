@@ -13,7 +13,7 @@ use postino_store_db::{DbError, Family};
 use super::commit::{Commit, Outcome, refuse};
 use super::copy::take_out;
 use super::{restore, snooze};
-use crate::model::recovery::{self, KeptRow};
+use crate::model::recovery;
 use crate::model::{email, mailbox};
 
 pub(super) fn remove(commit: &mut Commit<'_>, command: &RemoveMessagesCommand) -> Outcome {
@@ -24,9 +24,12 @@ pub(super) fn remove(commit: &mut Commit<'_>, command: &RemoveMessagesCommand) -
     commit.account(account)?;
     for &id in &command.kept {
         let row = recovery::find(&commit.rows, space, account, id)?;
-        if let Some(row) = row.filter(|it| it.reason() == KeptReason::Deleted && it.removal == 0) {
+        if let Some(mut row) =
+            row.filter(|it| it.reason() == KeptReason::Deleted && it.removal == 0)
+        {
             let key = recovery::kept(space, account, id);
-            commit.put(Family::Mailbox, key, &KeptRow { removal, ..row });
+            row.removal = removal;
+            commit.put(Family::Mailbox, key, &row);
         }
     }
     // The messages of a mailbox that was deleted meanwhile are kept ones now.
@@ -48,12 +51,11 @@ fn expunge(commit: &mut Commit<'_>, command: &RemoveMessagesCommand) -> Outcome<
     let mut rows = Vec::with_capacity(messages.len());
     for (_, message) in &messages {
         let waking = snoozed.iter().find(|it| it.email == message.email);
-        rows.push(KeptRow {
-            reason: KeptReason::Removed.into(),
-            removal: command.removal,
-            snoozed_until_ms: waking.map_or(0, |it| it.until_ms),
-            ..commit.deleted_row(opened.id, &opened.mailbox, message)
-        });
+        let mut row = commit.deleted_row(opened.id, &opened.mailbox, message);
+        row.reason = KeptReason::Removed.into();
+        row.removal = command.removal;
+        row.snoozed_until_ms = waking.map_or(0, |it| it.until_ms);
+        rows.push(row);
     }
     take_out(commit, &mut opened, &messages)?;
     commit.keep(account, &rows)?;
@@ -76,12 +78,13 @@ pub(super) fn undo(commit: &mut Commit<'_>, command: UndoRemovalCommand) -> Outc
     for &id in &command.ids {
         let row = recovery::find(&commit.rows, space, account, id)?;
         let is_new = answer.restored.last() < Some(&id);
-        let Some(row) = row.filter(|row| row.removal == removal && is_new) else {
+        let Some(mut row) = row.filter(|row| row.removal == removal && is_new) else {
             continue;
         };
         if row.reason() != KeptReason::Removed {
             let key = recovery::kept(space, account, id);
-            commit.put(Family::Mailbox, key, &KeptRow { removal: 0, ..row });
+            row.removal = 0;
+            commit.put(Family::Mailbox, key, &row);
             continue;
         }
         let email = email::find(&commit.rows, space, row.email)?;

@@ -85,10 +85,9 @@ fn wait_for(commit: &Commit<'_>, cause: &Cause) -> Result<Option<Wait>, DbError>
         return Ok(None);
     }
     let key = archive::wait(space, cause.shard);
-    let wait = commit.rows.row(Family::Spool, key)?.unwrap_or(Wait {
-        shard: cause.shard,
-        ..Wait::default()
-    });
+    let mut first = Wait::default();
+    first.shard = cause.shard;
+    let wait = commit.rows.row(Family::Spool, key)?.unwrap_or(first);
     Ok((cause.index > wait.released).then_some(wait))
 }
 

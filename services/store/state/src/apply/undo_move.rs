@@ -8,7 +8,7 @@ use super::undo::{self, Subject};
 use super::{filter, restore};
 use crate::model::message::MessageRow;
 use crate::model::moves::{self, MovedMessageRow};
-use crate::model::recovery::{self, KeptState};
+use crate::model::recovery;
 use crate::model::{Flow, Rows};
 
 /// The current entry, for the answer to an append. `None` unless the log is archived.
@@ -100,10 +100,8 @@ fn erase_recoverable(
     moved: &MovedMessageRow,
 ) -> Result<(), DbError> {
     let state = commit.kept_state(account)?;
-    let later = KeptState {
-        first_id: state.first_id.max(moved.kept_after + 1),
-        ..state
-    };
+    let mut later = state;
+    later.first_id = state.first_id.max(moved.kept_after + 1);
     let (range, mut found) = (later.range(commit.space(), account), Vec::new());
     recovery::visit(&commit.rows, &range, |id, row| {
         if row.deleted_ms != moved.message.deleted_ms {

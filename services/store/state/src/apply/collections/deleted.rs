@@ -11,7 +11,6 @@ use postino_store_db::{DbError, Family};
 use super::{Edit, Step, allow, refused};
 use crate::apply::commit::Commit;
 use crate::model::collections::{CollectionRow, Deletion, Home, KeptObjects};
-use crate::model::recovery::KeptState;
 use crate::model::{Range, Rows, decode};
 
 impl Edit<'_, '_> {
@@ -43,10 +42,9 @@ impl Edit<'_, '_> {
         object.id = self.next_id();
         self.commit
             .put(Family::Mailbox, self.home.data_key(object.id), &data);
-        self.keep(Deletion {
-            replaced: true,
-            ..self.deletion(of, object)?
-        })
+        let mut deletion = self.deletion(of, object)?;
+        deletion.replaced = true;
+        self.keep(deletion)
     }
 
     fn deletion(
@@ -58,15 +56,14 @@ impl Edit<'_, '_> {
             .home
             .properties(&self.commit.rows, from.id)?
             .display_name;
-        Ok(Deletion {
-            collection: from.clone(),
-            properties: CollectionProperties {
-                display_name,
-                ..CollectionProperties::default()
-            },
-            object: Some(object),
-            ..Deletion::default()
-        })
+        let mut deletion = Deletion::default();
+        deletion.collection = from.clone();
+        deletion.properties = CollectionProperties {
+            display_name,
+            ..CollectionProperties::default()
+        };
+        deletion.object = Some(object);
+        Ok(deletion)
     }
 
     pub(super) fn keep(&mut self, mut deletion: Deletion) -> Result<(), DbError> {
@@ -159,14 +156,9 @@ fn totals(commit: &Commit<'_>, account: u64) -> Result<KeptObjects, DbError> {
 
 fn put_totals(commit: &mut Commit<'_>, account: u64, kept: KeptObjects) -> Result<(), DbError> {
     let old = commit.kept_state(account)?;
-    commit.put_kept_state(
-        account,
-        &old,
-        &KeptState {
-            objects: Some(kept),
-            ..old
-        },
-    );
+    let mut new = old;
+    new.objects = Some(kept);
+    commit.put_kept_state(account, &old, &new);
     Ok(())
 }
 

@@ -38,12 +38,10 @@ impl Edit<'_, '_> {
                 format!("an account has at most {MAX_COLLECTIONS} calendars and address books");
             return Err(refused(Reason::TooMany, why));
         }
-        let row = CollectionRow {
-            id: self.next_id(),
-            kind: create.kind,
-            name: create.name,
-            ..CollectionRow::default()
-        };
+        let mut row = CollectionRow::default();
+        row.id = self.next_id();
+        row.kind = create.kind;
+        row.name = create.name;
         Ok(CollectionChangeResult {
             created: true,
             ..self.describe(row, create.properties)
@@ -86,11 +84,10 @@ impl Edit<'_, '_> {
         }
         crate::apply::acls::clear(self.commit, self.command.account, acls::of_collection(id))?;
         self.used = self.used.saturating_sub(collection.bytes);
-        self.keep(Deletion {
-            collection,
-            properties,
-            ..Deletion::default()
-        })?;
+        let mut deletion = Deletion::default();
+        deletion.collection = collection;
+        deletion.properties = properties;
+        self.keep(deletion)?;
         Ok(result(id, self.next_version()))
     }
 }

@@ -57,10 +57,9 @@ impl Edit<'_, '_> {
             object.id = self.next_id();
             self.trim_inbox(&mut collection)?;
         }
-        let data = DataRow {
-            data: put.data,
-            scheduling: put.scheduling,
-        };
+        let mut data = DataRow::default();
+        data.data = put.data;
+        data.scheduling = put.scheduling;
         self.commit
             .put(Family::Mailbox, self.home.data_key(object.id), &data);
         self.link(&mut collection, object)

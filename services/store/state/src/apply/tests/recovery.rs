@@ -1,6 +1,5 @@
 //! Deleted mail: what is kept, how it returns, when it goes, and what a legal hold changes.
 
-mod golden;
 mod removal;
 
 use super::*;

@@ -1,0 +1,565 @@
+//! Feature levels: which commands the replicas of a shard may be given.
+//!
+//! | level | what it brings                                                   |
+//! |-------|------------------------------------------------------------------|
+//! | 1     | everything that there was before levels                          |
+//! | 2     | `Checksum`: replicas are compared at a mark in the log; `RaiseLevel`; backups: `Hold`, `EndHold`, `ReleaseRemote` |
+//! | 3     | accounts move: all commands of a move; marks of filed letters name the account |
+//! | 4     | old tombstones go; a mailbox has room for 256 keywords instead of 64; `ClaimRecent` up to a UID; app passwords; quotas can be changed; the cluster knows when it was last backed up; a shard's time, and the times before which it forgets, come back from the future; the audit log: `RecordAct`; marks for checksums that leave out the latest bodies; an account whose move is called off opens before its new shard can be asked; an address that is used again gets higher UIDVALIDITYs; letters leave the story of their attempts |
+//! | 5     | the control group knows where the audit log begins                |
+//! | 6     | a removed mailbox knows how far it is emptied                     |
+//! | 7     | `RemoveLetters`: operators take letters out of the queue          |
+//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetForward`, `SetDomainAlias`; `SetDisabled`; `SetWebLogins`, `SetGrant`; imported password hashes; `ImportMailbox`, `AppendImported`; `AppendAll`; mailbox names with `%` and `*`; the catalog of emails, with threads: `BackfillCatalog`; save dates; `SetMetadata`; `WriteBlob`; `ChangeScripts`, and deliveries with a `FilterPlan` |
+//! | 9-11  | the constants below that name them                               |
+//!
+//! A build supports some levels and reports which. Each shard stores its level, which only rises:
+//! by a command, once every node supports more (`placement/levels`). A command that needs more than
+//! the shard's level is not proposed, so that a rolling upgrade never gives a replica what its
+//! build does not know. A replica whose shard is beyond its build does not start, or halts.
+
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{
+    Credential, DeliverTarget, DocumentKind, DocumentWrite, ImportRowsCommand,
+};
+use postino_store_db::{Db, DbError, Family, Space};
+use postino_types::ShardId;
+
+use crate::model::spool::{self, ShardRow};
+use crate::model::{RowType, Rows, documents};
+
+/// The lowest level of a shard that this build can go on from.
+const LOWEST: u32 = 1;
+/// The highest level that this build knows.
+const HIGHEST: u32 = 11;
+/// The level that brings marks for checksums.
+pub const MARKS: u32 = 2;
+/// The level at which a mark can leave out the latest bodies.
+pub const PARTIAL_MARKS: u32 = 4;
+/// The level that brings backups.
+pub const BACKUPS: u32 = 2;
+/// The level at which accounts move.
+#[doc(hidden)]
+pub const ACCOUNT_MOVES: u32 = 3;
+/// The level that keeps when the last backup was taken.
+pub(crate) const BACKUP_RECORDS: u32 = 4;
+/// The level at which a message's row may have more than one word of keywords.
+pub(crate) const WIDE_KEYWORDS: u32 = 4;
+/// The level at which some \Recent messages can be claimed, and others left.
+pub const PARTIAL_CLAIMS: u32 = 4;
+/// The level at which an expunge removes old tombstones.
+#[doc(hidden)]
+pub const TOMBSTONES_GO: u32 = 4;
+/// The level that brings app passwords.
+const APP_PASSWORDS: u32 = 4;
+/// The level at which the quota of an account can be changed.
+const QUOTAS: u32 = 4;
+/// The level at which a clock that was far ahead does no lasting harm.
+pub const SOUND_TIME: u32 = 4;
+/// The level at which an account that is moving knows whether its new shard may have it.
+#[doc(hidden)]
+pub const EARLY_REOPENING: u32 = 4;
+/// The level that keeps the UIDVALIDITYs of removed accounts from coming again.
+#[doc(hidden)]
+pub const UID_VALIDITY_FLOORS: u32 = 4;
+/// The level at which a settle leaves a row that tells of it.
+#[doc(hidden)]
+pub const STORIES: u32 = 4;
+/// The level that brings the audit log.
+pub const AUDIT: u32 = 4;
+/// The level at which the oldest record of the audit log is found without what lay before it.
+#[doc(hidden)]
+pub const FIRST_AUDIT: u32 = 5;
+/// The level at which removed mailboxes are emptied without reading again what has gone.
+#[doc(hidden)]
+pub const DOOM_PROGRESS: u32 = 6;
+/// The level at which operators can take letters out of the queue.
+const REMOVED_LETTERS: u32 = 7;
+/// The level at which operators can hold, reroute and suspend messages.
+const QUEUE_CONTROL: u32 = 8;
+/// The level that brings snoozed emails and push subscriptions.
+pub const SNOOZE_AND_PUSH: u32 = 9;
+/// The level that brings reminders by Web Push.
+#[doc(hidden)]
+pub const REMINDERS: u32 = 10;
+/// The level at which threads ignore reply prefixes in any language.
+pub(crate) const REPLY_PREFIXES: u32 = 9;
+/// The level that brings scheduled messages.
+const SCHEDULES: u32 = 8;
+/// The level that brings the documents of accounts.
+const DOCUMENTS: u32 = 8;
+/// The level that stores the time of an account's last login.
+const LAST_LOGINS: u32 = 9;
+/// The level that brings forwarding of accounts, and domain aliases.
+const FORWARDS: u32 = 8;
+/// The level that brings the tracking history.
+const TRACKING: u32 = 8;
+/// The level at which every shard has a part of the tracking history.
+pub const SPREAD_TRACKING: u32 = 9;
+/// The level at which the audit records of bulk operations have their own limit.
+pub const BULK_AUDIT: u32 = 9;
+/// The level at which shards can be added, and the balancer runs.
+pub const GROWTH: u32 = 9;
+/// The level at which bodies can move to object storage.
+pub const PACKS: u32 = 9;
+/// The level at which a body can be recorded as lost, repaired and discarded.
+const LOST_BODIES: u32 = 10;
+/// The level at which the shards of a node can share the bytes of a body.
+#[doc(hidden)]
+pub const SHARED_BODIES: u32 = 10;
+/// The level that keeps the report of a secured account, and can forbid forwarding to outside addresses.
+#[doc(hidden)]
+pub const SECURING: u32 = 10;
+/// The level that brings the quarantine, and removals of mail by an administrator.
+#[doc(hidden)]
+pub const QUARANTINE: u32 = 10;
+/// The level that brings recoverable mail and accounts, retention rules and legal holds.
+pub const RECOVERY: u32 = 9;
+/// The level that brings the spam filter's samples, and personal sender lists.
+pub const SPAM: u32 = 9;
+/// The level that brings samples of read mail, the digests of reported spam, and tagging instead of Junk.
+#[doc(hidden)]
+pub const SPAM_REPORTS: u32 = 10;
+/// The level that brings an account's own sending limit.
+const SENDING_LIMITS: u32 = 10;
+/// The level that brings split delivery.
+const SPLIT_DELIVERY: u32 = 10;
+/// The level that brings renames, groups, external identities and sharing.
+pub const ORGANISATIONS: u32 = 9;
+/// The level that brings the vendors of OpenID providers, and their settings for addresses and SCIM passwords.
+#[doc(hidden)]
+pub const SSO_VENDORS: u32 = 10;
+/// The level that brings consent to adoptions, and the password stamps of links.
+#[doc(hidden)]
+pub const ADOPTIONS: u32 = 10;
+/// The level that brings calendars, address books and invitations.
+pub const CALENDARS: u32 = 9;
+/// The level at which an event or a contact can have 2 MiB.
+#[doc(hidden)]
+pub const LARGE_OBJECTS: u32 = 10;
+/// The level that brings offboarding, the past holders of addresses, and cancellations for erased accounts.
+#[doc(hidden)]
+pub const DEPARTURES: u32 = 10;
+/// The level at which operators can rename groups.
+const GROUP_RENAMES: u32 = 10;
+/// The level at which domains form organisations.
+const DOMAIN_SETS: u32 = 10;
+/// The level that brings mail flow rules.
+const RULE_LISTS: u32 = 10;
+/// The level that brings restorable groups, groups without an address, and a directory's sender policies.
+#[doc(hidden)]
+pub const SOURCE_GROUPS: u32 = 10;
+/// The level at which a message can be scheduled for more than 7 days.
+#[doc(hidden)]
+pub const LONG_DELAYS: u32 = 10;
+/// The level at which a sent copy names the delegate.
+#[doc(hidden)]
+pub const SENT_BY: u32 = 10;
+/// The level that brings the rows of a restore, and lost bodies.
+#[doc(hidden)]
+pub const RESTORES: u32 = 10;
+/// The level that brings the log archive, and closed shards.
+#[doc(hidden)]
+pub const ARCHIVE: u32 = 10;
+/// The level at which a derived message can consist of literals and ranges of a queued one.
+#[doc(hidden)]
+pub const SPLICES: u32 = 10;
+/// The level at which rows have fields for the cause of a cancellation, and for past holders of mail.
+#[doc(hidden)]
+pub const TYPED_MARKERS: u32 = 11;
+
+/// The level that brings shared records.
+pub const RECORDS: u32 = 8;
+/// The level at which a delivery can name another mailbox than INBOX, and add header fields.
+#[doc(hidden)]
+pub const DESTINATIONS: u32 = 8;
+/// The level at which a copy into Trash may exceed the quota.
+#[doc(hidden)]
+pub const TRASH_MARGIN: u32 = 9;
+/// The level at which a subscription change raises the account's mod-sequence.
+#[doc(hidden)]
+pub const SUBSCRIPTION_EVENTS: u32 = 8;
+/// The level at which an account can be disabled.
+const DISABLED_ACCOUNTS: u32 = 8;
+/// The level that brings sessions, API tokens, TOTP and administrators.
+const WEB_LOGINS: u32 = 8;
+/// The level that brings limited roles of administrators, and one-time passwords.
+#[doc(hidden)]
+pub const HELP_DESK: u32 = 10;
+/// The level at which a credential can hold an imported password hash.
+const IMPORTED_HASHES: u32 = 8;
+/// The level at which several messages are appended, or one is replaced, in one command.
+const ATOMIC_APPENDS: u32 = 8;
+/// The level at which imports keep UIDs and POP3 UIDLs.
+const IMPORTS: u32 = 8;
+/// The level at which imported mailboxes of one account can have the same UIDVALIDITY.
+#[doc(hidden)]
+pub const SHARED_UID_VALIDITIES: u32 = 9;
+/// The level at which a mailbox name may contain `%` and `*`.
+const WILDCARD_NAMES: u32 = 8;
+/// The level that brings the catalog of emails, and save dates.
+pub const CATALOG: u32 = 8;
+/// The level at which one row holds several runs of UIDs.
+#[doc(hidden)]
+pub const PACKED_RUNS: u32 = 8;
+/// The level that brings metadata entries.
+#[doc(hidden)]
+pub const METADATA: u32 = 8;
+/// The level at which `SetAlias` can depend on the alias's current targets.
+const ALIAS_MEMBERS: u32 = 9;
+/// The level that brings the index of aliases, `DirectoryReads`, and imports of accounts in bulk.
+pub const LARGE_DIRECTORY: u32 = 9;
+/// The level at which the targets of aliases and forwarding follow their account or group.
+#[doc(hidden)]
+pub const FOLLOWING_TARGETS: u32 = 10;
+/// The level that brings the limits of domains.
+const DOMAIN_LIMITS: u32 = 10;
+/// The level that brings the document of quota warnings.
+pub const QUOTA_WARNINGS: u32 = 9;
+/// The level that brings Sieve scripts.
+pub const SIEVE: u32 = 8;
+/// The level that brings edited headers, global scripts, and the Sieve syntax that level 8 refuses.
+pub const SIEVE_ADDITIONS: u32 = 9;
+
+/// Lowers the highest level of a process; only in builds for tests, which run two builds side by
+/// side with it.
+const CAP: &str = "POSTINO_FEATURE_LEVEL";
+
+/// The levels that a process supports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Levels {
+    /// The lowest.
+    pub lowest: u32,
+    /// The highest.
+    pub highest: u32,
+}
+
+impl Levels {
+    /// Those of this process.
+    pub fn of_this_process() -> Self {
+        let cap = std::env::var(CAP).ok().filter(|_| cfg!(debug_assertions));
+        let cap = cap.and_then(|cap| cap.parse().ok());
+        Self::up_to(cap.unwrap_or(HIGHEST))
+    }
+
+    /// Those of this build, up to one.
+    pub fn up_to(cap: u32) -> Self {
+        Self {
+            lowest: LOWEST,
+            highest: cap.clamp(LOWEST, HIGHEST),
+        }
+    }
+
+    /// Why a replica of this process cannot hold a shard of a level; `None` if it can.
+    pub fn refusal(self, shard: ShardId, level: u32) -> Option<String> {
+        let Self { lowest, highest } = self;
+        if level > highest {
+            return Some(format!(
+                "shard {shard} is at feature level {level}, and this build supports only levels up \
+                 to {highest}: run a newer build on this node"
+            ));
+        }
+        (level < lowest).then(|| {
+            format!(
+                "shard {shard} is at feature level {level}, and this build needs at least \
+                 {lowest}: run an intermediate build on all nodes first"
+            )
+        })
+    }
+}
+
+/// The level that a command needs.
+// No catch-all: every new command needs a decision here.
+#[deny(clippy::wildcard_enum_match_arm)]
+pub fn needed(kind: &Kind) -> u32 {
+    let imported = |credential: &Option<Credential>| {
+        credential.iter().any(|known| !known.import_id.is_empty())
+    };
+    let external = |credential: &Option<Credential>| credential.iter().any(Credential::is_external);
+    let has_proof = |credential: &Option<Credential>| {
+        credential.iter().any(|known| known.import_id.contains(' '))
+    };
+    let one_time = |it: &Option<Credential>| it.iter().any(Credential::is_one_time);
+    match kind {
+        // An older store would take the grant for a full one.
+        Kind::SetGrant(set) if set.grant.iter().any(|grant| grant.role != 0) => HELP_DESK,
+        Kind::CreateAccount(create) if one_time(&create.credential) => HELP_DESK,
+        Kind::InitAccount(init) if one_time(&init.credential) => HELP_DESK,
+        Kind::SetCredential(set) if one_time(&set.credential) => HELP_DESK,
+        Kind::Quarantine(_) | Kind::RemoveMessages(_) | Kind::UndoRemoval(_) => QUARANTINE,
+        Kind::Accept(accept) if !accept.quarantined.is_empty() => QUARANTINE,
+        Kind::Settle(settle) if quarantines(settle) => QUARANTINE,
+        Kind::IndexAliases(_) | Kind::InitAccounts(_) => LARGE_DIRECTORY,
+        Kind::IndexTargets(_) | Kind::ChangeAlias(_) => FOLLOWING_TARGETS,
+        Kind::SetDomainLimits(_) | Kind::RecordDomainUsage(_) => DOMAIN_LIMITS,
+        Kind::SetAccountName(_) | Kind::RenameAccount(_) | Kind::RenameDomain(_) => ORGANISATIONS,
+        Kind::CreateAccount(create) if create.profile.is_some() => ORGANISATIONS,
+        Kind::CreateAccount(create) if external(&create.credential) => ORGANISATIONS,
+        Kind::InitAccount(init) if external(&init.credential) => ORGANISATIONS,
+        Kind::SetCredential(set) if external(&set.credential) => ORGANISATIONS,
+        Kind::SetWebLogins(set) if set.logins.iter().flat_map(|it| &it.tokens).any(|it| it.sso) => {
+            ORGANISATIONS
+        }
+        Kind::SetCredential(set) if has_proof(&set.credential) => LARGE_DIRECTORY,
+        Kind::CreateAccount(create) if imported(&create.credential) => IMPORTED_HASHES,
+        Kind::InitAccount(init) if imported(&init.credential) => IMPORTED_HASHES,
+        Kind::SetCredential(set) if set.rehash || imported(&set.credential) => IMPORTED_HASHES,
+        Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
+        Kind::Checksum(_) | Kind::RaiseLevel(_) => MARKS,
+        Kind::SetEpoch(_) => RESTORES,
+        Kind::Merge(_) => ARCHIVE,
+        Kind::Settle(settle) if has_splices(settle) => SPLICES,
+        Kind::Archived(_) | Kind::Closed(_) => ARCHIVE,
+        Kind::Hold(_) | Kind::EndHold(_) | Kind::ReleaseRemote(_) => BACKUPS,
+        Kind::CloseForMove(close) if close.for_good => EARLY_REOPENING,
+        Kind::ReopenAccount(reopen) if reopen.unless_for_good => EARLY_REOPENING,
+        Kind::BackfillCatalog(_) | Kind::UpdateEmails(_) | Kind::EditMailbox(_) => CATALOG,
+        Kind::WriteDocuments(command) if command.writes.iter().any(is_reminder_plan) => REMINDERS,
+        Kind::ImportRows(import) if has_reminder_plan(import) => REMINDERS,
+        Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
+        Kind::SetMetadata(_) => METADATA,
+        Kind::ChangeScripts(_) => SIEVE,
+        Kind::ChangeSenders(change) if change.tag_spam.is_some() => SPAM_REPORTS,
+        Kind::ChangeSenders(_) => SPAM,
+        Kind::SetSendingLimit(_) => SENDING_LIMITS,
+        Kind::SetSplit(_) | Kind::SwitchAccounts(_) => SPLIT_DELIVERY,
+        Kind::SetAccountKind(_) => DEPARTURES,
+        Kind::ChangeCollections(change) if change.scheduling.iter().any(|it| it.of_removed) => {
+            DEPARTURES
+        }
+        Kind::ChangeCollections(_) => CALENDARS,
+        Kind::ImportRows(import) if kind_of(import).is_some_and(RowType::is_of_collections) => {
+            CALENDARS
+        }
+        Kind::SetAcl(_) | Kind::Delegated(_) => ORGANISATIONS,
+        Kind::SetOrganisation(_) => DOMAIN_SETS,
+        Kind::SetRules(_) => RULE_LISTS,
+        Kind::SetShareHints(hints) if !hints.across.is_empty() => DOMAIN_SETS,
+        Kind::SetSendGrant(grant) if grant.across => DOMAIN_SETS,
+        Kind::SetShareHints(_) | Kind::SetSendGrant(_) => ORGANISATIONS,
+        Kind::ImportRows(import) if kind_of(import) == Some(RowType::Acl) => ORGANISATIONS,
+        Kind::SetAdoption(_) => ADOPTIONS,
+        Kind::LinkExternal(set) if set.link.iter().any(|it| !it.password_stamp.is_empty()) => {
+            ADOPTIONS
+        }
+        Kind::LinkExternal(_) => ORGANISATIONS,
+        Kind::ImportRows(import) if kind_of(import) == Some(RowType::Senders) => SPAM,
+        Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,
+        Kind::Deliver(deliver) if has_edits(&deliver.targets) => SIEVE_ADDITIONS,
+        Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
+        Kind::WriteDocuments(command) if command.writes.iter().any(|it| is_newer(it.kind)) => {
+            SNOOZE_AND_PUSH
+        }
+        Kind::ImportRows(import) if has_newer_documents(import) => SNOOZE_AND_PUSH,
+        Kind::RestoreKept(_) | Kind::PurgeKept(_) | Kind::ExpireKept(_) => RECOVERY,
+        Kind::ImportRows(import) if has_kept_rows(import) => RECOVERY,
+        Kind::ImportRows(import) if has_catalog_rows(import) => CATALOG,
+        Kind::OpenImport(_)
+        | Kind::ImportEmail(_)
+        | Kind::ImportRows(_)
+        | Kind::FinishImport(_)
+        | Kind::CloseForMove(_)
+        | Kind::LeaveAccount(_)
+        | Kind::BeginAccountMove(_)
+        | Kind::SwitchAccount(_)
+        | Kind::EndAccountMove(_)
+        | Kind::AbandonImport(_)
+        | Kind::ReopenAccount(_)
+        | Kind::CallOffAccountMove(_) => ACCOUNT_MOVES,
+        Kind::RecordBackup(_) => BACKUP_RECORDS,
+        Kind::ClaimRecent(claim) if claim.below > 0 => PARTIAL_CLAIMS,
+        Kind::AddAppPassword(_) | Kind::RevokeAppPassword(_) => APP_PASSWORDS,
+        Kind::SetQuota(_) | Kind::RecordQuota(_) => QUOTAS,
+        Kind::InitAccount(init) if init.uid_validity_floor > 0 => UID_VALIDITY_FLOORS,
+        Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
+        Kind::SetAlias(set) if !set.if_targets.is_empty() => ALIAS_MEMBERS,
+        Kind::WriteDocuments(write) if write.writes.iter().any(is_quota_warning) => QUOTA_WARNINGS,
+        Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
+        Kind::SetWebLogins(_) | Kind::SetGrant(_) => WEB_LOGINS,
+        Kind::RecordAct(record) if record.bulk => BULK_AUDIT,
+        Kind::RecordAct(_) => AUDIT,
+        Kind::AppendEvents(append) if append.floor > 0 => SPREAD_TRACKING,
+        Kind::AppendEvents(_) => TRACKING,
+        Kind::RemoveLetters(_) => REMOVED_LETTERS,
+        Kind::Accept(accept) if accept.release_ms > 0 => SCHEDULES,
+        Kind::EndSchedule(_) => SCHEDULES,
+        Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
+        Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
+        Kind::RemoveGroup(_) | Kind::RestoreGroup(_) => SOURCE_GROUPS,
+        Kind::PutGroup(put) if put.senders_from_source => SOURCE_GROUPS,
+        Kind::PutGroup(_) | Kind::DeleteGroup(_) => ORGANISATIONS,
+        Kind::RenameGroup(_) => GROUP_RENAMES,
+        Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
+        Kind::ChangeAccountStatus(_) | Kind::SetAccountStatus(_) => RECOVERY,
+        Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Retention => {
+            RECOVERY
+        }
+        Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Secured => {
+            SECURING
+        }
+        Kind::PutRecord(_) => RECORDS,
+        Kind::AddSamples(add) if has_newer_samples(add) => SPAM_REPORTS,
+        Kind::AddSamples(_) | Kind::ForgetSamples(_) => SPAM,
+        Kind::BeginPack(_)
+        | Kind::CommitPack(_)
+        | Kind::ForgetPacks(_)
+        | Kind::PinPacks(_)
+        | Kind::AdoptPacks(_) => PACKS,
+        Kind::LostBody(_) => LOST_BODIES,
+        Kind::ClaimBucket(_) | Kind::MarkHistory(_) => RESTORES,
+        Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
+        Kind::AppendAll(_) => ATOMIC_APPENDS,
+        Kind::ImportMailbox(_) | Kind::AppendImported(_) => IMPORTS,
+        Kind::CreateMailbox(create) if has_wildcard(&create.name) => WILDCARD_NAMES,
+        Kind::DeleteMailbox(delete) if has_wildcard(&delete.name) => WILDCARD_NAMES,
+        Kind::Subscribe(subscribe) if has_wildcard(&subscribe.name) => WILDCARD_NAMES,
+        Kind::RenameMailbox(rename) if has_wildcard(&rename.from) || has_wildcard(&rename.to) => {
+            WILDCARD_NAMES
+        }
+        Kind::Accept(_)
+        | Kind::Settle(_)
+        | Kind::Retry(_)
+        | Kind::AcquireLease(_)
+        | Kind::ReleaseLease(_)
+        | Kind::UploadChunk(_)
+        | Kind::Reap(_)
+        | Kind::ResolveAccept(_)
+        | Kind::Deliver(_)
+        | Kind::Append(_)
+        | Kind::CreateMailbox(_)
+        | Kind::DeleteMailbox(_)
+        | Kind::RenameMailbox(_)
+        | Kind::Subscribe(_)
+        | Kind::StoreFlags(_)
+        | Kind::Transfer(_)
+        | Kind::Expunge(_)
+        | Kind::ClaimRecent(_)
+        | Kind::InitAccount(_)
+        | Kind::DropAccount(_)
+        | Kind::SetCredential(_)
+        | Kind::AddDomain(_)
+        | Kind::RemoveDomain(_)
+        | Kind::CreateAccount(_)
+        | Kind::ActivateAccount(_)
+        | Kind::CloseAccount(_)
+        | Kind::ForgetAccount(_)
+        | Kind::SetAlias(_)
+        | Kind::RemoveAlias(_)
+        | Kind::AllocateNode(_)
+        | Kind::RecordNode(_)
+        | Kind::RecordReplicas(_)
+        | Kind::BeginMove(_)
+        | Kind::EndMove(_) => LOWEST,
+    }
+}
+
+/// One command holds one kind of row.
+fn kind_of(import: &ImportRowsCommand) -> Option<RowType> {
+    RowType::of(Family::by_name(&import.family)?, &import.rows.first()?.key)
+}
+
+/// A shard below the level would not keep these rows up to date.
+fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
+    kind_of(import).is_some_and(RowType::is_catalog)
+}
+
+fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
+    let login = postino_proto::store::v1::DocumentKind::Login;
+    command.writes.iter().any(|write| write.kind() == login)
+}
+
+fn has_newer_samples(command: &postino_proto::store::v1::AddSamplesRequest) -> bool {
+    let read = postino_proto::store::v1::SampleOrigin::Read;
+    let mut samples = command.samples.iter();
+    !command.withdrawn.is_empty() || samples.any(|it| it.digest != 0 || it.origin() == read)
+}
+
+fn quarantines(settle: &postino_proto::store::v1::SettleCommand) -> bool {
+    let mut children = settle.letters.iter().flat_map(|it| &it.notifications);
+    children.any(|child| !child.quarantined.is_empty())
+}
+
+fn has_kept_rows(import: &ImportRowsCommand) -> bool {
+    matches!(kind_of(import), Some(RowType::Kept | RowType::KeptState))
+}
+
+fn is_quota_warning(write: &DocumentWrite) -> bool {
+    write.kind() == DocumentKind::QuotaWarning
+}
+
+fn is_reminder_plan(write: &DocumentWrite) -> bool {
+    write.kind() == DocumentKind::Reminders
+}
+
+fn has_reminder_plan(import: &ImportRowsCommand) -> bool {
+    let wanted = [documents::DOCUMENT, DocumentKind::Reminders as u8];
+    let mut tags = import.rows.iter().filter_map(|row| row.key.get(8..10));
+    import.family == Family::Mailbox.name() && tags.any(|tags| *tags == wanted)
+}
+
+/// Whether a kind of document came after level 8.
+fn is_newer(kind: i32) -> bool {
+    kind > i32::from(DocumentKind::Preferences)
+}
+
+fn has_newer_documents(import: &ImportRowsCommand) -> bool {
+    let mut tags = import.rows.iter().filter_map(|row| row.key.get(8..10));
+    import.family == Family::Mailbox.name()
+        && tags.any(|tags| tags[0] == documents::DOCUMENT && is_newer(tags[1].into()))
+}
+
+/// Older builds would deliver the message with its original header.
+fn has_edits(targets: &[DeliverTarget]) -> bool {
+    let destinations = targets.iter().flat_map(|target| &target.destination);
+    let mut plans = destinations.flat_map(|destination| &destination.plan);
+    plans.any(|plan| !plan.edits.is_empty())
+}
+
+/// Older builds would spool the unchanged message.
+fn has_splices(settle: &postino_proto::store::v1::SettleCommand) -> bool {
+    let derived = settle.letters.iter().flat_map(|it| &it.notifications);
+    let mut sources = derived.flat_map(|it| &it.body);
+    sources.any(|source| !source.splices.is_empty())
+}
+
+/// Older builds refuse such a mailbox name when they apply a command.
+fn has_wildcard(name: &str) -> bool {
+    name.contains(['%', '*'])
+}
+
+/// The level of the shard whose state lies there; `None` if nothing was ever applied.
+pub fn of_space(rows: &impl Rows, space: Space) -> Result<Option<u32>, DbError> {
+    let row: Option<ShardRow> = rows.row(Family::Spool, spool::shard(space))?;
+    Ok(row.as_ref().map(ShardRow::level))
+}
+
+/// The level of a shard, as far as this node has applied its log; 0 if it has applied nothing.
+pub fn of_shard(db: &Db, shard: ShardId) -> Result<u32, DbError> {
+    Ok(of_space(db, db.space(shard)?)?.unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_build_refuses_levels_that_it_does_not_know() {
+        let shard = ShardId::new(7);
+        let old = Levels::up_to(1);
+        assert_eq!((old.lowest, old.highest), (1, 1));
+        assert_eq!(old.refusal(shard, 1), None);
+        let refusal = old.refusal(shard, 2).unwrap();
+        assert!(refusal.starts_with("shard 7 is at feature level 2, and"));
+        let new = Levels {
+            lowest: 2,
+            highest: 3,
+        };
+        assert_eq!(new.refusal(shard, 2), None);
+        assert!(
+            new.refusal(shard, 1)
+                .unwrap()
+                .contains("intermediate build")
+        );
+        // Nobody supports more than the build does.
+        assert_eq!(Levels::up_to(99), Levels::up_to(HIGHEST));
+    }
+}

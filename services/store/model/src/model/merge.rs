@@ -1,0 +1,91 @@
+//! What tells the mail that only a former primary has from the mail of the cluster that took over.
+//! Feature level 10.
+//!
+//! | where                                  | what                                                        |
+//! |----------------------------------------|-------------------------------------------------------------|
+//! | the cluster record [`POINT`]           | each shard's last email at an unplanned promotion           |
+//! | the content of a delivered email       | its queue id, which both clusters' deduplication records use |
+//! | the record of an append, `merged ...`  | that a merge has begun or ended for a message               |
+//!
+//! While the cluster record exists, no deduplication record expires.
+
+use bytes::Bytes;
+use postino_proto::store::v1::MergePoint;
+use postino_types::QueueId;
+use prost::Message as _;
+
+use super::epoch;
+
+/// The key of the [`MergePoint`].
+pub const POINT: &str = "merge-point";
+
+/// More emails than a shard stores after a promotion. Ids of other epochs fall outside this range.
+const LATER: u64 = 1 << 32;
+
+/// A field that follows a stored `EmailContent`. Readers of that type drop it.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Origin {
+    #[prost(string, tag = "670")]
+    queue_id: String,
+}
+
+/// The content of an email, with the queue id that it is delivered under.
+pub fn with_origin(content: &[u8], id: &QueueId) -> Bytes {
+    let origin = Origin {
+        queue_id: id.to_string(),
+    };
+    [content, &origin.encode_to_vec()].concat().into()
+}
+
+/// The queue id of a stored email, if it was delivered while the log was archived.
+pub fn origin(content: &[u8]) -> Option<QueueId> {
+    Origin::decode(content).ok()?.queue_id.parse().ok()
+}
+
+/// Whether the former primary, which has this many mail shards, stored an email after the merge point.
+pub fn is_later(point: &MergePoint, shards: u32, email: u64) -> bool {
+    let Some((shard, number)) = epoch::parse_email(point.id_epoch, email) else {
+        return false;
+    };
+    // A shard that was added later has no entry.
+    let last = point.last_emails.get(shard as usize).copied().unwrap_or(0);
+    (1..=shards).contains(&shard) && number > last && number - last < LATER
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::EmailContent;
+    use postino_types::ShardId;
+
+    use super::*;
+
+    #[test]
+    fn only_emails_after_the_point_are_later() {
+        for id_epoch in [0, 1 << 40, (1 << 42) + 12_345] {
+            let point = MergePoint {
+                id_epoch,
+                last_emails: vec![0, 7, 0],
+                ..MergePoint::default()
+            };
+            let later = |epoch, shard, number| {
+                is_later(&point, 3, epoch::email(epoch, ShardId::new(shard), number))
+            };
+            assert!(!later(id_epoch, 1, 7));
+            assert!(later(id_epoch, 1, 8));
+            assert!(later(id_epoch, 2, 1));
+            assert!(later(id_epoch, 3, 1), "an added shard");
+            assert!(!later((1 << 41) + 1, 1, 8), "another epoch");
+            assert_eq!(later(0, 1, 8), id_epoch == 0);
+        }
+    }
+
+    #[test]
+    fn the_origin_is_golden_and_readers_do_not_see_it() {
+        let id = "000304HMASW9NFZZZZZZZZZZ".parse().unwrap();
+        let stored = with_origin(b"\x10\x05", &id);
+        assert_eq!(&stored[..], b"\x10\x05\xf2\x29\x18000304HMASW9NFZZZZZZZZZZ");
+        assert_eq!((origin(&stored), origin(b"\x10\x05")), (Some(id), None));
+        let read = EmailContent::decode(stored).unwrap();
+        assert_eq!(read.encode_to_vec(), b"\x10\x05");
+    }
+}

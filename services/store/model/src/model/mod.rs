@@ -1,0 +1,124 @@
+//! What the rows of a shard's state are: their keys, their values, and how they are found.
+//!
+//! Keys are big-endian behind the shard's space, and those of mailboxes start with the account,
+//! so that an account is a few ranges. Values are one byte of format, then a prost message or
+//! fixed fields. Both are golden: an upgrade reads what the last version wrote.
+//!
+//! | module      | family              | rows                                                    |
+//! |-------------|---------------------|---------------------------------------------------------|
+//! | `spool`     | Spool, Dedupe       | letters and their stories, due times, marks, uploads    |
+//! | `account`   | Mailbox             | account with quota, credential                          |
+//! | `mailbox`   | Mailbox, Change     | mailboxes, names, subscriptions, UID runs, mod-sequences|
+//! | `runs`      |                     | the value of a row of UID runs                          |
+//! | `message`   | Mailbox             | the small row of each message                           |
+//! | `keywords`  |                     | its keywords, in that row                               |
+//! | `uidl`      |                     | its imported POP3 UIDL, in that row                     |
+//! | `email`     | Email               | immutable emails, counts of references                  |
+//! | `packs`     | Email               | bodies in object storage, and the backups that pin them |
+//! | `catalog`   | Mailbox, Change     | each account's emails: threads, locations, removals     |
+//! | `metadata`  | Mailbox             | metadata entries of accounts and mailboxes              |
+//! | `sieve`     | Mailbox             | scripts, vacation and duplicate records                 |
+//! | `senders`   | Mailbox             | allow lists, block lists and correspondents             |
+//! | `documents` | Mailbox             | small values of an account, by kind and id              |
+//! | `snooze`    | Spool               | when each account's next snoozed email wakes            |
+//! | `blobs`     | Mailbox             | files that JMAP clients have uploaded                   |
+//! | `recovery`  | Mailbox, Spool      | deleted and held messages, and when they expire         |
+//! | `quarantine` | Spool              | quarantined messages, by id and by expiry               |
+//! | `collections` | Mailbox           | calendars and address books, with their deleted objects |
+//! | `scheduling` | Mailbox, Spool     | incoming invitations that wait to be processed          |
+//! | `moves`     | Spool               | accounts and messages whose move can still be undone    |
+//! | `epoch`     | Spool               | the random number of the last restore                   |
+//! | `archive`   | Spool               | doomed bodies and undo rows, kept for the log archive   |
+//! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
+//! | `records`   | Directory           | shared records, and when they expire                    |
+//! | `restored`  | Spool, Directory    | the queue's hold and the pause of erasure after a restore |
+//! | `merge`     | Directory, Dedupe   | what a merge after a failover needs                     |
+//! | `grants`    | Directory           | administrators' grants                                  |
+//! | `groups`    | Directory           | groups, their members, and groups by member             |
+//! | `organisations` | Directory       | the domains of each organisation                        |
+//! | `rules`     | Directory           | the mail flow rules of each scope                       |
+//! | `account_status` | Directory      | legal holds and removed accounts                        |
+//! | `aliases`   | Directory           | aliases by their targets                                |
+//! | `targets`   | Directory           | who names an address as a target; targets that are gone |
+//! | `domain_limits` | Directory       | the limits and the usage of domains                     |
+//! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
+//! | `tracking`  | Directory           | the tracking history and its index                      |
+//! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
+//! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
+
+pub mod account;
+pub mod account_status;
+pub mod acls;
+pub mod aliases;
+#[doc(hidden)]
+pub mod archive;
+pub mod blobs;
+pub mod catalog;
+pub mod collections;
+pub mod directory;
+pub mod documents;
+#[doc(hidden)]
+pub mod domain_limits;
+pub mod email;
+#[doc(hidden)]
+pub mod epoch;
+pub mod external;
+pub mod grants;
+pub mod groups;
+pub mod keywords;
+mod kinds;
+pub mod layout;
+#[doc(hidden)]
+pub mod lineage;
+pub mod mailbox;
+#[doc(hidden)]
+pub mod merge;
+pub mod message;
+pub mod metadata;
+#[doc(hidden)]
+pub mod moves;
+pub mod names;
+#[doc(hidden)]
+pub mod organisations;
+pub mod packs;
+#[doc(hidden)]
+pub mod quarantine;
+pub mod records;
+pub mod recovery;
+#[doc(hidden)]
+pub mod reminders;
+#[doc(hidden)]
+pub mod restored;
+mod rows;
+#[doc(hidden)]
+pub mod rules;
+#[doc(hidden)]
+pub mod runs;
+pub mod samples;
+pub mod scheduling;
+pub mod senders;
+pub mod share_links;
+pub mod sieve;
+pub mod snooze;
+#[doc(hidden)]
+pub mod splices;
+#[doc(hidden)]
+pub mod split;
+pub mod spool;
+#[doc(hidden)]
+pub mod targets;
+pub mod tracking;
+pub mod uidl;
+
+pub use kinds::RowType;
+#[doc(hidden)]
+pub use kinds::directory::is_listed as is_directory_row;
+pub use kinds::released::RowKind;
+#[doc(hidden)]
+pub use rows::Visitor;
+pub use rows::{Flow, Range, Rows, decode, encode, fixed};
+
+pub use postino_store_db::{last_u32, last_u64};
+
+#[cfg(test)]
+mod tests;
