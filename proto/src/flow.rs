@@ -33,9 +33,15 @@ impl Envelope {
     /// The answer must never change for a queued message, or both could be delivered.
     #[doc(hidden)]
     pub fn has_long_delay(&self) -> bool {
+        Self::is_long_delay(self.accepted_ms, self.release_ms)
+    }
+
+    /// The same for two Unix times in milliseconds. Apply uses it, so another limit needs a feature level.
+    #[doc(hidden)]
+    pub fn is_long_delay(accepted_ms: u64, release_ms: u64) -> bool {
         // 0.2.0 allows 7 days, and delivers from the message itself. The hour is for clock skew.
         const SHORT_MS: u64 = (7 * 24 + 1) * 3_600_000;
-        self.release_ms.saturating_sub(self.accepted_ms) > SHORT_MS
+        release_ms.saturating_sub(accepted_ms) > SHORT_MS
     }
 
     /// The rules that have matched the message.

@@ -4,6 +4,7 @@
 //!
 //! Replicas must cut alike: another limit is another feature level.
 
+use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::{AcceptCommand, AttemptEnd, RecipientState, RecipientStatus};
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
@@ -21,13 +22,12 @@ const REPLIES: usize = 8 << 10;
 /// Octets of an envelope, without which nobody knows who the recipients were. One with a thousand
 /// recipients usually has half as many.
 const ENVELOPE: usize = 128 << 10;
-/// After a longer delay, too little of the history's time would be left.
-const SHORT_DELAY_MS: u64 = (7 * 24 + 1) * 3_600_000;
 
 /// The id under which a message with these recipients has its history.
 pub(super) fn id_of(commit: &Commit<'_>, id: &QueueId, states: &[RecipientState]) -> QueueId {
     let release_ms = states.first().map_or(0, |state| state.release_ms);
-    let is_long = release_ms.saturating_sub(id.unix_millis()) > SHORT_DELAY_MS;
+    // After a long delay, too little of the history's time would be left.
+    let is_long = Envelope::is_long_delay(id.unix_millis(), release_ms);
     match is_long && commit.shard.level() >= levels::LONG_DELAYS {
         true => spool::late_story_id(id),
         false => *id,
