@@ -223,7 +223,7 @@ impl Checksummer {
             }
             Ok::<_, DbError>(applied)
         };
-        let applied = tokio::task::spawn_blocking(look).await;
+        let applied = postino_task::blocking(look).await;
         let applied = applied.map_err(|error| Missing::Failed(error.to_string()))??;
         // What was applied meanwhile may have begun it.
         let awaited = self.is_awaited(shard, index);
