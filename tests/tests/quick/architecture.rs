@@ -40,11 +40,12 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 27] = [
+const STORE: [&str; 28] = [
     "postino-store-db",
     "postino-store-model",
     "postino-store-raft",
     "postino-store-state",
+    "postino-store-backup",
     "postino-store-cluster",
     "postino-store-placement",
     "postino-store-request",

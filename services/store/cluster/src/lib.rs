@@ -51,7 +51,7 @@ pub(crate) use seek::has_taken_over;
 pub use seek::{do_without, others, seek};
 pub use service::{group_out, membership_status, node_in, node_out};
 
-use postino_store_db::identity::{Identity, IdentityError};
+use postino_store_db::identity::{FIRST_NODE, Identity, IdentityError};
 use postino_store_db::{Db, DbError};
 use postino_store_raft::{
     Group, Machine, NodeAddress, ProposeError, RaftError, RaftNode, RaftService, RaftSettings,
@@ -330,9 +330,6 @@ impl Cluster {
         self.inner.raft_service.clone()
     }
 }
-
-/// The node that made the cluster.
-const FIRST_NODE: NodeId = NodeId::new(1);
 
 #[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ mod progress;
 use std::sync::Arc;
 
 use postino_proto::raft::v1::SnapshotPart;
+use postino_store_backup::renew::{Renewal, epoch_of};
 use postino_store_db::identity::{ClusterId, Identity, IdentityError};
 use postino_store_db::{Db, DbError};
 use postino_store_raft::{Machine, NodeAddress, Seed, SnapshotError, seed};
@@ -20,9 +21,8 @@ use postino_types::ShardId;
 use tokio::sync::{OwnedMutexGuard, mpsc};
 
 use super::{Cluster, ClusterError, FIRST_NODE};
-use crate::backup::{Renewal, epoch_of};
 
-pub(crate) use planned::{Loads, record_placement};
+pub(crate) use planned::Loads;
 pub(crate) use progress::is_under_way;
 
 /// Why a node cannot be restored.

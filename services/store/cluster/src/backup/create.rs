@@ -10,21 +10,22 @@ use postino_client::Channels;
 use postino_proto::admin::v1::CompleteRequest;
 use postino_proto::admin::v1::backup_client::BackupClient;
 use postino_seal::Keyring;
+use postino_store_backup::catalog::UNVERIFIED;
+use postino_store_backup::destination::{Destination, Draft, Plan, Written};
+use postino_store_backup::earlier::Earlier;
+use postino_store_backup::lineage::Lineage;
+use postino_store_backup::owner::Owner;
+use postino_store_backup::storage::Storage;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
-use super::catalog::UNVERIFIED;
 use super::cut::{self, Cut, Cuts};
-use super::destination::{Destination, Draft, Plan, Written};
-use super::earlier::Earlier;
-use super::lineage::Lineage;
 use super::nodes::{Nodes, on_any};
 use super::objects::{self, Objects};
-use super::owner::Owner;
 use super::pins::{Moment, pin};
-use super::storage::Storage;
 use super::transfer::Transfer;
 use super::{BackupError, Location, Manifest, Source, Tell, Told, asked, blocking};
+use super::{lineage, owner};
 
 /// How many cuts may be lost while they are read.
 const CUTS: u32 = 5;
@@ -105,13 +106,13 @@ pub async fn create_with(
     let mut nodes = Nodes::connect(channels, endpoint, &others, keys.is_some()).await?;
     let mut plan = Plan {
         storage,
-        lineage: Lineage::new(&nodes),
+        lineage: Lineage::new(nodes.volumes()),
         earlier: None,
         keys,
         is_series: false,
     };
     if let Some(earlier) = earlier {
-        let (earlier, owner) = (Storage::open(earlier)?, Owner::glance(&nodes).await);
+        let (earlier, owner) = (Storage::open(earlier)?, owner::glance(&nodes).await);
         plan.earlier = open_earlier(earlier, &nodes, &owner, &plan, tell).await?;
     }
     take(&mut nodes, plan, objects, tell).await
@@ -291,7 +292,7 @@ impl Run<'_> {
     /// Copies the bodies, and cuts the shards. Also returns whether the packs are pinned.
     #[postino_boxed::boxed]
     async fn cut(&mut self, nodes: &mut Nodes) -> Result<(Cuts, bool), BackupError> {
-        self.destination.lineage.begin(nodes).await?;
+        lineage::begin(&self.destination.lineage, nodes).await?;
         let began = Instant::now();
         let mut bodies_after = self.copy_bodies(nodes).await?;
         if began.elapsed() >= CATCH_UP {
@@ -307,7 +308,7 @@ impl Run<'_> {
         };
         let is_closed = self.pin(nodes, last).await?;
         let count = cuts.shards.len();
-        self.destination.lineage.cover(nodes, count).await?;
+        lineage::cover(&self.destination.lineage, nodes, count).await?;
         (self.tell)(Told::Line(&format!("{count} shards are snapshotted")));
         Ok((cuts, is_open && is_closed))
     }

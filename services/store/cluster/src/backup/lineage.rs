@@ -1,17 +1,12 @@
-//! Which bodies of an earlier backup, or of an earlier run, belong to the cluster's history.
-//!
-//! Bodies are named by log index, and a clone or a rolled-back store uses those indexes again. So each run
-//! commits a random mark to every mail shard, before it reads bodies and again after its cut. A shard that
-//! has a run's mark shares its log with that run up to the mark.
+//! Commits the marks of a [`Lineage`] to the shards of a running cluster, and reads them.
 
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use postino_proto::Fault;
 use postino_proto::admin::v1::MarkHistoryRequest;
 use postino_proto::admin::v1::bucket_client::BucketClient;
-use postino_proto::store::v1::HistoryMark;
+use postino_store_backup::lineage::{Lineage, Marks};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
@@ -24,82 +19,41 @@ const AT_ONCE: usize = 32;
 const ELECTION: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A shard's marks; `None` if its feature level has none.
-type Marks = Option<Vec<HistoryMark>>;
-
-/// The history of the cluster that a run reads. The default is for rows that come from no running cluster.
-#[derive(Default)]
-pub(super) struct Lineage {
-    /// The volumes of its nodes.
-    pub(super) volumes: Vec<String>,
-    token: u64,
-    /// What the shards had before this run, from shard 1 on.
-    before: OnceLock<Vec<Marks>>,
+/// Marks the shards, unless an earlier attempt of this run has.
+pub(super) async fn begin(lineage: &Lineage, nodes: &Nodes) -> Result<(), BackupError> {
+    if lineage.before.get().is_none() {
+        let before = mark_shards(lineage, nodes, nodes.shard_count()).await?;
+        lineage.before.get_or_init(|| before);
+    }
+    Ok(())
 }
 
-impl Lineage {
-    pub(super) fn new(nodes: &Nodes) -> Self {
-        Self {
-            volumes: nodes.volumes(),
-            token: u64::from_be_bytes(postino_seal::random()).max(1),
-            before: OnceLock::new(),
-        }
-    }
+/// Moves the marks behind a cut of this many shards, shard 0 included.
+pub(super) async fn cover(
+    lineage: &Lineage,
+    nodes: &Nodes,
+    count: usize,
+) -> Result<(), BackupError> {
+    let last = u32::try_from(count.saturating_sub(1)).unwrap_or(u32::MAX);
+    mark_shards(lineage, nodes, last).await.map(drop)
+}
 
-    /// The mark of this run; 0 if not every shard has it.
-    pub(super) fn mark(&self) -> u64 {
-        let before = self.before.get();
-        match before.is_some_and(|shards| shards.iter().all(Option::is_some)) {
-            true => self.token,
-            false => 0,
-        }
-    }
-
-    /// The log entry up to which a shard has the history that the run with this mark saw.
-    pub(super) fn shared_upto(&self, shard: u32, mark: u64) -> u64 {
-        let Some(before) = self.before.get() else {
-            return u64::MAX;
+async fn mark_shards(
+    lineage: &Lineage,
+    nodes: &Nodes,
+    last: u32,
+) -> Result<Vec<Marks>, BackupError> {
+    let before = lineage.before.get().map_or(&[][..], Vec::as_slice);
+    let mut calls = Vec::new();
+    for shard in 1..=last {
+        let request = MarkHistoryRequest {
+            shard,
+            token: lineage.token,
+            again: before.get(shard as usize - 1).is_some_and(Option::is_some),
         };
-        // Shard 0 has no marks, and no bodies.
-        let place = (shard as usize).checked_sub(1);
-        match place.and_then(|place| before.get(place)) {
-            Some(Some(marks)) => {
-                let found = marks.iter().find(|it| it.token == mark);
-                found.map_or(0, |it| it.index)
-            }
-            Some(None) if mark == 0 => u64::MAX,
-            _ => 0,
-        }
+        calls.push(call(nodes, request).boxed());
     }
-
-    /// Marks the shards, unless an earlier attempt of this run has.
-    pub(super) async fn begin(&self, nodes: &Nodes) -> Result<(), BackupError> {
-        if self.before.get().is_none() {
-            let before = self.mark_shards(nodes, nodes.shard_count()).await?;
-            self.before.get_or_init(|| before);
-        }
-        Ok(())
-    }
-
-    /// Moves the marks behind a cut of this many shards, shard 0 included.
-    pub(super) async fn cover(&self, nodes: &Nodes, count: usize) -> Result<(), BackupError> {
-        let last = u32::try_from(count.saturating_sub(1)).unwrap_or(u32::MAX);
-        self.mark_shards(nodes, last).await.map(drop)
-    }
-
-    async fn mark_shards(&self, nodes: &Nodes, last: u32) -> Result<Vec<Marks>, BackupError> {
-        let before = self.before.get().map_or(&[][..], Vec::as_slice);
-        let mut calls = Vec::new();
-        for shard in 1..=last {
-            let request = MarkHistoryRequest {
-                shard,
-                token: self.token,
-                again: before.get(shard as usize - 1).is_some_and(Option::is_some),
-            };
-            calls.push(call(nodes, request).boxed());
-        }
-        stream::iter(calls).buffered(AT_ONCE).try_collect().await
-    }
+    stream::iter(calls).buffered(AT_ONCE).try_collect().await
 }
 
 /// The marks of shard 1, which stands for all where only a decision depends on them, and no body.
@@ -159,39 +113,4 @@ fn is_refusal(status: &Status) -> bool {
 
 fn rolled_back(shard: u32) -> BackupError {
     BackupError::Refused(format!("shard {shard} was rolled back during the backup"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn on(before: Vec<Marks>) -> Lineage {
-        Lineage {
-            volumes: Vec::new(),
-            token: 9,
-            before: before.into(),
-        }
-    }
-
-    #[test]
-    fn only_a_mark_in_the_shard_proves_a_shared_history() {
-        let marks = vec![HistoryMark {
-            token: 7,
-            index: 40,
-        }];
-        let lineage = on(vec![Some(marks.clone()), None]);
-        for (shard, mark, expected) in [
-            (0, 7, 0),
-            (1, 7, 40),
-            (1, 8, 0),
-            (1, 0, 0),
-            (2, 0, u64::MAX),
-            (2, 7, 0),
-            (3, 7, 0),
-        ] {
-            assert_eq!(lineage.shared_upto(shard, mark), expected, "{shard} {mark}");
-        }
-        assert_eq!(lineage.mark(), 0);
-        assert_eq!(on(vec![Some(marks)]).mark(), 9);
-    }
 }

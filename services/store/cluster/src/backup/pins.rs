@@ -4,11 +4,11 @@ use futures::FutureExt as _;
 use postino_client::Channels;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::admin::v1::{PinRequest, UnpinRequest};
+use postino_store_backup::destination::Destination;
+use postino_store_backup::storage::Storage;
 use tonic::Status;
 
-use super::destination::Destination;
 use super::nodes::{Nodes, is_unknown_method, on_any};
-use super::storage::Storage;
 use super::{BackupError, asked};
 
 /// When a pin is set.

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use postino_client::Channels;
+use postino_store_backup::catalog::{self, Listed, State};
+use postino_store_backup::owner::Owner;
+use postino_store_backup::prune::select;
+use postino_store_backup::storage::Storage;
 
-use super::catalog::{self, Listed, State};
 use super::nodes::Nodes;
-use super::owner::Owner;
-use super::storage::Storage;
+use super::owner;
 use super::{BackupError, Location, Retention, Tell, Told, bases, blocking, prune};
 
 const CONFIRM: &str =
@@ -76,7 +78,7 @@ impl Pruning {
     ) -> Result<Vec<String>, BackupError> {
         let root = Storage::open(&self.root)?;
         let (owner, all) = self.survey(&root, running, tell).await?;
-        let expired = prune::select(&root, &all, &owner, self.retention);
+        let expired = select(&root, &all, &owner, self.retention);
         Ok(expired.into_iter().map(|backup| backup.name).collect())
     }
 
@@ -90,7 +92,7 @@ impl Pruning {
             None => Err(BackupError::Refused("no store is running".to_owned())),
             // A prune reads no mail, so it needs no key for an encrypted store.
             Some((first, others)) => match Nodes::connect(channels, first, others, true).await {
-                Ok(nodes) => Owner::ask(&nodes).await,
+                Ok(nodes) => owner::ask(&nodes).await,
                 // The node belongs to no cluster.
                 Err(BackupError::Refused(_)) => Ok(Owner::default()),
                 Err(error) => Err(error),

@@ -3,17 +3,17 @@
 use bytes::Bytes;
 use postino_client::Channels;
 use postino_seal::Keyring;
+use postino_store_backup::catalog::{self, CHECKED, DAMAGED, Listed, State, UNVERIFIED};
+use postino_store_backup::destination::{Draft, Plan};
+use postino_store_backup::lineage::Lineage;
+use postino_store_backup::storage::Storage;
+use postino_store_backup::{Depth, read_all};
 
-use super::catalog::{self, CHECKED, DAMAGED, Listed, State, UNVERIFIED};
 use super::create::{open_earlier, take};
-use super::destination::{Draft, Plan};
-use super::lineage::Lineage;
 use super::nodes::Nodes;
 use super::objects::{Objects, check_for_series, unpin_if_copied};
-use super::owner::Owner;
+use super::owner;
 use super::pruning::report_others;
-use super::storage::Storage;
-use super::verify::{self, Depth};
 use super::{
     BackupError, Location, Retention, Source, Summary, Tell, Told, bases, blocking, prune,
 };
@@ -72,7 +72,7 @@ impl Series {
         .await?;
         let others = unfinished(&all).map_or(&[][..], |(_, draft)| &draft.endpoints);
         let mut nodes = Nodes::connect(channels, endpoint, others, self.keys.is_some()).await?;
-        let (cluster, owner) = (nodes.cluster.to_string(), Owner::glance(&nodes).await);
+        let (cluster, owner) = (nodes.cluster.to_string(), owner::glance(&nodes).await);
         let (mut own, others) = owner.divide(all.clone());
         if self.retention.is_set() {
             report_others(&owner, &own, &others, tell);
@@ -87,7 +87,7 @@ impl Series {
         };
         let mut plan = Plan {
             storage: root.child(&name),
-            lineage: Lineage::new(&nodes),
+            lineage: Lineage::new(nodes.volumes()),
             earlier: None,
             keys: self.keys.clone(),
             is_series: true,
@@ -139,7 +139,7 @@ impl Series {
         root: Storage,
         tell: &Tell,
     ) -> Result<Vec<String>, BackupError> {
-        let (owner, endpoints) = (Owner::ask(nodes).await?, nodes.endpoints());
+        let (owner, endpoints) = (owner::ask(nodes).await?, nodes.endpoints());
         owner.may_prune()?;
         prune::delete(
             &nodes.channels,
@@ -204,7 +204,7 @@ pub(super) fn check(
     objects: Result<(), BackupError>,
     tell: &Tell,
 ) -> Result<(), BackupError> {
-    let checked = depth.map_or(Ok(()), |depth| verify::read_all(backup, depth, tell));
+    let checked = depth.map_or(Ok(()), |depth| read_all(backup, depth, tell));
     let checked = checked.and(objects);
     if let Err(damage) = &checked
         && (matches!(damage, BackupError::Damaged { .. }) || damage.is_archived())

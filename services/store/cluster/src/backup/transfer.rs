@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use postino_proto::admin::v1::{ReadBodiesRequest, bodies_part, shard_part};
 use postino_proto::raft::v1::SnapshotRows;
+use postino_store_backup::destination::{Destination, Written};
+use postino_store_backup::writer::ShardWriter;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use super::cut::Cut;
-use super::destination::{Destination, Written};
 use super::nodes::Nodes;
-use super::writer::ShardWriter;
 use super::{ANSWER, BackupError, Tell, Told, blocking, size};
 
 /// How long a node may send nothing. A low `store.backup.rate` is shared by many shards.

@@ -14,15 +14,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use postino_proto::admin::v1::{BeginRestoreRequest, RestorePlan, RestoreTarget, ShardHead};
+use postino_proto::admin::v1::{BeginRestoreRequest, RestoreTarget, ShardHead};
 use postino_proto::cluster::v1::StatusRequest;
 use postino_proto::raft::v1::SnapshotPart;
-use postino_proto::store::v1::NodeState;
+use postino_store_backup::placement::record_placement;
+use postino_store_backup::renew::{Renewal, epoch_of};
+use postino_store_db::DbError;
 use postino_store_db::identity::{Identity, IdentityError};
-use postino_store_db::{Db, DbError, Family, WriteBatch};
 use postino_store_raft::{NodeAddress, Seed, enrol, position, seed_among};
-use postino_store_state::model::directory::{self, ControlRow, NodeRow, ReplicasRow};
-use postino_store_state::model::{Rows, encode, packs};
+use postino_store_state::model::packs;
 use postino_types::ShardId;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -31,7 +31,6 @@ use tonic::Status;
 use super::RestoreError;
 use super::progress::{self, Assignment};
 use crate::admission::connect;
-use crate::backup::{Renewal, epoch_of};
 use crate::shards::{broken, internal};
 use crate::{Cluster, ClusterError};
 
@@ -267,49 +266,4 @@ impl Cluster {
     fn stored_identity(&self) -> Result<Option<Identity>, ClusterError> {
         Ok(Identity::load(self.db(), &self.inner.parts.directory)?)
     }
-}
-
-/// Adds the plan's nodes and replicas to the directory, the same on each of its replicas.
-pub(crate) fn record_placement(
-    db: &Db,
-    plan: &RestorePlan,
-    batch: &mut WriteBatch,
-) -> Result<(), DbError> {
-    let space = db.space(ShardId::CONTROL)?;
-    let control: Option<ControlRow> = db.row(Family::Directory, directory::control(space))?;
-    let mut control = control.unwrap_or_default();
-    for node in &plan.nodes {
-        let row = NodeRow {
-            endpoint: node.endpoint.clone(),
-            zone: node.zone.clone(),
-            state: NodeState::Active.into(),
-            replaced_by: 0,
-        };
-        batch.put(
-            Family::Directory,
-            directory::node(space, node.id),
-            encode(&row),
-        );
-        if node.id != crate::FIRST_NODE.get() {
-            control.last_node = control.last_node.max(node.id);
-        }
-    }
-    batch.put(
-        Family::Directory,
-        directory::control(space),
-        encode(&control),
-    );
-    for (number, shard) in (0..).zip(&plan.shards) {
-        // The first report of the shard's leader adds the index.
-        let row = ReplicasRow {
-            voters: shard.voters.clone(),
-            ..ReplicasRow::default()
-        };
-        batch.put(
-            Family::Directory,
-            directory::replicas(space, number),
-            encode(&row),
-        );
-    }
-    Ok(())
 }

@@ -24,6 +24,10 @@ const VERSION: u8 = 1;
 /// Mail shards that a cluster may have.
 pub const MAX_SHARDS: u32 = 1024;
 
+/// The node that made the cluster.
+#[doc(hidden)]
+pub const FIRST_NODE: NodeId = NodeId::new(1);
+
 /// Who a node is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Identity {
@@ -73,7 +77,7 @@ pub fn set_aside(directory: &Path, aside: &Path) -> std::io::Result<()> {
 impl Identity {
     /// The identity of a new cluster's first node.
     pub fn first(shard_count: u32) -> Result<Self, IdentityError> {
-        Self::new(ClusterId::random()?, NodeId::new(1), shard_count)
+        Self::new(ClusterId::random()?, FIRST_NODE, shard_count)
     }
 
     /// The identity of a node in a cluster.

@@ -1,7 +1,8 @@
 //! Which bases and histories the window no longer needs. It does no I/O.
 
-use super::super::catalog::{Listed, State};
-use super::super::log::Claim;
+use postino_store_backup::catalog::{Listed, State};
+use postino_store_backup::log::Claim;
+
 use super::Complete;
 
 /// What a prune keeps of a history.
@@ -54,7 +55,7 @@ pub(super) fn expired(all: &[Listed], keep: &Keep) -> Vec<Listed> {
         match base.state {
             State::Complete => is_old,
             State::Unfinished | State::Damaged => is_old || is_superseded,
-            State::Unreadable | State::Deleted | State::Archived => false,
+            _ => false,
         }
     };
     let expired = all.iter().enumerate().filter(is_expired);

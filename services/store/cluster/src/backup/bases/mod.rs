@@ -17,12 +17,12 @@ mod take;
 mod watch;
 
 use postino_client::Channels;
+use postino_store_backup::catalog::{self, Listed, State};
+use postino_store_backup::log::{Archive, Positions, Window, holds_archive};
+use postino_store_backup::storage::Storage;
 use postino_store_raft::Place;
 
-use super::catalog::{self, Listed, State};
-use super::log::{Archive, Positions, Window};
 use super::nodes::Nodes;
-use super::storage::Storage;
 use super::{BackupError, Location, Told, blocking};
 
 pub use schedule::Schedule;
@@ -128,7 +128,7 @@ fn survey(root: &Storage) -> Result<Vec<Listed>, BackupError> {
 pub(super) fn refuse_archive(root: &Storage) -> Result<(), BackupError> {
     let what = match root.get(MARKER)? {
         Some(_) => "holds the base backups of a log archive",
-        None if super::log::holds_archive(root)? => "is a log archive",
+        None if holds_archive(root)? => "is a log archive",
         None => return Ok(()),
     };
     Err(BackupError::Refused(format!(

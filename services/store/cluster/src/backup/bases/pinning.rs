@@ -9,9 +9,9 @@ use std::collections::HashSet;
 use futures::FutureExt as _;
 use postino_proto::admin::v1::UnpinRequest;
 use postino_proto::admin::v1::bucket_client::BucketClient;
+use postino_store_backup::catalog::{Listed, State};
+use postino_store_backup::log::Claim;
 
-use super::super::catalog::{Listed, State};
-use super::super::log::Claim;
 use super::super::nodes::{Nodes, on_any};
 use super::super::owner::packs_of;
 use super::super::pins::{self, Moment};

@@ -1,8 +1,10 @@
 //! Deleting what lies before the window. Bases go before their log, so every listed base can be continued.
 
-use super::super::log::Claim;
-use super::super::owner::Owner;
-use super::super::prune::{bury, clear_buried};
+use postino_store_backup::log::Claim;
+use postino_store_backup::owner::Owner;
+use postino_store_backup::prune::bury;
+
+use super::super::prune::clear_buried;
 use super::super::{BackupError, blocking};
 use super::expiry::{self, Keep};
 use super::{Bases, Complete, MARKER, list};

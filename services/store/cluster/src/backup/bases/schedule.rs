@@ -1,6 +1,7 @@
 //! When a base backup is due. Periods are aligned to the calendar, so slow or failed runs shift no later one.
 
-use super::super::log::time_text;
+use postino_store_backup::log::time_text;
+
 use super::Complete;
 
 /// The first base in each period of this many intervals is a full one.

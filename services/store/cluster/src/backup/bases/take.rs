@@ -1,12 +1,14 @@
 //! Writing a base backup, and reading it back.
 
-use super::super::catalog::{Listed, State};
+use postino_store_backup::Depth;
+use postino_store_backup::catalog::{Listed, State};
+use postino_store_backup::destination::Plan;
+use postino_store_backup::lineage::Lineage;
+use postino_store_backup::owner::shares_volume;
+
 use super::super::create::{Purpose, open_earlier, take_for};
-use super::super::destination::Plan;
-use super::super::lineage::Lineage;
-use super::super::owner::{Owner, shares_volume};
+use super::super::owner;
 use super::super::series::{check, unfinished, unused};
-use super::super::verify::Depth;
 use super::super::{BackupError, Objects, Source, Summary, blocking};
 use super::{Bases, MARKER, MARKER_TEXT, Schedule, survey, tell};
 
@@ -35,13 +37,13 @@ impl Bases {
         };
         let mut plan = Plan {
             storage: root.child(&name),
-            lineage: Lineage::new(&nodes),
+            lineage: Lineage::new(nodes.volumes()),
             earlier: None,
             keys: keys.cloned(),
             is_series: true,
         };
         if let Some(earlier) = earlier {
-            let owner = Owner::glance(&nodes).await;
+            let owner = owner::glance(&nodes).await;
             match open_earlier(root.child(earlier), &nodes, &owner, &plan, &tell).await {
                 Ok(opened) => plan.earlier = opened,
                 Err(error @ BackupError::Io { .. }) if !error.is_archived() => return Err(error),

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use postino_store_backup::log::{Archive, Claim};
 use tokio::time::{Instant, sleep};
 
-use super::super::log::{Archive, Claim};
 use super::super::{BackupError, blocking};
 
 /// An idle owner writes every 15 seconds.

@@ -55,7 +55,7 @@ pub(super) async fn check(
     let shards = source.indexed().map_or(&[][..], |it| &it.index.shards[..]);
     let Some(entry) = shards.iter().find(|entry| !entry.bucket.is_empty()) else {
         let why = format!("{no_store}, and the backup does not record the bucket");
-        return match source.rewound.is_none() && shards.iter().all(|entry| entry.objects == 0) {
+        return match !source.is_rewound() && shards.iter().all(|entry| entry.objects == 0) {
             true => Ok(ObjectCheck {
                 bad: Vec::new(),
                 unchecked: Some(why),

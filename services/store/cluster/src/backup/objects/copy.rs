@@ -5,16 +5,17 @@ use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use postino_proto::admin::v1::GetPacksRequest;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::store::v1::Pack;
+use postino_store_backup::destination::Written;
+use postino_store_backup::index::Chunk;
+use postino_store_backup::objects::UNPINNED;
+use postino_store_backup::storage::Storage;
 use postino_store_state::model::packs::object_name;
 use tokio::time::{Duration, sleep, timeout};
 use tonic::{Code, Status};
 
 use super::stores::Store;
-use super::{AT_ONCE, BadObject, Objects, UNPINNED};
-use crate::backup::destination::Written;
-use crate::backup::index::Chunk;
+use super::{AT_ONCE, BadObject, Objects};
 use crate::backup::nodes::{Nodes, channel, is_unknown_method};
-use crate::backup::storage::Storage;
 use crate::backup::transfer::Transfer;
 use crate::backup::{ANSWER, BackupError, Source, Tell, Told, blocking, pins};
 

@@ -8,6 +8,7 @@ use postino_client::{Channel, Channels};
 use postino_proto::admin::v1::backup_objects_client::BackupObjectsClient;
 use postino_proto::admin::v1::{CheckObjectsRequest, ObjectPart, ReadObjectRequest};
 use postino_proto::store::v1::Pack;
+use postino_store_backup::objects::is_intact;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -103,10 +104,6 @@ impl Store {
         let written = timeout(SILENCE, client.write_object(stream::iter(parts))).await;
         written.map_err(|_| silent())?.map(drop)
     }
-}
-
-pub(super) fn is_intact(pack: &Pack, content: &[u8]) -> bool {
-    blake3::hash(content).as_bytes()[..] == pack.checksum
 }
 
 fn silent() -> Status {

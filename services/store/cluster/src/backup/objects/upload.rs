@@ -9,53 +9,16 @@ use std::collections::{BTreeMap, HashSet};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use postino_client::Channels;
 use postino_proto::store::v1::Pack;
-use postino_store_db::{DbError, Family};
+use postino_store_backup::damaged::damage;
+use postino_store_backup::objects::{Copies, Rehoming};
 use postino_store_state::model::packs::object_name;
-use postino_store_state::model::{RowType, decode, encode};
 use tonic::Code;
 
 use super::check::check;
 use super::stores::Store;
-use super::{AT_ONCE, BadObject, Copies, Needs, ObjectCheck};
-use crate::backup::damaged::damage;
+use super::{AT_ONCE, BadObject, Needs, ObjectCheck};
 use crate::backup::nodes::is_unknown_method;
-use crate::backup::{BackupError, Page, Skip, Source, Tell, Told, blocking};
-
-/// How the rows of packs change in a restored cluster.
-pub(in crate::backup) struct Rehoming {
-    /// The new cluster's id, in hexadecimal digits.
-    cluster: String,
-    /// The shards and ids of the packs that the backup has copied.
-    copied: HashSet<(u32, u64)>,
-    /// Whether the new cluster reads any object of the original, which the pins protect.
-    shares_objects: bool,
-}
-
-impl Rehoming {
-    /// Changes the rows of a page, which may leave none.
-    pub(in crate::backup) fn page(&self, page: &mut Page) -> Result<(), DbError> {
-        if page.family != Family::Email {
-            return Ok(());
-        }
-        for mut row in std::mem::take(&mut page.rows.rows) {
-            match RowType::of(Family::Email, &row.key) {
-                Some(RowType::PackPin) if !self.shares_objects => continue,
-                Some(RowType::Pack) => {
-                    let mut pack: Pack = decode(row.value.clone())?;
-                    // The new cluster could never forget a dead pack of another one.
-                    let is_dead = pack.live_bodies == 0 && !pack.lost && !pack.lent;
-                    if is_dead || self.copied.contains(&(pack.shard, pack.id)) {
-                        pack.cluster.clone_from(&self.cluster);
-                        row.value = encode(&pack);
-                    }
-                }
-                _ => {}
-            }
-            page.rows.rows.push(row);
-        }
-        Ok(())
-    }
-}
+use crate::backup::{BackupError, Skip, Source, Tell, Told, blocking};
 
 /// The objects of one run of a restore.
 pub(in crate::backup) struct Upload {

@@ -6,11 +6,11 @@ use std::ops::ControlFlow;
 use postino_client::Channels;
 use postino_proto::admin::v1::restore_step::Step;
 use postino_proto::admin::v1::{RestoreBegin, RestoreFinish, RestoreStep};
+use postino_store_backup::reading::read_shard;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Restored, Skip, cluster_id, not_empty};
-use crate::backup::reading::read_shard;
 use crate::backup::{BackupError, ObjectCheck, Source, Tell, Told, client, identity_of};
 use crate::form;
 

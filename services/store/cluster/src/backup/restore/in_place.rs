@@ -17,6 +17,8 @@ use postino_proto::admin::v1::{BeginRestoreRequest, RestorePlan, RestoreTarget};
 use postino_proto::raft::v1::snapshot_part::Part;
 use postino_proto::raft::v1::{SnapshotPart, SnapshotRows};
 use postino_seal::Keyring;
+use postino_store_backup::rows::family_of;
+use postino_store_backup::scratch::{StatePages, unusable};
 use postino_store_db::Family;
 use postino_store_raft::Tally;
 use postino_store_state::levels::Levels;
@@ -27,8 +29,7 @@ use tokio::sync::mpsc;
 use super::cluster_id;
 use super::plan::{self, Next};
 use crate::Cluster;
-use crate::backup::rows::family_of;
-use crate::backup::salvage::{SalvageReport, Salvaged, StatePages, unusable};
+use crate::backup::salvage::{SalvageReport, Salvaged};
 use crate::backup::{BackupError, Tell, Told, blocking, size};
 
 const STORE: &str = "store";

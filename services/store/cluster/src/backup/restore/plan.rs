@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use postino_proto::admin::v1::{RestorePlan, RestoreTarget, restore_plan};
+use postino_store_backup::renew::WITH_EPOCH;
 use postino_store_db::identity::ClusterId;
 use postino_store_state::levels::RESTORES;
 
 use super::placing::{NoRoom, place};
 use super::{cluster_id, not_empty};
 use crate::FIRST_NODE;
-use crate::backup::renew::WITH_EPOCH;
 use crate::backup::{BackupError, Source};
 
 /// What a plan needs to know of a backup.

@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use futures::future::try_join_all;
 use futures::{TryStreamExt, stream};
 use postino_proto::admin::v1::{LoadStep, RestorePlan, ShardPart};
+use postino_store_backup::reading::read_shard;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::nodes::Node;
-use crate::backup::reading::read_shard;
 use crate::backup::{BackupError, Source, Tell, Told};
 
 /// Parts that are read ahead of each replica.

@@ -5,10 +5,9 @@
 //! | open each store through an overlay                     | `stopped`                   |
 //! | replay each replica's log, and choose the newest       | `replicas`                  |
 //! | make the shards agree with each other                  | the state's `apply::mend`   |
-//! | read the bodies by their references, and then the rows | this one, `scratch`         |
+//! | read the bodies by their references, and then the rows | this one                    |
 
 mod replicas;
-mod scratch;
 mod stopped;
 
 use std::collections::BTreeMap;
@@ -20,19 +19,19 @@ use postino_proto::admin::v1::ShardHead;
 use postino_proto::raft::v1::SnapshotRows;
 use postino_proto::raft::v1::snapshot_rows::Row;
 use postino_seal::Keyring;
+use postino_store_backup::destination::{Destination, Plan, Written};
+use postino_store_backup::lineage::Lineage;
+use postino_store_backup::scratch::{self, PAGE, Scratch, StatePages, unusable};
+use postino_store_backup::storage::Storage;
+use postino_store_backup::writer::ShardWriter;
 use postino_store_db::identity::ClusterId;
 use postino_store_db::{BodyId, Family, Key};
 use postino_store_raft::Tally;
 use postino_store_state::apply::mend::{Findings, mend};
 use postino_store_state::model::packs;
 
-use super::destination::{Destination, Plan, Written};
-use super::lineage::Lineage;
-use super::storage::Storage;
-use super::writer::ShardWriter;
 use super::{BackupError, Location, Source, Tell, Told, blocking, in_parallel, size};
 use replicas::Chosen;
-pub(super) use scratch::{PAGE, Scratch, StatePages, unusable};
 pub(super) use stopped::Stopped;
 
 /// What a salvage has read.

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use postino_proto::raft::v1::snapshot_rows::Row;
+use postino_store_backup::scratch::{PAGE, Scratch, StatePages, unusable};
 use postino_store_db::{Bodies, BodyId, Db, Family, KeyRange, Read, Space};
 use postino_store_raft::{Place, Replayed, have_forked, replay, term_at};
 use postino_store_state::apply::mend::{Gap, Shard};
 use postino_store_state::levels::{self, Levels};
 use postino_types::ShardId;
 
-use super::scratch::{PAGE, Scratch, StatePages, unusable};
 use super::{SalvageReport, ShardOrigin, Stopped};
 use crate::backup::BackupError;
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use postino_seal::Keyring;
+use postino_store_backup::scratch::{self, unusable};
 use postino_store_db::identity::Identity;
 use postino_store_db::{Db, DbError, KeyError};
 use postino_store_state::apply::Applier;
@@ -16,7 +17,6 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 use tempfile::TempDir;
 
-use super::scratch::{self, unusable};
 use crate::backup::BackupError;
 use crate::count::KnownCount;
 

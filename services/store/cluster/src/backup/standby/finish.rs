@@ -8,6 +8,8 @@ use postino_proto::admin::v1::{FinalisedStandby, PromotionPlan, finalised_standb
 use postino_proto::raft::v1::Entry;
 use postino_proto::raft::v1::entry::Payload;
 use postino_proto::store::v1::command::Kind;
+use postino_store_backup::finalise::{finalise, record_merge_point};
+use postino_store_backup::log::End;
 use postino_store_db::{DbError, Family};
 use postino_store_raft::hash_row;
 use postino_store_state::apply::mend::{Finding, Findings, Shard};
@@ -20,8 +22,6 @@ use super::follow::{Follower, Yields};
 use super::keeping::revive;
 use super::{broken, refused};
 use crate::Cluster;
-use crate::backup::finalise::{finalise, record_merge_point};
-use crate::backup::log::End;
 use crate::backup::{BackupError, in_parallel};
 
 /// The most findings of each kind in an answer.

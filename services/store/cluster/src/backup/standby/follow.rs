@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use postino_store_backup::log::{Archive, Base, Catalog, Claim, End, Ends, Positions, Tails};
 use postino_store_db::{Db, Room};
 use postino_store_raft::position;
 use tokio::runtime::Handle;
@@ -13,7 +14,6 @@ use super::keeping::Keeper;
 use super::{Saved, broken, refused};
 use crate::Cluster;
 use crate::backup::BackupError;
-use crate::backup::log::{Archive, Base, Catalog, Claim, End, Ends, Positions, Tails};
 
 /// The pause after a base backup could not be loaded, since each attempt downloads much.
 const SEED_AGAIN: Duration = Duration::from_secs(30);

@@ -31,6 +31,7 @@ use postino_bucket::Bucket;
 use postino_proto::cluster::v1::StandbyStatus;
 use postino_proto::cluster::v1::standby_status::{self, Phase};
 use postino_proto::{Fault, FaultKind};
+use postino_store_backup::log::Archive;
 use postino_store_db::{Db, DbError};
 use postino_store_raft::position;
 use postino_types::ShardId;
@@ -38,7 +39,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::BackupError;
-use super::log::Archive;
 use crate::shards::internal;
 use crate::{Cluster, ClusterError};
 use follow::Follower;

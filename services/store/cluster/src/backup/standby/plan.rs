@@ -14,6 +14,7 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::cluster::v1::standby_status::Phase;
 use postino_proto::cluster::v1::{ShardCount, StandbyStatus};
+use postino_store_backup::log::{self, Catalog, Claim, Demotion, End, Ends, Positions, Tails};
 use postino_store_db::DbError;
 use postino_store_db::identity::ClusterId;
 use postino_store_raft::Place;
@@ -27,7 +28,6 @@ use super::keeping::kept_packs;
 use super::{broken, refused};
 use crate::backup::BackupError;
 use crate::backup::bases::segments_arrive;
-use crate::backup::log::{self, Catalog, Claim, Demotion, End, Ends, Positions, Tails};
 use crate::{Cluster, FIRST_NODE};
 
 /// The most bodies of missing packs in a plan, which must fit in one gRPC message.

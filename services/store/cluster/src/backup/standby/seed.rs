@@ -9,6 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use postino_proto::admin::v1::ShardPart;
 use postino_proto::admin::v1::shard_part::Part;
 use postino_proto::raft::v1::{SnapshotPart, snapshot_part};
+use postino_store_backup::log::{Base, Claim};
+use postino_store_backup::reading::read_shard;
 use postino_store_db::{Db, DbError};
 use postino_store_raft::{Machine, Staged, stage};
 use postino_types::ShardId;
@@ -16,8 +18,6 @@ use tokio::sync::mpsc;
 
 use super::follow::{Follower, Yields};
 use super::{Saved, broken, refused};
-use crate::backup::log::{Base, Claim};
-use crate::backup::reading::read_shard;
 use crate::backup::{BackupError, Source, in_parallel};
 
 impl Follower {

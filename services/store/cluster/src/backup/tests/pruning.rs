@@ -8,7 +8,6 @@ use postino_config::GrpcConfig;
 
 use super::super::{BackupError, Location, Retention, State, list, prune};
 use super::fixture::*;
-use super::older;
 
 async fn states(root: &Path) -> Vec<(String, State)> {
     let all = list(&Location::Directory(root.to_owned())).await.unwrap();
@@ -37,8 +36,8 @@ async fn keep(root: &Path, count: u32) -> Result<Vec<String>, BackupError> {
 async fn prune_deletes_old_backups_of_any_format_and_nothing_else() {
     let root = tempfile::tempdir().unwrap();
     let (root, rows) = (root.path(), [email(1), body(1, 10)]);
-    older::incremental(&root.join("old"), 1);
-    older::incremental(&root.join("x.damaged"), 9);
+    incremental(&root.join("old"), 1);
+    incremental(&root.join("x.damaged"), 9);
     take(&root.join("b"), None, Some(&keys(&[1])), &rows, 2);
     take(
         &root.join("a"),

@@ -1,0 +1,52 @@
+//! The log archive: the shards' log entries in immutable segments, beside base backups. The reasons and
+//! the format are in `decisions/log-archive.md`. Everything here blocks, except [`Archive::open`].
+//!
+//! | operation | modules |
+//! |---|---|
+//! | write | `archive`; `segment` and `header` encode; `layout` names the files; `claim` says who may write |
+//! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories |
+//! | read and replay | `schedule` orders the segments; `reading` fetches and applies them |
+//! | report and prune | `window`, `pruning` |
+
+mod archive;
+mod catalog;
+mod chain;
+mod claim;
+mod ends;
+mod header;
+mod layout;
+mod pruning;
+mod reading;
+mod route;
+mod schedule;
+mod segment;
+mod window;
+
+pub use archive::{Archive, Base, Uploaded};
+pub use catalog::Catalog;
+pub use claim::{Claim, Demotion, Fork, holds_archive, new_history};
+pub use ends::{End, Ends, Stalled, Tails};
+pub use header::Need;
+pub use pruning::Pruned;
+pub use route::{Leg, Route, Target};
+pub use segment::{Run, Segment};
+pub use window::{Gap, Interval, Reached, Recent, Window};
+
+use std::collections::BTreeMap;
+
+use postino_store_raft::Place;
+
+/// The last entry that each shard's state includes. A missing shard is empty.
+pub type Positions = BTreeMap<u32, Place>;
+
+/// Unix milliseconds as in RFC 3339, in UTC.
+pub fn time_text(ms: u64) -> String {
+    let time = i64::try_from(ms).map(jiff::Timestamp::from_millisecond);
+    match time {
+        Ok(Ok(time)) => time.to_string(),
+        _ => format!("{ms} ms"),
+    }
+}
+
+#[cfg(test)]
+mod tests;
