@@ -118,6 +118,9 @@ pub fn term_at(db: &Db, space: Space, index: u64) -> Option<u64> {
 
 /// Whether two logs have different entries of the same term at one index, up to `upto`. Raft rules that out, but a
 /// cluster that was rolled back uses its terms again. The stamp of the last batch that both have tells them apart.
+///
+/// This is stricter than [`crate::Mark::agrees`], for which an entry without a stamp agrees with any batch. It
+/// reads only the log rows of the given spaces, where [`crate::mark_at`] also answers for a purged entry.
 pub fn have_forked(logs: [(&Db, Space); 2], upto: u64) -> bool {
     let stamp = |(db, space): (&Db, Space), index| {
         let row = db.get(Family::Log, rows::log_key(space, index)).ok()??;
@@ -179,6 +182,8 @@ mod tests {
         assert!(forked(&log, &[first, blank, (2, Some(30)), (3, None)]));
         assert!(forked(&log, &[first, (2, Some(30))]));
         assert!(!forked(&log, &log) && !forked(&log, &log[..2]));
+        // A batch whose stamp is 0 is still a batch.
+        assert!(forked(&log, &[first, (2, Some(0))]));
         // An entry that was never committed.
         assert!(!forked(&log, &[first, (1, Some(11))]));
     }
