@@ -16,7 +16,7 @@ use tonic::Status;
 
 use crate::{Archiver, detached};
 pub(crate) use known::Known;
-pub(crate) use need::Need;
+pub(crate) use need::{Need, archived_since};
 
 /// How often the job checks that it may go on. This reads only memory.
 const CHECK: Duration = Duration::from_millis(500);

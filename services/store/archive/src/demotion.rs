@@ -6,6 +6,7 @@ use postino_store_cluster::backup::log::Demotion;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
+use crate::bases::{Need, archived_since};
 use crate::survey::Survey;
 use crate::{Archiver, detached};
 
@@ -23,13 +24,9 @@ impl Archiver {
     async fn check_base(&self, history: &str, survey: &Survey) -> Result<(), Status> {
         let (archive, name) = (self.reachable()?, history.to_owned());
         let base = detached(move || archive.bases(&name)).await?.pop();
-        let mut replicas = survey.nodes.iter().flat_map(|node| &node.shards);
-        let is_followable = base.is_some_and(|base| {
-            replicas.all(|it| {
-                let start = base.positions.get(&it.shard);
-                it.history != history || start.is_some_and(|start| start.index >= it.since)
-            })
-        });
+        let since = archived_since(&survey.nodes, history);
+        let is_followable =
+            base.is_some_and(|it| Need::after(&it.positions, &since) == Need::Nothing);
         match is_followable {
             true => Ok(()),
             false => Err(Status::failed_precondition(

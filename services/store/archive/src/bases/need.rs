@@ -1,7 +1,10 @@
 //! Whether the log in the archive continues the newest base backup.
 
+use std::collections::BTreeMap;
+
 use postino_proto::cluster::v1::NodeProgress;
 use postino_store_cluster::backup::bases::Complete;
+use postino_store_cluster::backup::log::Positions;
 
 /// Why a base is needed before its time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,28 +25,38 @@ impl Need {
         mail_shards: u32,
         newest: Option<&Complete>,
     ) -> Self {
-        let mut since = vec![None; mail_shards as usize + 1];
-        let replicas = nodes.iter().flat_map(|node| &node.shards);
-        for replica in replicas.filter(|it| it.history == history) {
-            if let Some(since) = since.get_mut(replica.shard as usize) {
-                *since = Some(replica.since).max(*since);
-            }
-        }
-        let Some(since) = since.into_iter().collect::<Option<Vec<u64>>>() else {
-            return Self::Unknown;
-        };
-        let Some(base) = newest else {
-            return Self::First;
-        };
-        let mut positions = base.positions.values().zip(&since);
-        if positions.any(|(place, since)| place.index < *since) {
-            Self::Gap
-        } else if base.positions.len() < since.len() {
-            Self::Shards
-        } else {
-            Self::Nothing
+        let mut since = archived_since(nodes, history);
+        since.retain(|shard, _| *shard <= mail_shards);
+        match newest {
+            _ if since.len() <= mail_shards as usize => Self::Unknown,
+            None => Self::First,
+            Some(base) => Self::after(&base.positions, &since),
         }
     }
+
+    /// The need after a base at `positions`. Only the shards in `since` count.
+    pub(crate) fn after(positions: &Positions, since: &BTreeMap<u32, u64>) -> Self {
+        let mut need = Self::Nothing;
+        for (shard, since) in since {
+            match positions.get(shard) {
+                Some(place) if place.index < *since => return Self::Gap,
+                Some(_) => {}
+                None => need = Self::Shards,
+            }
+        }
+        need
+    }
+}
+
+/// The log index from which each shard is archived without a gap. A shard that no replica reports is missing.
+pub(crate) fn archived_since(nodes: &[NodeProgress], history: &str) -> BTreeMap<u32, u64> {
+    let mut shards = BTreeMap::new();
+    let replicas = nodes.iter().flat_map(|node| &node.shards);
+    for replica in replicas.filter(|it| it.history == history) {
+        let since = shards.entry(replica.shard).or_default();
+        *since = replica.since.max(*since);
+    }
+    shards
 }
 
 #[cfg(test)]
@@ -84,5 +97,21 @@ mod tests {
             Need::Shards
         );
         assert_eq!(Need::of(&[on], "h", 1, None), Need::First);
+    }
+
+    #[test]
+    fn a_standby_needs_a_base_of_every_reported_shard() {
+        let place = Place { term: 1, index: 10 };
+        let positions = [(0, place), (1, place)].into();
+        for (shards, expected) in [
+            (&[("h", 5), ("h", 10)][..], Need::Nothing),
+            (&[("h", 5), ("old", 11)], Need::Nothing),
+            (&[("h", 5), ("h", 11)], Need::Gap),
+            (&[("h", 5), ("h", 5), ("h", 0)], Need::Shards),
+            (&[("h", 11), ("h", 5), ("h", 0)], Need::Gap),
+        ] {
+            let since = archived_since(&[node(shards)], "h");
+            assert_eq!(Need::after(&positions, &since), expected, "{shards:?}");
+        }
     }
 }
