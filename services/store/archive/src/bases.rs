@@ -70,8 +70,8 @@ struct Job<'a> {
     archiver: &'a Archiver,
     mandate: &'a Mandate,
     bases: Bases,
-    /// The history's last base. The outer `None`: it must be read from the archive.
-    newest: Option<Option<Complete>>,
+    /// Whether the last base in [`Known`] must be read from the archive again. The status shows it until then.
+    is_stale: bool,
     /// The times of all bases after the last prune. `None`: a prune is due.
     times: Option<Vec<u64>>,
     /// The start of the window at the last prune.
@@ -93,7 +93,7 @@ impl<'a> Job<'a> {
                 channels: shards.separate_channels(program),
                 endpoint: shards.cluster().endpoint().to_owned(),
             },
-            newest: None,
+            is_stale: true,
             times: None,
             pruned_ms: 0,
             is_pinned: false,
@@ -109,7 +109,7 @@ impl<'a> Job<'a> {
             if self.taking.is_due() {
                 let outcome = self.keep_base().await;
                 if outcome.is_err() {
-                    self.newest = None;
+                    self.is_stale = true;
                 }
                 let error = self.taking.after(outcome, interval, "a base backup failed");
                 known.change(|facts| (facts.base_error, facts.started_ms) = (error, 0));
@@ -157,27 +157,29 @@ impl<'a> Job<'a> {
                 .change(|facts| facts.started_ms = schedule.now_ms);
             let base = self.bases.take(history, schedule).await.map_err(failed)?;
             tracing::info!(location = %base.location, bytes = base.bytes, "took a base backup");
-            self.newest = None;
+            self.is_stale = true;
             newest = self.newest().await?;
         }
         if let Some(base) = newest.filter(|base| !base.is_verified) {
             let (bases, history) = (self.bases.clone(), history.clone());
-            (self.newest, self.times) = (None, None);
+            (self.is_stale, self.times) = (true, None);
             detached(move || bases.verify(&history, &base.name)).await?;
         }
         Ok(())
     }
 
     async fn newest(&mut self) -> Result<Option<Complete>, Status> {
-        if let Some(newest) = &self.newest {
-            return Ok(newest.clone());
+        if !self.is_stale
+            && let Some(newest) = self.known().facts().newest
+        {
+            return Ok(newest);
         }
         let (bases, history) = (self.bases.clone(), self.mandate.claim.history.clone());
         let all = detached(move || bases.complete(&history)).await?;
         // By log position, which no wrong clock can reorder.
         let position = |base: &Complete| base.positions.get(&0).copied();
         let newest = all.into_iter().max_by_key(position);
-        self.newest = Some(newest.clone());
+        self.is_stale = false;
         self.known()
             .change(|facts| facts.newest = Some(newest.clone()));
         Ok(newest)
