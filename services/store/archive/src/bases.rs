@@ -7,13 +7,13 @@ mod need;
 use std::time::Duration;
 
 use postino_clock::now_ms;
-use postino_store_cluster::backup::BackupError;
 use postino_store_cluster::backup::bases::{Bases, Complete, Schedule};
 use postino_store_cluster::backup::log::{Archive, Claim};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
+use crate::blocking::failed;
 use crate::{Archiver, detached};
 pub(crate) use known::Known;
 pub(crate) use need::{Need, archived_since};
@@ -225,10 +225,6 @@ impl<'a> Job<'a> {
             false => Err(Status::aborted("the archive has a new claim")),
         }
     }
-}
-
-pub(crate) fn failed(error: BackupError) -> Status {
-    Status::unavailable(error.to_string())
 }
 
 /// The pause of a step that has failed.

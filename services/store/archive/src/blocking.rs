@@ -21,5 +21,9 @@ pub async fn detached<T: Send + 'static>(
     started.map_err(|error| Status::resource_exhausted(error.to_string()))?;
     let outcome = receiver.await;
     let outcome = outcome.map_err(|_| Status::internal("the archive's thread has ended"))?;
-    outcome.map_err(|error| Status::unavailable(error.to_string()))
+    outcome.map_err(failed)
+}
+
+pub(crate) fn failed(error: BackupError) -> Status {
+    Status::unavailable(error.to_string())
 }

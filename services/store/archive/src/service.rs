@@ -17,7 +17,8 @@ use postino_types::ShardId;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
-use crate::bases::{Need, failed};
+use crate::bases::Need;
+use crate::blocking::failed;
 use crate::{Archiver, detached};
 
 /// How long a status waits for the archive.
