@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
-use postino_config::Duration;
 use postino_store::backup::{self, Location, Objects, Pruning, Retention, Series};
 
+use super::keep_for::KeepFor;
 use super::verify::{Scope, verify};
 use super::{KeyArgs, PROGRESS, SalvageArgs, TELL, report};
 use crate::AdminError;
@@ -104,13 +104,13 @@ pub struct KeepArgs {
     #[arg(long, value_name = "N")]
     keep: Option<u32>,
     /// Keep the backups that are at most this old, such as 30d.
-    #[arg(long, value_name = "DURATION", value_parser = crate::retention::age)]
-    keep_for: Option<Duration>,
+    #[arg(long, value_name = "DURATION")]
+    keep_for: Option<KeepFor>,
 }
 
 impl KeepArgs {
     fn rule(&self) -> Retention {
-        Retention::new(self.keep, self.keep_for.map(Duration::get))
+        Retention::new(self.keep, self.keep_for.map(KeepFor::get_and_warn))
     }
 }
 

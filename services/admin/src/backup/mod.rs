@@ -1,6 +1,7 @@
 //! `postino backup`.
 
 mod command;
+mod keep_for;
 mod report;
 mod salvage;
 mod verify;

@@ -32,6 +32,13 @@ async fn another_cluster_prunes_only_after_a_confirmation() -> Result<()> {
         minutes.code != 0 && minutes.stderr.contains("30d for months"),
         "{minutes:?}"
     );
+    let two_days = lost
+        .command(&["backup", "prune", &root, "--keep-for", "2880m"])
+        .await?;
+    assert!(
+        two_days.code == 0 && two_days.stderr.contains("2880 minutes, not months"),
+        "{two_days:?}"
+    );
     let endpoint = format!("http://{}", lost.address("store-1", "admin")?);
     lost.down().await?;
     let prune = format!("prune {root} --keep 1");
