@@ -123,7 +123,7 @@ pub fn size(rows: &SnapshotRows) -> u64 {
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = postino_task::blocking(work).await;
     done.map_err(BackupError::broken)?
 }
 

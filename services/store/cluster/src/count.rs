@@ -75,7 +75,7 @@ impl Cluster {
         }
         let cluster = self.clone();
         let raise = move || cluster.inner.count.raise(created, ready);
-        let raised = tokio::task::spawn_blocking(raise).await;
+        let raised = postino_task::blocking(raise).await;
         let raised = raised.map_err(|error| ClusterError::Ended(error.to_string()))?;
         Ok(raised.map_err(IdentityError::from)?)
     }
@@ -94,7 +94,7 @@ impl Cluster {
         self.note_count(count).await?;
         // A cancelled call must not leave a group half started.
         let (growing, last) = (node.clone(), ShardId::new(count.created));
-        let grown = tokio::spawn(async move { growing.grow(last).await }).await;
+        let grown = postino_task::spawn(async move { growing.grow(last).await }).await;
         grown.map_err(internal)?.map_err(internal)?;
         for new in &count.starting {
             let group = node.group(ShardId::new(new.shard));

@@ -112,7 +112,7 @@ pub async fn clear(cluster: Cluster, directory: PathBuf, endpoint: String, other
             tokio::time::sleep(LOOK).await;
             continue;
         }
-        let deleted = tokio::task::spawn_blocking(move || delete_aside(&directory)).await;
+        let deleted = postino_task::blocking(move || delete_aside(&directory)).await;
         if let Ok(Err(error)) = deleted {
             tracing::error!(%error, "a damaged database stays on the disk");
         }

@@ -25,7 +25,7 @@ pub async fn watch(
 ) {
     let giving_up = tokio::spawn(give_up_leads(disk.room(), nodes));
     while !stop.is_cancelled() {
-        let looked = tokio::task::spawn_blocking(move || {
+        let looked = postino_task::blocking(move || {
             let room = disk.look();
             (disk, room)
         });
@@ -53,7 +53,7 @@ pub async fn reclaim(db: Db, least: u64, stop: CancellationToken) {
             () = tokio::time::sleep(RECLAIM) => {}
         }
         let merging = db.clone();
-        match tokio::task::spawn_blocking(move || merging.merge_deleted(least)).await {
+        match postino_task::blocking(move || merging.merge_deleted(least)).await {
             Ok(Ok(None)) => {}
             Ok(Ok(Some(back))) => {
                 tracing::info!(

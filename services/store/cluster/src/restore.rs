@@ -136,7 +136,7 @@ impl Restoring {
     /// whether or not anybody waits for it.
     #[postino_boxed::boxed]
     pub async fn finish(self) -> Result<Identity, RestoreError> {
-        let finished = tokio::spawn(self.found()).await;
+        let finished = postino_task::spawn(self.found()).await;
         finished.map_err(|error| RestoreError::Rows(error.to_string()))?
     }
 

@@ -128,7 +128,7 @@ async fn held_shards(node: &RaftNode) -> Result<HashSet<u32>, Status> {
         }
         Ok::<_, DbError>(held)
     };
-    let held = tokio::task::spawn_blocking(look).await;
+    let held = postino_task::blocking(look).await;
     held.map_err(internal)?.map_err(broken)
 }
 

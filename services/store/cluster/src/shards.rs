@@ -510,7 +510,7 @@ impl Shards {
     {
         let db = self.inner.db.clone();
         // A read may wait for the disk.
-        let read = tokio::task::spawn_blocking(move || {
+        let read = postino_task::blocking(move || {
             let (snapshot, space) = db.view(shard).map_err(broken)?;
             read(&snapshot, space)
         });

@@ -199,7 +199,7 @@ impl Cluster {
         if self.node().is_none() {
             let cluster = self.clone();
             // A cancelled call must not leave the node half started.
-            let started = tokio::spawn(async move {
+            let started = postino_task::spawn(async move {
                 let _changing = changing;
                 cluster.peers().learn(assignment.nodes());
                 cluster.become_restored(assignment.identity).await

@@ -67,7 +67,7 @@ async fn send(
     let mut node = client(channels, endpoint).map_err(BackupError::node(endpoint))?;
     let (steps, sent) = mpsc::channel(AHEAD);
     let source = source.clone();
-    let reading = tokio::task::spawn_blocking(move || read_all(&source, &steps, tell));
+    let reading = postino_task::blocking(move || read_all(&source, &steps, tell));
     let answer = node.restore(ReceiverStream::new(sent)).await;
     // If the backup cannot be read, the node only knows that the stream has ended.
     reading.await.map_err(BackupError::broken)??;

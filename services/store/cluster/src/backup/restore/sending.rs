@@ -54,7 +54,7 @@ async fn send(
     let pipes = replicas.iter().map(|_| mpsc::channel(AHEAD));
     let (senders, receivers): (Vec<_>, Vec<_>) = pipes.unzip();
     let (source, cluster_id) = (source.clone(), plan.cluster_id.clone());
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = postino_task::blocking(move || {
         read_shard(&source, shard, tell, &|part: ShardPart| {
             let (cluster_id, part) = (cluster_id.clone(), Some(part));
             let step = LoadStep { cluster_id, part };

@@ -43,7 +43,7 @@ impl Cluster {
     pub(super) async fn follow_archive(&self, interval: Duration) {
         loop {
             let mut follower = Arc::clone(&self.standby().follower).lock_owned().await;
-            let step = tokio::task::spawn_blocking(move || follower.as_mut().map(Follower::step));
+            let step = postino_task::blocking(move || follower.as_mut().map(Follower::step));
             if let Err(error) = step.await {
                 self.standby().state().problem = error.to_string();
             }

@@ -231,7 +231,7 @@ impl Cluster {
         let waiting = Waiting(&standby.waiting);
         let mut follower = Arc::clone(&standby.follower).lock_owned().await;
         drop(waiting);
-        let done = tokio::task::spawn_blocking(move || follower.as_mut().map(work)).await;
+        let done = postino_task::blocking(move || follower.as_mut().map(work)).await;
         match done.map_err(internal)? {
             Some(Ok(value)) => Ok(value),
             Some(Err(BackupError::Refused(why))) => Err(Status::failed_precondition(why)),
