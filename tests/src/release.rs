@@ -9,25 +9,38 @@
 //! |---|---|
 //! | `cluster/` | three encrypted stores, their key, and an encrypted incremental backup |
 //! | `bucket/` | a store whose bodies are in object storage, and those objects |
+//!
+//! From feature level 10, `cluster/` also has an encrypted log archive, and there is a fourth system:
+//!
+//! | Directory | System |
+//! |---|---|
+//! | `archived/` | a restored store with the features of level 10, and its log archive instead of a backup |
 
+pub mod archived;
+pub mod check;
 mod databases;
 mod dkim;
 pub mod encrypted;
 mod features;
 mod identities;
+mod level10;
 mod level9;
+mod listings;
+mod log;
 mod logins;
 mod mail;
 mod open;
 pub mod packed;
 mod scheduled;
 mod sieve;
+mod slapd;
 mod stores;
 mod system;
 mod write;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -46,6 +59,7 @@ pub use write::write;
 
 use crate::Postino;
 use crate::process::top;
+use crate::program::run;
 use crate::single::Builder;
 
 /// An account beside those of the demo.
@@ -56,6 +70,12 @@ pub const FAR: &str = "far@remote.test";
 const CONTENTS: &str = "contents.json";
 /// The backup's directory in an archive.
 const BACKUP: &str = "backup";
+/// The directory of a system's log archive.
+const LOG: &str = "log";
+/// The address of the LDAP server, the OpenID provider and the push service. Released archives name it.
+const PEERS: Ipv4Addr = Ipv4Addr::new(127, 0, 20, 90);
+/// `web_egress.allowed_networks` while an archive is written.
+const PUSH_NETWORKS: &str = r#"["127.0.20.90/32"]"#;
 
 /// The settings of every system. With them, nothing expires while an archive is kept, and periodic jobs run
 /// during a check.
@@ -74,7 +94,7 @@ const SETTINGS: [(&str, &str); 7] = [
 pub enum Origin {
     /// The data directories of the release.
     Data,
-    /// A restore of its backup.
+    /// A restore of its backup, or of its log archive.
     Backup,
 }
 
@@ -113,6 +133,12 @@ impl Contents {
 /// Unix time in seconds.
 fn now() -> Result<u64> {
     Ok(UNIX_EPOCH.elapsed()?.as_secs())
+}
+
+/// A UTCDate of JMAP, which `--at` also takes.
+async fn date(unix: u64) -> Result<String> {
+    let printed = run("date", &["--utc", &format!("--date=@{unix}"), "+%FT%TZ"]).await?;
+    Ok(printed.success()?.trim().to_owned())
 }
 
 /// The archives of all releases.

@@ -1,6 +1,8 @@
 //! Writes a data directory and a backup of this build (or of `$POSTINO_BIN`) into
 //! `tests/releases/NAME.tar.gz`, for later builds to open; `tests/release.sh` runs it before a release.
-//! NAME is the first argument, or else the version.
+//! NAME is the first argument, or else the version. The archive is kept only if that build passes its checks.
+
+use std::fs;
 
 use anyhow::{Result, ensure};
 use postino_tests::process::top;
@@ -16,7 +18,10 @@ async fn main() -> Result<()> {
         !archive.exists(),
         "{name} is there: what a release has written does not change; raise the version first"
     );
-    release::write(&archive).await?;
+    let unchecked = tempfile::NamedTempFile::new()?;
+    release::write(unchecked.path()).await?;
+    release::check::all(unchecked.path()).await?;
+    fs::write(archive, fs::read(unchecked.path())?)?;
     println!("{name} is written");
     Ok(())
 }

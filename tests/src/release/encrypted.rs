@@ -1,4 +1,5 @@
-//! `cluster/` of an archive: three encrypted stores, and an encrypted incremental backup.
+//! `cluster/` of an archive: three encrypted stores, an encrypted incremental backup, and from feature level 10
+//! an encrypted log archive.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -8,7 +9,7 @@ use anyhow::{Result, anyhow};
 use base64::prelude::*;
 
 use super::stores::{Running, Stores};
-use super::{BACKUP, Contents, Origin, System, mail, see, unpack};
+use super::{BACKUP, CAROL, Contents, LOG, Origin, System, log, mail, see, unpack};
 use crate::cluster::Builder;
 use crate::port::Port;
 use crate::status::{is_settled, until_status};
@@ -36,7 +37,9 @@ pub(super) async fn write(top: &Path) -> Result<()> {
     aws_lc_rs::rand::fill(&mut bytes).map_err(|_| anyhow!("no random bytes"))?;
     fs::write(&key, BASE64_STANDARD.encode(bytes))?;
     let refusing = Port::reserve()?;
-    let builder = builder(&key, refusing.address())
+    let root = directory.join(LOG);
+    fs::create_dir(&root)?;
+    let builder = log::with_settings(builder(&key, refusing.address()), &root)
         .set("store.shards", 2)
         .set("store.inline_limit", "8 KiB")
         .set("store.chunk_size", "16 KiB");
@@ -67,6 +70,7 @@ pub(super) async fn write(top: &Path) -> Result<()> {
     let backup = backup.display();
     let create = format!("backup create {backup} --key-file {key} --incremental {earlier}");
     system.run(&create).await?;
+    log::until_archived(system).await?;
     STORES.save(running, &directory).await?;
     contents.write(&directory)
 }
@@ -97,4 +101,24 @@ pub async fn start(
         }
     };
     Ok((running, contents))
+}
+
+/// Restores Carol's INBOX from the log archive into a folder of the running cluster.
+pub(super) async fn restore_account(
+    system: System<'_>,
+    archive: &Path,
+    then: &Contents,
+) -> Result<()> {
+    let files = unpack(archive).await?;
+    let [root, key] = [LOG, KEY].map(|name| files.path().join(DIRECTORY).join(name));
+    let (root, key) = (root.display(), key.display());
+    let restore = format!("restore {root} --key-file {key} --at latest --account {CAROL}");
+    system
+        .run(&format!("{restore} --mailbox INBOX --into Log"))
+        .await?;
+    let mut carol = system.imap(CAROL).await?;
+    let restored = carol.messages("Log/INBOX").await?;
+    assert_eq!(restored.len(), then.mail[CAROL]["INBOX"].len());
+    assert_eq!(restored, carol.messages("INBOX").await?);
+    Ok(())
 }

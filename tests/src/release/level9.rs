@@ -11,28 +11,23 @@ mod organisation;
 mod recovery;
 mod scim;
 mod snooze;
-mod sso;
+pub(super) mod sso;
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use self::calendars::Calendars;
 use self::history::History;
 use self::scim::Scim;
 use self::snooze::{Push, Snoozed};
+use super::listings::{Listings, covers, is_covered};
 use super::mail::{Mailboxes, mailboxes};
-use super::{Origin, System, stores};
+use super::{Origin, PEERS, System, stores};
 
 const ERIN: &str = "erin@office.test";
 const FRANK: &str = "frank@office.test";
-/// The address of the LDAP server, the OpenID provider and the push service. Released archives name it.
-const PEERS: Ipv4Addr = Ipv4Addr::new(127, 0, 20, 90);
-/// `web_egress.allowed_networks` while an archive is written.
-pub(super) const PUSH_NETWORKS: &str = r#"["127.0.20.90/32"]"#;
 
 /// Admin commands whose output is kept, each with a text that it must contain.
 const LISTINGS: [(&str, &str); 12] = [
@@ -70,8 +65,7 @@ const READERS: [&str; 8] = [
 /// What a later build needs to check the features of level 9.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Level9 {
-    /// The JSON output of admin commands.
-    listings: BTreeMap<String, Value>,
+    listings: Listings,
     mail: BTreeMap<String, Mailboxes>,
     calendars: Calendars,
     scim: Scim,
@@ -96,12 +90,8 @@ impl Level9 {
         filters::fill(system).await.context("filters")?;
         let history = History::fill(system).await.context("history")?;
 
-        let (mut listings, mut mail) = (BTreeMap::new(), BTreeMap::new());
-        for (command, text) in LISTINGS {
-            let listed = system.json(command).await?;
-            ensure!(listed.to_string().contains(text), "{command}: {listed}");
-            listings.insert(command.to_owned(), listed);
-        }
+        let listings = Listings::read(system, &LISTINGS).await?;
+        let mut mail = BTreeMap::new();
         for user in READERS {
             mail.insert(
                 user.to_owned(),
@@ -121,9 +111,7 @@ impl Level9 {
 
     /// Compares the data, and then changes it by using each feature.
     pub async fn check(&self, system: System<'_>, origin: Origin) -> Result<()> {
-        for (command, then) in &self.listings {
-            covers(&system.json(command).await?, then).context(command.clone())?;
-        }
+        self.listings.check(system).await?;
         for (user, then) in &self.mail {
             assert_eq!(
                 &mailboxes(system.address("imap")?, user).await?,
@@ -146,30 +134,5 @@ impl Level9 {
         let _lock = stores::lock(PEERS).await?;
         ldap::check(system).await.context("LDAP")?;
         sso::check(system).await.context("single sign-on")
-    }
-}
-
-/// Fails unless `now` equals `then`, apart from keys that a later build has added.
-fn covers(now: &Value, then: &Value) -> Result<()> {
-    ensure!(
-        is_covered(now, then),
-        "the release had {then:#}\nthis build has {now:#}"
-    );
-    Ok(())
-}
-
-fn is_covered(now: &Value, then: &Value) -> bool {
-    match (now, then) {
-        (Value::Object(now), Value::Object(then)) => then
-            .iter()
-            .all(|(key, then)| now.get(key).is_some_and(|now| is_covered(now, then))),
-        (Value::Array(now), Value::Array(then)) => {
-            now.len() == then.len()
-                && now
-                    .iter()
-                    .zip(then)
-                    .all(|(now, then)| is_covered(now, then))
-        }
-        _ => now == then,
     }
 }

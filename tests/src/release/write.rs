@@ -6,13 +6,13 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-use super::{BACKUP, CAROL, Contents, Features, Level9, System};
-use super::{builder, count_flushed, encrypted, level9, mail, packed, see};
+use super::{BACKUP, CAROL, Contents, Features, Level9, PUSH_NETWORKS, System};
+use super::{archived, builder, count_flushed, encrypted, mail, packed, see};
 use crate::port::Port;
 use crate::program::run;
 
 /// The most that an archive may have: the repository keeps them all.
-const LARGEST: u64 = 1 << 20;
+const LARGEST: u64 = 1536 << 10;
 
 /// Writes the data directories and backups of this build into an archive.
 pub async fn write(archive: &Path) -> Result<()> {
@@ -21,6 +21,7 @@ pub async fn write(archive: &Path) -> Result<()> {
     single(top).await.context("the single process")?;
     encrypted::write(top).await.context("the cluster")?;
     packed::write(top).await.context("the bucket")?;
+    archived::write(top).await.context("the log archive")?;
     count_flushed(top)?;
 
     let mut names = Vec::new();
@@ -60,7 +61,7 @@ async fn single(top: &Path) -> Result<()> {
         // Small bodies go with their command, larger ones ahead of it: both kinds are to be there.
         .set("store.inline_limit", "8 KiB")
         .set("store.chunk_size", "16 KiB")
-        .set("web_egress.allowed_networks", level9::PUSH_NETWORKS)
+        .set("web_egress.allowed_networks", PUSH_NETWORKS)
         .arguments(["--route", &format!("remote.test={}", refusing.address())])
         .start()
         .await?;

@@ -10,9 +10,8 @@ use serde_json::{Value, json};
 
 use super::{ERIN, PEERS, covers};
 use crate::jmap::text;
-use crate::program::run;
 use crate::release::system::append;
-use crate::release::{System, now};
+use crate::release::{System, date, now};
 use crate::status::list;
 use crate::wait::{seconds, until};
 
@@ -149,10 +148,4 @@ async fn key(system: System<'_>) -> Result<String> {
             .ok()
     };
     until("the session has a VAPID key", seconds(60), found).await
-}
-
-/// A UTCDate of JMAP.
-async fn date(unix: u64) -> Result<String> {
-    let printed = run("date", &["--utc", &format!("--date=@{unix}"), "+%FT%TZ"]).await?;
-    Ok(printed.success()?.trim().to_owned())
 }

@@ -55,7 +55,7 @@ async fn log_in(system: System<'_>, address: &str) -> Result<()> {
     Ok(())
 }
 
-fn issuer() -> String {
+pub(in crate::release) fn issuer() -> String {
     format!("http://{PEERS}:{PORT}")
 }
 
@@ -64,7 +64,9 @@ fn key() -> Result<Ed25519KeyPair> {
 }
 
 /// Serves the provider's metadata and key while `work` runs.
-async fn with_provider(work: impl Future<Output = Result<()>>) -> Result<()> {
+pub(in crate::release) async fn with_provider(
+    work: impl Future<Output = Result<()>>,
+) -> Result<()> {
     let listener = TcpListener::bind((PEERS, PORT)).await?;
     tokio::pin!(work);
     loop {

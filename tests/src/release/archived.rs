@@ -1,0 +1,157 @@
+//! `archived/` of an archive: a store with the features of level 10, and its log archive.
+//!
+//! The store was restored from backups, so it has an epoch, a lost message, a held one, and paused erasure.
+//! Its log archive has two histories:
+//!
+//! | History | Base backup | Segments |
+//! |---|---|---|
+//! | the first | the restored rows | the commands of level 10, and a demotion |
+//! | the second | the rows of level 10 | the last changes to the queue, and a message for Bob |
+
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::level10::{Level10, restored};
+use super::stores::{Running, Stores};
+use super::system::append;
+use super::{CONTENTS, LOG, Origin, PUSH_NETWORKS, System, log, unpack};
+use crate::BOB;
+use crate::cluster::Builder;
+use crate::next_hop::{Mode, NextHop};
+use crate::pki::Ca;
+use crate::port::Port;
+use crate::postfix::Postfix;
+use crate::status::list;
+
+const DIRECTORY: &str = "archived";
+const STORES: Stores = Stores {
+    host: Ipv4Addr::new(127, 0, 20, 93),
+    count: 1,
+};
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Archived {
+    level10: Level10,
+    /// A time at the end of the first history.
+    verified_at: String,
+    /// Each shard's log index and checksum of rows at that time.
+    marks: Vec<Value>,
+    /// A time in the second history, just before Bob's message.
+    moment: String,
+}
+
+/// Remote mail goes to `next`, and that of the split domain to `old_server`.
+fn builder(next: SocketAddr, old_server: SocketAddr) -> Builder {
+    let routes = [
+        format!("remote.test={next}"),
+        format!("split.test={old_server}"),
+    ];
+    STORES.builder().set("routing.routes", json!(routes))
+}
+
+pub(super) async fn write(top: &Path) -> Result<()> {
+    let directory = top.join(DIRECTORY);
+    let root = directory.join(LOG);
+    fs::create_dir_all(&root)?;
+    let (refusing, ca) = (Port::reserve()?, Ca::new().await?);
+    let offline = || builder(refusing.address(), refusing.address());
+    let backup = restored::backup(offline).await?;
+    let builder = log::with_settings(offline(), &root)
+        .set("web_egress.allowed_networks", PUSH_NETWORKS)
+        .set("web_egress.ca_file", ca.file().display())
+        .restore(backup.path());
+    let running = STORES.create(builder).await?;
+    let (cluster, system) = (&running.cluster, System::Cluster(&running.cluster));
+    // A restored cluster does not claim an archive by itself.
+    system.run("archive adopt").await?;
+    log::until_archived(system).await?;
+    let level10 = Level10::fill(system, &ca).await?;
+
+    // It exits with 1, because of the lost message.
+    let verified = cluster.command(&["cluster", "verify", "--json"]).await?;
+    let verified = serde_json::from_slice(&verified.stdout).context(verified.stderr)?;
+    let mark = |it: &Value| json!({"index": it["index"], "rows_checksum": it["rows_checksum"]});
+    let marks = list(&verified, "replicas").iter().map(mark).collect();
+    let verified_at = log::until_archived(system).await?;
+    system.run("cluster demote").await?;
+    system.run("cluster demote --cancel").await?;
+    log::until_archived(system).await?;
+    // RocksDB flushes the write-ahead log to table files when it opens.
+    cluster.down().await?;
+    cluster.up(&[]).await?;
+
+    Level10::leave_bounces(cluster).await?;
+    let moment = log::until_archived(system).await?;
+    append(&mut system.imap(BOB).await?, "INBOX", "after-moment").await?;
+    log::until_archived(system).await?;
+    STORES.save(running, &directory).await?;
+    let archived = Archived {
+        level10,
+        verified_at,
+        marks,
+        moment,
+    };
+    Ok(fs::write(
+        directory.join(CONTENTS),
+        serde_json::to_vec(&archived)?,
+    )?)
+}
+
+/// Starts the store on its data, or restores it to a time of its log archive. Then uses the features of level 10.
+pub async fn check(archive: &Path, origin: Origin) -> Result<()> {
+    let files = unpack(archive).await?;
+    let directory = files.path().join(DIRECTORY);
+    let then: Archived =
+        serde_json::from_slice(&fs::read(directory.join(CONTENTS))?).context(CONTENTS)?;
+    let (root, postfix) = (directory.join(LOG), Postfix::start("remote.test").await?);
+    let old_server = NextHop::start(Mode::Accept).await?;
+    let builder = builder(postfix.address(), old_server.address());
+    let running = match origin {
+        Origin::Data => {
+            STORES
+                .open(log::with_settings(builder, &root), &directory, files)
+                .await?
+        }
+        Origin::Backup => Running::restore(builder.restore_at(&then.moment), &root, files).await?,
+    };
+    let system = System::Cluster(&running.cluster);
+    then.level10
+        .check(&running.cluster, &postfix, &old_server)
+        .await?;
+
+    let restore = format!("restore {} --account {BOB}", root.display());
+    match origin {
+        Origin::Data => replay(system, &restore, &then).await?,
+        Origin::Backup => {
+            let report = running.cluster.restore_report()?;
+            ensure!(report["archive"]["reached"] == then.moment, "{report}");
+            let report = system.json(&format!("{restore} --at latest")).await?;
+            ensure!(report["restored"] == 1, "{report}");
+        }
+    }
+    system.delivered(BOB, "INBOX", "after-moment").await?;
+    running.cluster.down().await
+}
+
+/// The release's commands give the same rows in this build. Otherwise replicas would differ in a rolling upgrade.
+async fn replay(system: System<'_>, restore: &str, then: &Archived) -> Result<()> {
+    let replay = format!("{restore} --at {} --dry-run --checksums", then.verified_at);
+    let report = system.json(&replay).await?;
+    let shards = list(&report["archive"], "shards");
+    ensure!(
+        !shards.is_empty() && shards.len() == then.marks.len(),
+        "{report}"
+    );
+    for (shard, mark) in shards.iter().zip(&then.marks) {
+        ensure!(
+            list(shard, "marks").contains(mark),
+            "the release had {mark}: {shard}"
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,66 @@
+//! The JSON output of admin commands, which later builds must repeat.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::System;
+
+/// The output of each command.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Listings(BTreeMap<String, Value>);
+
+impl Listings {
+    /// Runs commands. Each comes with a text that its output must contain.
+    pub(super) async fn read(system: System<'_>, commands: &[(&str, &str)]) -> Result<Self> {
+        let mut listings = BTreeMap::new();
+        for &(command, text) in commands {
+            let listed = system.json(command).await?;
+            ensure!(listed.to_string().contains(text), "{command}: {listed}");
+            listings.insert(command.to_owned(), listed);
+        }
+        Ok(Self(listings))
+    }
+
+    /// Removes keys from a command's output, so that they are not compared.
+    pub(super) fn omit(&mut self, command: &str, keys: &[&str]) -> Result<()> {
+        let listed = self.0.get_mut(command).and_then(Value::as_object_mut);
+        let listed = listed.with_context(|| format!("{command} gave no object"))?;
+        listed.retain(|key, _| !keys.contains(&key.as_str()));
+        Ok(())
+    }
+
+    pub(super) async fn check(&self, system: System<'_>) -> Result<()> {
+        for (command, then) in &self.0 {
+            covers(&system.json(command).await?, then).context(command.clone())?;
+        }
+        Ok(())
+    }
+}
+
+/// Fails unless `now` equals `then`, apart from keys that a later build has added.
+pub(super) fn covers(now: &Value, then: &Value) -> Result<()> {
+    ensure!(
+        is_covered(now, then),
+        "the release had {then:#}\nthis build has {now:#}"
+    );
+    Ok(())
+}
+
+pub(super) fn is_covered(now: &Value, then: &Value) -> bool {
+    match (now, then) {
+        (Value::Object(now), Value::Object(then)) => then
+            .iter()
+            .all(|(key, then)| now.get(key).is_some_and(|now| is_covered(now, then))),
+        (Value::Array(now), Value::Array(then)) => {
+            now.len() == then.len()
+                && now
+                    .iter()
+                    .zip(then)
+                    .all(|(now, then)| is_covered(now, then))
+        }
+        _ => now == then,
+    }
+}
