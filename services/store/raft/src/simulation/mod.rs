@@ -133,8 +133,11 @@ fn found(mutant: Mutant, promises: &[Broken]) -> bool {
         Mutant::UnaskedReads => 1,
         _ => 0,
     };
-    let others = MUTANT_SEEDS.filter(|seed| *seed != known);
+    // After a change of timing, `POSTINO_SEEDS` widens the search for a new known seed.
+    let seeds = number("POSTINO_SEEDS").map_or(MUTANT_SEEDS, |count| 0..count);
+    let others = seeds.filter(|seed| *seed != known);
     std::iter::once(known).chain(others).any(|seed| {
+        println!("seed {seed}");
         let plan = Plan {
             mutant: Some(mutant),
             ..PLAN
