@@ -178,11 +178,15 @@ impl Smtp {
 /// The message as DATA wants it (RFC 5321 section 4.5.2), with the final dot.
 pub fn dot_stuffed(message: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(message.len() + 16);
-    for line in message.split_inclusive(|b| *b == b'\n') {
-        if line.first() == Some(&b'.') {
+    let mut rest = message;
+    while !rest.is_empty() {
+        // This crate is not optimised, and memchr is.
+        let end = memchr::memchr(b'\n', rest).map_or(rest.len(), |at| at + 1);
+        if rest[0] == b'.' {
             bytes.push(b'.');
         }
-        bytes.extend_from_slice(line);
+        bytes.extend_from_slice(&rest[..end]);
+        rest = &rest[end..];
     }
     if !bytes.ends_with(b"\r\n") {
         bytes.extend_from_slice(b"\r\n");
