@@ -127,7 +127,7 @@ fn a_seed_gives_the_same_history_again() {
 fn found(mutant: Mutant, promises: &[Broken]) -> bool {
     // A seed that is known to find the mutant comes first, since each takes seconds.
     let known = match mutant {
-        Mutant::ForgottenVote => 33,
+        Mutant::ForgottenVote => 46,
         Mutant::ForgottenPlace => 5,
         Mutant::StoppedClock => 2,
         Mutant::UnaskedReads => 1,
