@@ -2478,7 +2478,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-c5b6d82f
+  name: mail-postino-cluster-init-8c627177
   namespace: post
   labels:
     app.kubernetes.io/name: postino

@@ -4175,7 +4175,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-ffe180e1
+  name: mail-postino-cluster-init-715f5846
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -4274,7 +4274,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-backup-claim-bec7b099
+  name: mail-postino-backup-claim-e6a6c813
   namespace: post
   labels:
     app.kubernetes.io/name: postino

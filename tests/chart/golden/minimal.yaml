@@ -2343,7 +2343,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-95dc3b55
+  name: mail-postino-cluster-init-ee1aac98
   namespace: post
   labels:
     app.kubernetes.io/name: postino

@@ -2427,7 +2427,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-mta-cluster-init-a426f505
+  name: mail-mta-cluster-init-6258d68a
   namespace: post
   labels:
     app.kubernetes.io/name: mta
