@@ -19,7 +19,7 @@ is_current() {
 # The CPU seconds are those of a first build on slow cores.
 case $#:${1:-} in
     0:) profile=release packages=build seconds=3600 ;;
-    1:--quick) profile=quick packages=compile seconds=1200 ;;
+    1:--quick) profile=quick packages=compile seconds=1800 ;;
     *) sed -n '3s/^# //p' "$0" >&2; exit 2 ;;
 esac
 if [ $profile = quick ] && is_current; then

@@ -16,8 +16,8 @@ case ${1:-} in
     *) echo "usage: run.sh [--quick]" >&2; exit 2 ;;
 esac
 
-# CPU seconds of a run from empty caches and of a later one; more for compiling RocksDB and nextest; less for --quick.
-COLD=5000 WARM=3000 WITHOUT_MICROMAMBA=800 QUICK_SAVES=2400
+# CPU seconds on slow cores, from empty caches and in a later run; more for compiling RocksDB and nextest; less for --quick.
+COLD=8000 WARM=4000 WITHOUT_MICROMAMBA=800 QUICK_SAVES=2400
 # Tests wait for servers and browsers, so further cores save little time.
 USEFUL_CORES=4
 
