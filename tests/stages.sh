@@ -103,7 +103,9 @@ causes() {
         stage == "lint" { show(1) }
         function show(lines) { if (left < lines) left = lines }
         # nextest: a failure, and its output until the next verdict. The summary repeats the failures.
-        /^ +Summary \[/ { exit }
+        /^warning: .* not run/ { print }
+        /^ +Summary \[/ { is_summary = 1 }
+        is_summary { next }
         /^ +[A-Z][A-Z +-]+ \[[ >0-9.]+s\] / {
             left = 0
             if ($1 !~ /^(PASS|SLOW|SKIP|LEAK|TERMINATING)$/) show(1)
