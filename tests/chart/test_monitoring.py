@@ -83,11 +83,13 @@ class Monitoring(unittest.TestCase):
             path = write(scratch, "alerts.yaml", rules())
             code, said = promtool("check", "rules", "--lint=all", "--lint-fatal", path)
             self.assertEqual(code, 0, said)
-            found, by_interval = tests(), {}
+            found, groups = tests(), rules()["groups"]
             for test in found["tests"]:
-                by_interval.setdefault(test.pop("evaluation_interval", found["evaluation_interval"]), []).append(test)
-            for interval, some in by_interval.items():
-                file = {"rule_files": [path], "evaluation_interval": interval, "tests": some}
+                # promtool evaluates every rule at every step, but compares only the alerts that a test names.
+                names = {case["alertname"] for case in test["alert_rule_test"]}
+                named = [{**group, "rules": [rule for rule in group["rules"] if rule["alert"] in names]} for group in groups]
+                file = {"rule_files": [write(scratch, "named.yaml", {"groups": named})],
+                        "evaluation_interval": test.pop("evaluation_interval", found["evaluation_interval"]), "tests": [test]}
                 code, said = promtool("test", "rules", write(scratch, "tests.yaml", file))
                 self.assertEqual(code, 0, said)
 
