@@ -1,8 +1,8 @@
 //! TLS towards other mail servers.
 
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use postino_proto::routing::v1::Tlsa;
 use rustls::client::WebPkiServerVerifier;
@@ -67,11 +67,7 @@ impl ClientTls {
     /// With the system's CAs and those of a PEM file.
     pub fn with_extra_ca(file: Option<&Path>, timeout: Duration) -> Result<Self, ClientTlsError> {
         let extra = file.map(read_cas).transpose()?.unwrap_or_default();
-        let found = rustls_native_certs::load_native_certs();
-        for error in &found.errors {
-            tracing::warn!(%error, "a trusted certificate of the system is not readable");
-        }
-        Self::with_roots(found.certs.into_iter().chain(extra), timeout)
+        Self::with_roots(system_cas().into_iter().chain(extra), timeout)
     }
 
     /// With the CAs of a PEM file and no others.
@@ -140,6 +136,22 @@ impl ClientTls {
             Err(_) => Err(ClientTlsError::Timeout),
         }
     }
+}
+
+/// The system's CAs. Parsing them is slow and several clients start together, so the result is kept briefly.
+fn system_cas() -> Vec<CertificateDer<'static>> {
+    const KEPT: Duration = Duration::from_secs(10);
+    static LAST: Mutex<Option<(Instant, Vec<CertificateDer<'static>>)>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, cas)) = last.as_ref().filter(|(read, _)| read.elapsed() < KEPT) {
+        return cas.clone();
+    }
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "a trusted certificate of the system is not readable");
+    }
+    *last = Some((Instant::now(), found.certs.clone()));
+    found.certs
 }
 
 fn read_cas(file: &Path) -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
