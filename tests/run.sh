@@ -45,13 +45,8 @@ estimate() {
 
 # Fails unless the machine has what no script here installs.
 prerequisites() {
-    local wanted found
-    wanted=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-    found=$(rustc --version 2>/dev/null | cut -d ' ' -f 2)
-    if ! printf '%s\n' "$wanted" "${found:-0}" | sort -CV; then
-        echo "error: the tests need Rust $wanted or later, from rustup; found: ${found:-none}"
-    elif ! { cargo clippy --version && cargo fmt --version; } >/dev/null 2>&1; then
-        echo "error: the tests need clippy and rustfmt: rustup component add clippy rustfmt"
+    if ! { cargo clippy --version && cargo fmt --version; } >/dev/null 2>&1; then
+        echo "error: the tests need Rust from rustup, with clippy and rustfmt: rustup component add clippy rustfmt"
     elif ! command -v apt-get >/dev/null; then
         echo "error: the tests install packages of Debian 12, and there is no apt-get"
     else

@@ -129,7 +129,7 @@ fn size(request: &Request) -> usize {
 }
 
 /// Where the follower's log matches after this request.
-pub(super) fn last(request: &Request) -> Option<LogId> {
+pub(crate) fn last(request: &Request) -> Option<LogId> {
     let entry = request.entries.last();
     entry.map_or(request.prev_log_id, |entry| Some(entry.log_id))
 }

@@ -13,7 +13,7 @@ mod client;
 mod frame;
 mod guard;
 mod link;
-mod merge;
+pub(crate) mod merge;
 pub(super) mod message;
 mod pacer;
 mod probe;

@@ -342,12 +342,7 @@ impl RaftNetworkV2<Config> for Client {
             async move { known(peer.raft.append_entries(request).await) }
         };
         let answer = self.way.carry("append", &option, ask).await?;
-        let previous = request.prev_log_id;
-        let last = request
-            .entries
-            .last()
-            .map(|entry| entry.log_id)
-            .or(previous);
+        let (previous, last) = (request.prev_log_id, crate::network::merge::last(&request));
         Ok(message::appended_in(message::appended_out(&answer), previous, last).unwrap())
     }
 
