@@ -16,6 +16,7 @@ mod imap;
 mod inbound;
 mod internet;
 mod interop;
+mod isolation;
 mod jmap;
 mod ldap;
 mod lifetimes;

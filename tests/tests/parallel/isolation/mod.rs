@@ -1,0 +1,9 @@
+//! A slow or heavy user delays nobody else, and exhausts no process.
+
+mod bodies;
+mod limits;
+mod memory;
+mod search;
+mod streams;
+mod uploads;
+mod webmail;
