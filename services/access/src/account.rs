@@ -334,6 +334,7 @@ impl MailAccount {
             uid: uid.get(),
             offset: range.start,
             length: range.len(),
+            ..v1::ReadMessageRequest::default()
         };
         Ok(Incoming(self.store.read_message(request).await?))
     }

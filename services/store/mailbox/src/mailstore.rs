@@ -153,9 +153,7 @@ impl MailStore for MailboxService {
         &self,
         request: Request<ReadMessageRequest>,
     ) -> Result<Response<Self::ReadMessageStream>, Status> {
-        self.read_octets(request.into_inner())
-            .await
-            .map(Response::new)
+        self.read_octets(request.into_inner()).await
     }
 
     async fn store_flags(

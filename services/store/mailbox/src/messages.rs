@@ -3,6 +3,7 @@
 mod changes;
 
 use bytes::Bytes;
+use postino_proto::body::EMAIL;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::*;
 use postino_store_cluster::shards::broken;
@@ -15,7 +16,7 @@ use postino_store_state::model::email::{self, BodyPart};
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::message::{self, MessageRow as Row};
 use postino_store_state::model::{Flow, Rows, last_u32};
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::MailboxService;
 
@@ -159,22 +160,35 @@ impl MailboxService {
     pub(crate) async fn read_octets(
         &self,
         request: ReadMessageRequest,
-    ) -> Result<Pages<BodyChunk>, Status> {
+    ) -> Result<Response<Pages<BodyChunk>>, Status> {
         let (group, account) = accounts::readable(&self.shards, request.account)?;
         let read = read_account_small(&self.shards, &group, account, move |snapshot, space| {
+            if request.email != 0 {
+                let email = email::find(snapshot, space, request.email).map_err(broken)?;
+                let removed = || Status::not_found("the message was removed meanwhile");
+                return Ok((request.email, email.ok_or_else(removed)?));
+            }
             let key = message::message(space, account, request.mailbox, request.uid);
             let row = snapshot.get(Family::Mailbox, key).map_err(broken)?;
             let row = row.ok_or_else(|| Status::not_found("there is no such message"))?;
             let id = Row::decode(&row).map_err(broken)?.email;
             let email = email::find(snapshot, space, id).map_err(broken)?;
-            email.ok_or_else(|| broken(DbError::corrupt("a message without its email")))
+            let missing = || broken(DbError::corrupt("a message without its email"));
+            Ok((id, email.ok_or_else(missing)?))
         });
-        let email = read.await?;
+        let (id, email) = read.await?;
         let content = convert::email_content(&email.content).map_err(broken)?;
         let segments = content.unwrap_or_default().segments;
-        let octets = body::delivered(&segments, &email.body, request.offset, request.length);
-        let octets = octets.map_err(broken)?;
-        body::read(&self.shards, group.shard(), octets).await
+        let octets = |length: u64| {
+            body::delivered(&segments, &email.body, request.offset, length).map_err(broken)
+        };
+        if let Some(length) = request.download_length {
+            body::check(&self.shards, group.shard(), octets(length)?).await?;
+        }
+        let range = octets(request.length)?;
+        let mut response = body::respond(&self.shards, group.shard(), range).await?;
+        response.metadata_mut().insert(EMAIL, id.into());
+        Ok(response)
     }
 }
 

@@ -69,17 +69,22 @@ impl Recovery for MailboxService {
     }
 
     async fn read_kept(&self, request: Request<ReadKeptRequest>) -> Reply<Pages<BodyChunk>> {
-        let ReadKeptRequest { account, id } = request.into_inner();
+        let ReadKeptRequest {
+            account,
+            id,
+            offset,
+            length,
+        } = request.into_inner();
         let (group, account) = accounts::of(&self.shards, account)?;
         let octets = self.shards.read(&group, move |snapshot, space| {
             standing(snapshot, space, account)?;
             let row = recovery::find(snapshot, space, account, id).map_err(broken)?;
             let row = row.ok_or_else(|| Status::not_found("there is no such message"))?;
             let (content, parts) = select::email_of(snapshot, space, &row).map_err(broken)?;
-            body::delivered(&content.segments, &parts, 0, 0).map_err(broken)
+            body::delivered(&content.segments, &parts, offset, length).map_err(broken)
         });
-        let chunks = body::read(&self.shards, group.shard(), octets.await?);
-        chunks.await.map(Response::new)
+        let octets = octets.await?;
+        body::respond(&self.shards, group.shard(), octets).await
     }
 
     async fn purge_kept(&self, request: Request<PurgeKeptRequest>) -> Reply<PurgeKeptResponse> {

@@ -1,6 +1,7 @@
 //! Reading bodies: a piece at a time, from wherever the parts lie.
 
 use bytes::Bytes;
+use postino_proto::body::LENGTH;
 use postino_proto::mail::v1::Segment;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::store::v1::BodyChunk;
@@ -8,7 +9,7 @@ use postino_store_cluster::shards::Shards;
 use postino_store_db::{Bodies, BodyId, DbError, Snapshot, Space};
 use postino_store_state::model::email::BodyPart;
 use postino_types::ShardId;
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::pages::{self, End, Pages};
 use super::parts::Parts;
@@ -98,6 +99,32 @@ pub async fn read(
         }
         Ok::<(), End>(())
     }))
+}
+
+/// Like [`read`], as a response that announces its length, so that the client detects an early end.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn respond(
+    shards: &Shards,
+    shard: ShardId,
+    octets: Vec<Octets>,
+) -> Result<Response<Pages<BodyChunk>>, Status> {
+    let lengths = octets.iter().map(|piece| match piece {
+        Octets::Literal(literal) => literal.len() as u64,
+        Octets::Stored(part) => part.length,
+    });
+    let length: u64 = lengths.sum();
+    let mut response = Response::new(read(shards, shard, octets).await?);
+    response.metadata_mut().insert(LENGTH, length.into());
+    Ok(response)
+}
+
+/// Fails if any of these bytes are known to be lost.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn check(shards: &Shards, shard: ShardId, octets: Vec<Octets>) -> Result<(), Status> {
+    let mut parts = Parts::new(shards, shard, stored(&octets).copied().collect());
+    parts.check().await
 }
 
 /// Reads one stored part of a body from this node's replica.

@@ -241,14 +241,13 @@ impl Spool for SpoolService {
         };
         let parts = body::slice(&row.body, request.offset, length);
         let octets = parts.into_iter().map(body::Octets::Stored).collect();
-        let chunks = match body::read(&self.shards, group.shard(), octets).await {
+        match body::respond(&self.shards, group.shard(), octets).await {
             // The queue must defer the message, not bounce it.
             Err(status) if status.code() == tonic::Code::DataLoss => {
-                return Err(Status::internal(status.message()));
+                Err(Status::internal(status.message()))
             }
-            chunks => chunks?,
-        };
-        Ok(Response::new(chunks))
+            response => response,
+        }
     }
 
     async fn acquire_lease(

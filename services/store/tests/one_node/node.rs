@@ -217,6 +217,7 @@ impl Node {
             uid,
             offset,
             length,
+            ..ReadMessageRequest::default()
         };
         let mut chunks = self.mail.read_message(request).await.unwrap().into_inner();
         let mut octets = Vec::new();

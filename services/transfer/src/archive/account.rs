@@ -157,6 +157,7 @@ impl MailAccount {
             uid,
             offset: 0,
             length: 0,
+            ..ReadMessageRequest::default()
         };
         let read = self.mail().read_message(request).await;
         unless_gone(read.map(Response::into_inner))

@@ -61,6 +61,7 @@ impl MailAccount {
             uid,
             offset: 0,
             length,
+            ..ReadMessageRequest::default()
         };
         let read = patiently(ANSWER, request, async |request| {
             let chunks = self.mail().read_message(request).await?.into_inner();

@@ -47,7 +47,11 @@ impl DeletedMail for RetentionAdmin {
         let account = Some(place(&self.active_account(&address).await?));
         let chunks = self
             .everywhere
-            .read_kept(ReadKeptRequest { account, id })
+            .read_kept(ReadKeptRequest {
+                account,
+                id,
+                ..ReadKeptRequest::default()
+            })
             .await?;
         let chunks: Self::ReadDeletedMailStream = Box::pin(chunks.map_err(Status::from));
         Ok(Response::new(chunks))

@@ -67,6 +67,7 @@ impl Sink {
             uid,
             offset: 0,
             length,
+            ..ReadMessageRequest::default()
         };
         let Some(chunks) = unless_lost(self.account.mail().read_message(request).await)? else {
             return Ok(None);

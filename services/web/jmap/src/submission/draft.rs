@@ -62,6 +62,7 @@ impl Draft {
             uid: location.uid,
             offset: 0,
             length: 0,
+            ..ReadMessageRequest::default()
         });
         let mut rest = read.await.map_err(unreadable)?;
         let (start, header_len) = read_header(&mut rest).await?;

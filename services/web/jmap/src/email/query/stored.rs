@@ -149,6 +149,7 @@ impl Stored {
             uid: self.at.uid,
             offset: range.start,
             length: range.len(),
+            ..ReadMessageRequest::default()
         };
         call.store().read_message(request).await
     }
