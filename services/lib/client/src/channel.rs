@@ -27,6 +27,7 @@ use tower::Service;
 use crate::CallError;
 use crate::cluster::{Marks, OwnCluster};
 use crate::dial::Dialer;
+use crate::download::Pool;
 use crate::link::{Link, Target};
 use crate::local::{LocalReads, LocalStore};
 use crate::names::Names;
@@ -102,6 +103,7 @@ struct Inner {
     /// What this process calls itself in front of servers; none: what tonic says.
     program: Option<String>,
     names: Names,
+    downloads: Pool,
     known: Mutex<Known>,
     /// Notified after each failed probe.
     failures: Arc<Notify>,
@@ -150,6 +152,7 @@ impl Channels {
     fn made(config: GrpcConfig, tls: Option<MutualTls>, program: Option<String>) -> Self {
         Self {
             shared: Opaque::new(Inner {
+                downloads: Pool::new(&config),
                 config,
                 tls,
                 program,
@@ -213,6 +216,11 @@ impl Channels {
     /// The settings, for message limits of stubs.
     pub fn config(&self) -> &GrpcConfig {
         &self.shared.config
+    }
+
+    /// The limits that all downloads over these connections share.
+    pub(crate) fn downloads(&self) -> &Pool {
+        &self.shared.downloads
     }
 
     /// The largest message, each way.

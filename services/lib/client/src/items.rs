@@ -2,7 +2,8 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::sync::{Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::Stream;
@@ -18,7 +19,11 @@ pub struct Items<T> {
     inner: Option<Streaming<T>>,
     patience: Duration,
     silence: Pin<Box<Sleep>>,
+    /// Takes the place of `inner`. The mutex only keeps this type `Sync`.
+    paced: Option<Mutex<Paced<T>>>,
 }
+
+type Paced<T> = Pin<Box<dyn Stream<Item = Result<T, CallError>> + Send>>;
 
 impl<T> Items<T> {
     /// `patience` is how long the service may be silent.
@@ -28,6 +33,17 @@ impl<T> Items<T> {
             inner: Some(inner),
             patience,
             silence,
+            paced: None,
+        }
+    }
+
+    /// Items that come from several calls, each with its own deadlines.
+    pub(crate) fn paced(items: Paced<T>) -> Self {
+        Self {
+            inner: None,
+            patience: Duration::ZERO,
+            silence: Box::pin(tokio::time::sleep(Duration::ZERO)),
+            paced: Some(Mutex::new(items)),
         }
     }
 }
@@ -37,6 +53,14 @@ impl<T> Stream for Items<T> {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
+        if let Some(paced) = &mut this.paced {
+            let paced = paced.get_mut().unwrap_or_else(PoisonError::into_inner);
+            let item = ready!(paced.as_mut().poll_next(cx));
+            if !matches!(item, Some(Ok(_))) {
+                this.paced = None;
+            }
+            return Poll::Ready(item);
+        }
         let Some(inner) = this.inner.as_mut() else {
             return Poll::Ready(None);
         };
@@ -73,7 +97,7 @@ pub(crate) fn stream_error(status: &Status) -> CallError {
 impl<T> std::fmt::Debug for Items<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Items")
-            .field("open", &self.inner.is_some())
+            .field("open", &(self.inner.is_some() || self.paced.is_some()))
             .finish_non_exhaustive()
     }
 }

@@ -12,6 +12,7 @@ mod cluster;
 pub mod credential;
 mod dial;
 mod directory;
+mod download;
 mod error;
 mod ingress;
 mod items;

@@ -7,13 +7,13 @@ use futures::{Stream, StreamExt};
 use postino_proto::store::v1::deliver_request::Step;
 use postino_proto::store::v1::mail_store_client::MailStoreClient;
 use postino_proto::store::v1::{
-    AppendBegin, BodyChunk, ChangePage, CheckRoomRequest, CheckRoomResponse, CopyMessagesRequest,
+    AppendBegin, ChangePage, CheckRoomRequest, CheckRoomResponse, CopyMessagesRequest,
     CopyMessagesResponse, CreateMailboxRequest, CreateMailboxResponse, DeleteMailboxRequest,
     DeleteMailboxResponse, DeliverBegin, DeliverFinish, DeliverRequest, DeliverResponse, EmailPage,
     ExpungeRequest, ExpungeResponse, GetCredentialRequest, GetCredentialResponse, GetEmailsRequest,
     HoldMaildropEvent, HoldMaildropRequest, ListChangesRequest, ListMailboxesRequest,
     ListMailboxesResponse, ListMessagesRequest, ListUidsRequest, ListUidsResponse, MailboxState,
-    MessagePage, MoveMessagesRequest, MoveMessagesResponse, OpenMailboxRequest, ReadMessageRequest,
+    MessagePage, MoveMessagesRequest, MoveMessagesResponse, OpenMailboxRequest,
     RenameMailboxRequest, RenameMailboxResponse, SetSubscriptionRequest, SetSubscriptionResponse,
     StoreFlagsRequest, StoreFlagsResponse, WatchEvent, WatchRequest,
 };
@@ -70,8 +70,6 @@ streaming! { MailStoreClient:
     list_changes(ListChangesRequest) -> ChangePage, read_timeout, Place::Account(|r| &mut r.account);
     /// Immutable content of messages.
     get_emails(GetEmailsRequest) -> EmailPage, read_timeout, Place::Account(|r| &mut r.account);
-    /// Octets of one message.
-    read_message(ReadMessageRequest) -> BodyChunk, read_timeout, Place::Account(|r| &mut r.account);
     /// Follows an account; ends with an error after 5 s of silence.
     watch(WatchRequest) -> WatchEvent, watch_timeout, Place::Account(|r| &mut r.account);
     /// Holds the maildrop while the stream is open: granted with the first event. If it is held,

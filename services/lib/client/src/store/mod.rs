@@ -3,6 +3,7 @@
 mod account;
 mod append;
 mod blobs;
+mod bodies;
 mod cached;
 mod call;
 mod catalog;

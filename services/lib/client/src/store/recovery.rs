@@ -2,13 +2,13 @@
 
 use postino_proto::store::v1::recovery_client::RecoveryClient;
 use postino_proto::store::v1::{
-    BodyChunk, GetRecoveryStatusRequest, ListKeptRequest, ListKeptResponse, PurgeKeptRequest,
-    PurgeKeptResponse, ReadKeptRequest, RecoveryStatus, RemoveMessagesRequest,
-    RemoveMessagesResponse, RestoreKeptRequest, RestoreKeptResponse, UndoRemovalRequest,
+    GetRecoveryStatusRequest, ListKeptRequest, ListKeptResponse, PurgeKeptRequest,
+    PurgeKeptResponse, RecoveryStatus, RemoveMessagesRequest, RemoveMessagesResponse,
+    RestoreKeptRequest, RestoreKeptResponse, UndoRemovalRequest,
 };
 
-use super::{Place, StoreClient, streaming, timed, unary};
-use crate::{CallError, Items};
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
 
 unary! { RecoveryClient, quick:
     /// A page of the deleted messages that the user can restore, latest first.
@@ -34,9 +34,4 @@ unary! { RecoveryClient, patient:
     undo_removal(UndoRemovalRequest) -> RestoreKeptResponse, Place::Account(|r| &mut r.account);
     /// Erases a page of kept messages. For stores only.
     purge_kept(PurgeKeptRequest) -> PurgeKeptResponse, Place::Account(|r| &mut r.account);
-}
-
-streaming! { RecoveryClient:
-    /// The bytes of one kept message. For stores only.
-    read_kept(ReadKeptRequest) -> BodyChunk, read_timeout, Place::Account(|r| &mut r.account);
 }

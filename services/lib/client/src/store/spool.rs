@@ -62,17 +62,9 @@ unary! { ShardQuarantineClient, quick:
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }
 
-streaming! { ShardQuarantineClient:
-    /// A queued message, in chunks. For stores only.
-    #[doc(hidden)]
-    read_queued_body(ReadLetterBodyRequest) -> BodyChunk, read_timeout, Place::Shard(|r| shard_of(&r.queue_id));
-}
-
 streaming! { SpoolClient:
     /// Events of one shard for its lease holder; ends with an error after 5 s of silence.
     follow(FollowRequest) -> FollowEvent, watch_timeout, Place::Shard(|r| Ok(ShardId::new(r.shard)));
-    /// A letter's accepted message, in chunks.
-    read_body(ReadLetterBodyRequest) -> BodyChunk, read_timeout, Place::Shard(|r| shard_of(&r.queue_id));
 }
 
 impl StoreClient {

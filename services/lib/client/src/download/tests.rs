@@ -1,0 +1,150 @@
+use futures::TryStreamExt;
+use postino_config::GrpcConfig;
+
+use super::pool::MEMORY;
+use super::*;
+
+const EMAIL: u64 = 7;
+const CHUNK: usize = 256 << 10;
+
+/// A store with one body.
+#[derive(Clone)]
+struct Store {
+    body: Bytes,
+    /// A response ends without an error after this many chunks.
+    chunks: usize,
+    calls: Arc<std::sync::Mutex<Vec<Range>>>,
+}
+
+impl Store {
+    fn new(size: usize) -> Self {
+        let pattern: Vec<u8> = (0..251).collect();
+        Self {
+            body: Bytes::from(pattern.repeat(size / 251 + 1)).slice(..size),
+            chunks: usize::MAX,
+            calls: Arc::default(),
+        }
+    }
+
+    fn respond(&self, range: Range) -> Opened {
+        self.calls.lock().unwrap().push(range);
+        let place = |at: u64| at.min(self.body.len() as u64) as usize;
+        let end = end_of(range.offset, range.length);
+        let bytes = self.body.slice(place(range.offset)..place(end));
+        let chunks = bytes.chunks(CHUNK).take(self.chunks);
+        let chunks: Vec<Result<Bytes, CallError>> =
+            chunks.map(|chunk| Ok(bytes.slice_ref(chunk))).collect();
+        Opened {
+            chunks: stream::iter(chunks).boxed(),
+            length: Some(bytes.len() as u64),
+            email: Some(EMAIL),
+        }
+    }
+
+    async fn start(&self, pool: &Pool, offset: u64, length: u64) -> Result<BodyStream, CallError> {
+        let store = self.clone();
+        let open = move |range: Range| -> BoxFuture<'static, Result<Opened, CallError>> {
+            Box::pin(std::future::ready(Ok(store.respond(range))))
+        };
+        start(pool.clone(), Arc::new(open), offset, length).await
+    }
+
+    async fn read(&self, pool: &Pool, offset: u64, length: u64) -> Result<Vec<u8>, CallError> {
+        rest(self.start(pool, offset, length).await?).await
+    }
+
+    fn take_calls(&self) -> Vec<Range> {
+        std::mem::take(&mut *self.calls.lock().unwrap())
+    }
+}
+
+async fn rest(pieces: BodyStream) -> Result<Vec<u8>, CallError> {
+    let pieces: Vec<Bytes> = pieces.try_collect().await?;
+    assert!(pieces.iter().all(|piece| piece.len() as u64 <= PIECE));
+    Ok(pieces.concat())
+}
+
+fn new_pool() -> Pool {
+    Pool::new(&GrpcConfig::default())
+}
+
+fn without_streams() -> Pool {
+    let pool = new_pool();
+    pool.streams.forget_permits(usize::MAX);
+    pool
+}
+
+#[tokio::test]
+async fn a_fast_reader_and_a_small_message_take_one_call() {
+    for (pool, size) in [(new_pool(), 3 << 20), (without_streams(), 10_000)] {
+        let store = Store::new(size);
+        assert!(store.read(&pool, 0, 0).await.unwrap() == store.body);
+        assert_eq!(store.take_calls().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn ranges_grow_and_name_the_email() {
+    let store = Store::new(8 << 20);
+    assert!(store.read(&without_streams(), 0, 0).await.unwrap() == store.body);
+    let calls = store.take_calls();
+    assert_eq!((calls[0].length, calls[0].email), (512 << 10, 0));
+    assert!(calls[1..].iter().all(|it| it.email == EMAIL));
+    assert!(calls.iter().all(|it| it.length <= 2 << 20));
+    assert!(calls.iter().any(|it| it.length > calls[0].length));
+}
+
+#[tokio::test]
+async fn any_range_is_read_without_free_memory() {
+    let (store, pool) = (Store::new(CHUNK), without_streams());
+    pool.memory.forget_permits(MEMORY);
+    for (offset, length, expected) in [
+        (0, 0, 0..CHUNK),
+        (5, 100_000, 5..100_005),
+        (200_000, 100_000, 200_000..CHUNK),
+        (300_000, 0, 0..0),
+    ] {
+        assert!(store.read(&pool, offset, length).await.unwrap() == store.body[expected]);
+    }
+    let calls = store.take_calls();
+    assert!(calls.iter().all(|it| (1..=PIECE).contains(&it.length)));
+}
+
+#[tokio::test]
+async fn stopped_readers_return_streams_and_memory_and_resume() {
+    let (store, pool) = (Store::new(1 << 20), new_pool());
+    let free = || {
+        let streams = pool.streams.available_permits();
+        (streams, pool.memory.available_permits())
+    };
+    let mut readers = Vec::new();
+    for _ in 0..5 {
+        let mut pieces = store.start(&pool, 0, 0).await.unwrap();
+        let first = pieces.try_next().await.unwrap().unwrap();
+        readers.push((first, pieces));
+    }
+    let calls = store.take_calls();
+    assert_eq!(calls.iter().filter(|it| it.length == 0).count(), 2);
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while free() != (2, MEMORY) {
+        assert!(Instant::now() < deadline, "free: {:?}", free());
+        sleep(Duration::from_millis(20)).await;
+    }
+    for (first, pieces) in readers {
+        assert!([first.to_vec(), rest(pieces).await.unwrap()].concat() == store.body);
+        let resumed = store.take_calls()[0];
+        assert_eq!((resumed.offset, resumed.length), (PIECE, PIECE));
+    }
+}
+
+#[tokio::test]
+async fn an_early_end_is_resumed_or_fails() {
+    for pool in [new_pool(), without_streams()] {
+        let mut store = Store::new(1 << 20);
+        store.chunks = 1;
+        assert!(store.read(&pool, 0, 0).await.unwrap() == store.body);
+        store.chunks = 0;
+        let read = store.read(&pool, 0, 0).await;
+        assert!(matches!(read, Err(CallError::Unavailable(_))));
+    }
+}
