@@ -52,6 +52,8 @@ const FIRST_REQUEST: Duration = Duration::from_secs(30);
 const KEEP_ALIVE: Duration = Duration::from_secs(75);
 /// Concurrent requests on one HTTP/2 connection.
 const STREAMS: u32 = 100;
+/// Unsent bytes of one HTTP/2 response at which its body is no longer read.
+const SEND_BUFFER: usize = 64 << 10;
 const HTTP2: &[u8] = b"h2";
 
 /// A bound listener.
@@ -296,6 +298,7 @@ impl Server {
                 let connection = http2::Builder::new(TokioExecutor::new())
                     .timer(TokioTimer::new())
                     .max_concurrent_streams(STREAMS)
+                    .max_send_buf_size(SEND_BUFFER)
                     .max_header_list_size(HEADER.into())
                     .serve_connection(stream, service);
                 self.drive(connection, &activity, http2::Connection::graceful_shutdown)
