@@ -188,6 +188,9 @@ impl Download {
             let opening = (self.open)(range);
             let call = Call::new(opening.await?);
             self.email = call.opened.email.unwrap_or(self.email);
+            if let Some(length) = call.opened.length {
+                self.end = self.offset.saturating_add(length);
+            }
             (self.held.stream, self.held.permit) = (Some(call), Some(permit));
             self.credit = MAX_CREDIT;
             return Ok(());
@@ -195,8 +198,8 @@ impl Download {
         let (length, permit) = self.pool.range(wanted);
         range.length = length;
         let reading = receive((self.open)(range));
-        // A task reads the response, since the reader may stop polling. Only the first call is in the
-        // reader's trace, and it never waits for other downloads.
+        // A task reads the response, since the reader may stop polling. Later ranges take turns, and
+        // stay out of the reader's trace.
         let task = match range.is_first {
             true => postino_task::spawn(reading.in_current_span()),
             false => {

@@ -137,6 +137,21 @@ async fn stopped_readers_return_streams_and_memory_and_resume() {
     }
 }
 
+/// The message may be gone by then, and the call would fail a complete download.
+#[tokio::test]
+async fn a_reader_that_stops_at_the_last_piece_makes_no_other_call() {
+    let (store, pool) = (Store::new(10_000), new_pool());
+    let mut pieces = store.start(&pool, 0, 0).await.unwrap();
+    assert!(pieces.try_next().await.unwrap().unwrap() == store.body);
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while pool.streams.available_permits() < 2 {
+        assert!(Instant::now() < deadline, "the stream is still open");
+        sleep(Duration::from_millis(20)).await;
+    }
+    assert!(rest(pieces).await.unwrap().is_empty());
+    assert_eq!(store.take_calls().len(), 1);
+}
+
 #[tokio::test]
 async fn an_early_end_is_resumed_or_fails() {
     for pool in [new_pool(), without_streams()] {
