@@ -28,6 +28,7 @@ use crate::CallError;
 use crate::cluster::{Marks, OwnCluster};
 use crate::dial::Dialer;
 use crate::download::Pool;
+use crate::lane::Lane;
 use crate::link::{Link, Target};
 use crate::local::{LocalReads, LocalStore};
 use crate::names::Names;
@@ -231,12 +232,28 @@ impl Channels {
     /// The connection to an endpoint, behind which there must be a server with this role. Never
     /// waits: it comes up with the first call, within tokio.
     pub fn get(&self, endpoint: &str, role: Role) -> Result<Channel, EndpointError> {
-        self.get_at(endpoint, role, Instant::now())
+        self.get_on(Lane::Calls, endpoint, role)
     }
 
-    fn get_at(&self, endpoint: &str, role: Role, now: Instant) -> Result<Channel, EndpointError> {
+    /// The same for any lane.
+    pub(crate) fn get_on(
+        &self,
+        lane: Lane,
+        endpoint: &str,
+        role: Role,
+    ) -> Result<Channel, EndpointError> {
+        self.get_at(lane, endpoint, role, Instant::now())
+    }
+
+    fn get_at(
+        &self,
+        lane: Lane,
+        endpoint: &str,
+        role: Role,
+        now: Instant,
+    ) -> Result<Channel, EndpointError> {
         Ok(self.marked(Line(match self.way(endpoint, role, now)? {
-            Way::Network(link) => Kind::Network(link.channel(now)),
+            Way::Network(link) => Kind::Network(link.channel(lane, now)),
             Way::Within(within) => Kind::Within(within),
         })))
     }
@@ -488,7 +505,11 @@ mod tests {
         let start = Instant::now();
         let get = |endpoint: &str, role, after| {
             let now = start + Duration::from_secs(after);
-            drop(channels.get_at(endpoint, role, now).expect("an endpoint"));
+            drop(
+                channels
+                    .get_at(Lane::Calls, endpoint, role, now)
+                    .expect("an endpoint"),
+            );
             let since = channels.shared.lock().open[&role][endpoint].since();
             (now - since).as_secs()
         };

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Response, Status};
 
+use crate::lane::Lane;
 use crate::retry::Backoff;
 use crate::{CallError, Channel, Channels};
 
@@ -60,6 +61,14 @@ impl IngressClient {
     /// all are of a release without the service.
     #[postino_boxed::boxed]
     pub async fn connect(&self) -> Result<Submitter, CallError> {
+        self.connect_for(0).await
+    }
+
+    /// The same for a message of `size` bytes. A large one shares no connection with small ones.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn connect_for(&self, size: u64) -> Result<Submitter, CallError> {
+        let lane = Lane::of_upload(size);
         let deadline = Instant::now() + CONNECT_TIMEOUT;
         let mut backoff = Backoff::new();
         let mut turn = fastrand::usize(..);
@@ -69,7 +78,7 @@ impl IngressClient {
                 let why = "ingress_client.endpoints is not set";
                 return Err(CallError::Unavailable(why.to_owned()));
             };
-            let channel = self.channels.get(endpoint, Role::Ingress);
+            let channel = self.channels.get_on(lane, endpoint, Role::Ingress);
             let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
             let mut stub = SubmissionClient::new(channel);
             let error = match answer(stub.get_limits(GetLimitsRequest {}), ATTEMPT_TIMEOUT).await {

@@ -16,6 +16,7 @@ mod download;
 mod error;
 mod ingress;
 mod items;
+mod lane;
 mod link;
 mod local;
 mod names;

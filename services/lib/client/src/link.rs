@@ -1,10 +1,14 @@
-//! The shared connection to one endpoint, and whether that endpoint answers.
+//! The shared connections to one endpoint, and whether that endpoint answers.
 //!
 //! An endpoint is skipped from the moment a connection to it fails or falls silent, until a new connection
 //! has received bytes from it. A slow call is no reason: a busy server still answers HTTP/2 pings.
+//!
+//! Only the connection of [`Lane::Calls`] decides this. The other lanes connect with their first call, have the
+//! same timeouts, and are replaced with it.
 
 mod probe;
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -14,6 +18,7 @@ use tokio::sync::Notify;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::dial::{Cause, Dialer, Event, Failure};
+use crate::lane::Lane;
 
 /// How long a connection to routing takes calls, until another one is there. One name stands for all routing
 /// pods, and each connection leads to one of them: those that come later get calls only by new connections.
@@ -47,6 +52,8 @@ pub(crate) struct Link {
 
 struct State {
     connection: Connection,
+    /// The shared channels of the other lanes.
+    lanes: HashMap<Lane, Channel>,
     /// When the connection was made, or another one was asked for.
     since: Instant,
     /// When a client last asked for the endpoint.
@@ -92,6 +99,7 @@ impl Link {
                 target,
                 state: Mutex::new(State {
                     connection: Connection { id, channel },
+                    lanes: HashMap::new(),
                     since: now,
                     used: now,
                     health: Health::Untried,
@@ -106,15 +114,28 @@ impl Link {
     }
 
     /// The channel for a call, also while the endpoint is skipped.
-    pub(crate) fn channel(self: &Arc<Self>, now: Instant) -> Channel {
+    pub(crate) fn channel(self: &Arc<Self>, lane: Lane, now: Instant) -> Channel {
         let mut state = self.lock();
         state.used = now;
-        let channel = state.connection.channel.clone();
+        let channel = match lane {
+            Lane::Calls => state.connection.channel.clone(),
+            Lane::Uploads | Lane::Pages => {
+                let shared = state.lanes.entry(lane);
+                shared.or_insert_with(|| self.new_channel()).clone()
+            }
+            Lane::Dedicated => self.new_channel(),
+        };
         drop(state);
         if self.target.role == Role::Routing {
             Arc::clone(self).renew_after(ROUTING, now);
         }
         channel
+    }
+
+    /// A channel that connects with its first call. Its failures reach only its calls.
+    fn new_channel(&self) -> Channel {
+        let dialer = self.target.dialer.observed(self.target.silence, |_| {});
+        self.target.settings.connect_with_connector_lazy(dialer)
     }
 
     /// Starts to replace the connection, if it has this age.
@@ -203,6 +224,7 @@ impl Link {
     fn adopt(&self, connection: Connection) {
         let mut state = self.lock();
         (state.connection, state.since) = (connection, Instant::now());
+        state.lanes.clear();
         drop(state);
         self.answered();
     }

@@ -26,6 +26,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status};
 use tracing::Instrument;
 
+use crate::lane::Lane;
 use crate::retry::Repeat;
 use crate::store::{GivesUp, MOVES, StoreClient};
 use crate::{CallError, Channel};
@@ -219,7 +220,8 @@ impl<K: Kind> Upload<K> {
 
     /// Ends the message and waits until the store has it.
     pub async fn finish(mut self, finish: K::Finish) -> Result<K::Response, UploadError> {
-        if let State::Kept { chunks, .. } = &mut self.state {
+        if let State::Kept { chunks, octets } = &mut self.state {
+            self.client = self.client.on(Lane::of_upload(*octets));
             let chunks = std::mem::take(chunks);
             return self.replay(&chunks, finish).await;
         }
@@ -312,7 +314,8 @@ impl<K: Kind> Upload<K> {
     /// Begins the one attempt of a large message.
     fn flow(&self) -> State<K> {
         let (steps, receiver) = mpsc::channel(UNDER_WAY);
-        let (client, shard, max) = (self.client.clone(), self.shard, self.client.max_message());
+        let client = self.client.on(Lane::Uploads);
+        let (shard, max) = (self.shard, client.max_message());
         // The stream can be taken once: a second attempt finds it gone and ends the call.
         let stream = std::sync::Mutex::new(Some(ReceiverStream::new(receiver)));
         let begin = self.kind.clone();

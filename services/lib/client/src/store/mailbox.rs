@@ -20,6 +20,7 @@ use postino_proto::store::v1::{
 use postino_types::ShardId;
 
 use super::{BodyStream, GivesUp, Limits, Place, StoreClient, streaming, timed, unary};
+use crate::lane::Lane;
 use crate::upload::{AppendUpload, Upload};
 use crate::{CallError, Items};
 
@@ -120,7 +121,12 @@ impl StoreClient {
             gives_up: GivesUp::InOutage,
             ..self.slow()
         };
-        let delivered = self.call(
+        // A delivery that names the body's parts carries none of its bytes.
+        let client = match begin.parts.is_empty() {
+            true => self.on(Lane::of_upload(begin.size)),
+            false => self.clone(),
+        };
+        let delivered = client.call(
             shard,
             MailStoreClient::CALLS.deliver.repeat,
             limits,

@@ -56,6 +56,7 @@ use postino_types::{Opaque, QueueId, ShardId};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
+use crate::lane::Lane;
 use crate::retry::{Backoff, Verdict, judge};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
@@ -90,6 +91,8 @@ pub struct StoreClient(
     Opaque<Inner>,
     /// The delegate for whom this clone acts.
     Option<u64>,
+    /// The lane of this clone's calls to shards.
+    Lane,
 );
 
 struct Inner {
@@ -155,7 +158,27 @@ impl StoreClient {
             reads_missing: reads::Missing::default(),
             read_streams: read_stream::ReadStreams::default(),
         };
-        Self(Opaque::new(inner), None)
+        Self(Opaque::new(inner), None, Lane::Calls)
+    }
+
+    /// A client whose calls to shards use `lane`.
+    pub(crate) fn on(&self, lane: Lane) -> Self {
+        Self(self.0.clone(), self.1, lane)
+    }
+
+    /// A client for long reads that a slow mail client may hold up briefly. They share a connection with
+    /// each other only.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_pages(&self) -> Self {
+        self.on(Lane::Pages)
+    }
+
+    /// A client that opens a connection for each call, so that a stream may stay unread.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn dedicated(&self) -> Self {
+        self.on(Lane::Dedicated)
     }
 
     /// The settings.
@@ -208,6 +231,7 @@ impl StoreClient {
 
     async fn attempt<R, A, F>(
         &self,
+        lane: Lane,
         endpoint: &str,
         limit: Duration,
         attempt: &A,
@@ -216,7 +240,7 @@ impl StoreClient {
         A: Fn(Channel, Duration) -> F,
         F: Future<Output = Result<R, Status>>,
     {
-        let channel = match self.channel_to(endpoint) {
+        let channel = match self.channel_to(lane, endpoint) {
             Ok(channel) => channel,
             Err(error) => return Err(Verdict::NodeDown(error.to_string())),
         };
@@ -405,7 +429,9 @@ impl StoreClient {
                 .await
                 .map(tonic::Response::into_inner)
         };
-        let answer = self.attempt(endpoint, TOPOLOGY_TIMEOUT, &ask).await;
+        let answer = self
+            .attempt(Lane::Calls, endpoint, TOPOLOGY_TIMEOUT, &ask)
+            .await;
         answer
             .and_then(|topology| self.own_topology(endpoint, topology))
             .map_err(|verdict| CallError::Unavailable(format!("{endpoint}: {verdict:?}")))

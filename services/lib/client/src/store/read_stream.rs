@@ -27,6 +27,7 @@ use tonic::{Status, Streaming};
 
 use super::StoreClient;
 use crate::CallError;
+use crate::lane::Lane;
 use crate::retry::Verdict;
 
 /// Reads that wait on one stream at most. Further ones are calls, which the store spreads over its threads.
@@ -341,7 +342,9 @@ impl StoreClient {
             let mut stub = ReadStreamClient::new(channel).max_decoding_message_size(max);
             Ok::<_, Status>((requests, stub.stream_reads(all).await?.into_inner()))
         };
-        let opened = self.attempt(&endpoint, self.quick().attempt, &open).await;
+        let opened = self
+            .attempt(Lane::Calls, &endpoint, self.quick().attempt, &open)
+            .await;
         let (requests, responses) = opened?;
         let open = Open {
             endpoint,

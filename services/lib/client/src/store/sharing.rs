@@ -17,6 +17,7 @@ use postino_types::{EmailAddress, ShardId};
 use tonic::Status;
 
 use super::{Place, StoreClient, timed, unary};
+use crate::lane::Lane;
 use crate::{CallError, Channel, EndpointError};
 
 /// The longest chain of aliases that leads to a principal.
@@ -52,17 +53,18 @@ impl StoreClient {
     /// account `user`. The store does not check reads.
     #[must_use]
     pub fn acting_as(&self, user: u64) -> Self {
-        Self(self.0.clone(), Some(user))
+        Self(self.0.clone(), Some(user), self.2)
     }
 
     pub(crate) fn is_delegate(&self) -> bool {
         self.1.is_some()
     }
 
-    pub(super) fn channel_to(&self, endpoint: &str) -> Result<Channel, EndpointError> {
+    pub(super) fn channel_to(&self, lane: Lane, endpoint: &str) -> Result<Channel, EndpointError> {
+        let channels = &self.0.channels;
         match self.1 {
-            Some(user) => self.0.channels.acting_as(user).get(endpoint, Role::Store),
-            None => self.0.channels.get(endpoint, Role::Store),
+            Some(user) => channels.acting_as(user).get_on(lane, endpoint, Role::Store),
+            None => channels.get_on(lane, endpoint, Role::Store),
         }
     }
 

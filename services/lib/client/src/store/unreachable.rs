@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{StoreClient, timed};
 use crate::Channel;
+use crate::lane::Lane;
 use crate::retry::Verdict;
 
 /// The interval of reports, and the timeout of one. A store keeps a report for 3 s.
@@ -123,7 +124,9 @@ impl StoreClient {
         let (send, mut pending) = (&send, FuturesUnordered::new());
         for store in stores {
             pending.push(async move {
-                let answer = self.attempt(&store, REPORT_INTERVAL, send).await;
+                let answer = self
+                    .attempt(Lane::Calls, &store, REPORT_INTERVAL, send)
+                    .await;
                 matches!(answer, Err(Verdict::Final(error)) if error.is_unknown_method())
                     .then_some(store)
             });

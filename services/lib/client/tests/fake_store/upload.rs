@@ -1,5 +1,6 @@
 //! Letters handed over: small ones again and again, large ones once.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,9 +11,11 @@ use postino_client::{
 use postino_config::GrpcConfig;
 use postino_proto::store::v1::{AcceptFinish, AcceptResponse, DeliverBegin};
 use postino_proto::{Fault, FaultKind};
+use tokio::sync::Semaphore;
 use tonic::Status;
 
 use crate::leader::led_by;
+use crate::support::proxy::Proxy;
 use crate::support::{Act, Node, chunks, client, hasty_client, queue_id};
 
 async fn accept(client: &StoreClient, size: usize) -> Result<AcceptResponse, UploadError> {
@@ -78,6 +81,36 @@ async fn a_large_letter_is_streamed_whole() {
     let client = client(&[&node.start().await]);
     assert!(accept(&client, 300_000).await.expect("accepted").filed);
     assert!(node.uploads() == [(octets(300_000), true)]);
+}
+
+#[tokio::test]
+async fn a_small_message_does_not_wait_behind_uploads_that_the_store_does_not_read() {
+    const UPLOADS: usize = 12;
+    const CHUNK: usize = 64 << 10;
+    let node = Node::default();
+    let proxy = Proxy::start(&node.start().await).await;
+    let client = client(&[&proxy.endpoint]);
+    node.script("accept", vec![Act::Stall; UPLOADS]);
+    let sent = Arc::new(Semaphore::new(0));
+    for _ in 0..UPLOADS {
+        let (mut upload, sent) = (client.accept(queue_id(), 0), Arc::clone(&sent));
+        tokio::spawn(async move {
+            while upload.chunk(Bytes::from(vec![0; CHUNK])).await.is_ok() {
+                sent.add_permits(CHUNK);
+            }
+        });
+    }
+    let window = GrpcConfig::default().connection_window.as_u32();
+    let stalled = async {
+        sent.acquire_many(window).await.expect("open").forget();
+        while node.count("accept") < UPLOADS {
+            tokio::task::yield_now().await;
+        }
+    };
+    let stalled = tokio::time::timeout(Duration::from_secs(60), stalled).await;
+    stalled.expect("the uploads fill the window");
+    assert!(accept(&client, 3000).await.expect("accepted").filed);
+    assert_eq!(proxy.connections(), 2);
 }
 
 #[tokio::test]

@@ -51,7 +51,8 @@ impl Draft {
             .take(identity.ok_or_else(no_identity))
             .unwrap_or_default();
         let email = checks.finish_with(email)?;
-        let ingress = call.server.ingress.connect().await.map_err(refused)?;
+        let ingress = call.server.ingress.connect_for(email.size).await;
+        let ingress = ingress.map_err(refused)?;
         if email.size > ingress.limits.max_size {
             return Err(too_large(ingress.limits.max_size));
         }

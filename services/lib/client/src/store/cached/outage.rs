@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::known::Answer;
 use super::{DirectoryConfig, lock, request};
+use crate::lane::Lane;
 use crate::store::timed;
 use crate::{CallError, Channel, StoreClient};
 
@@ -152,7 +153,9 @@ impl StoreClient {
         }
         for endpoint in endpoints {
             pending.push(async move {
-                let answer = self.attempt(&endpoint, PROBE_TIMEOUT, probe).await;
+                let answer = self
+                    .attempt(Lane::Calls, &endpoint, PROBE_TIMEOUT, probe)
+                    .await;
                 answer.ok().map(|answer| (endpoint, answer))
             });
         }
@@ -180,7 +183,9 @@ impl StoreClient {
             self.send_read(channel, timed(request, limit))
         };
         let unavailable = |why| CallError::Unavailable(format!("shard 0 has no quorum, and {why}"));
-        let response = self.attempt(endpoint, self.quick().attempt, &read).await;
+        let response = self
+            .attempt(Lane::Calls, endpoint, self.quick().attempt, &read)
+            .await;
         let response = response.map_err(|_| unavailable("its replica does not answer"))?;
         let known = &self.0.directory.known;
         if questions

@@ -34,6 +34,8 @@ pub(crate) enum Act {
     ReadThenRefuse(Status),
     /// Never.
     Hang,
+    /// Never, and without reading the request's stream.
+    Stall,
 }
 
 /// What happened on a node.
@@ -144,7 +146,7 @@ impl Node {
                 Ok(())
             }
             Act::Refuse(status) | Act::ReadThenRefuse(status) => Err(status),
-            Act::Hang => std::future::pending().await,
+            Act::Hang | Act::Stall => std::future::pending().await,
         }
     }
 

@@ -38,6 +38,9 @@ impl Node {
         if let Act::Refuse(status) = act {
             return Err(status);
         }
+        if matches!(act, Act::Stall) {
+            std::future::pending::<()>().await;
+        }
         let (mut octets, mut finished) = (Vec::new(), false);
         while let Some(received) = steps.next().await {
             match step(received?) {
