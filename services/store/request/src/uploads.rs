@@ -16,6 +16,8 @@ pub struct Uploads {
     upload_memory: Arc<Semaphore>,
     /// Each account's share of that memory.
     upload_shares: Arc<Shares>,
+    /// Each account's one place among those that wait for that memory.
+    turns: Arc<Shares>,
 }
 
 /// A part of the upload memory. Dropping it returns that part.
@@ -32,6 +34,7 @@ impl Uploads {
         Self {
             upload_memory: Arc::new(Semaphore::new(limit(&config))),
             upload_shares: Arc::new(Shares::new(config.upload_account_memory.as_usize())),
+            turns: Arc::new(Shares::new(1)),
             config,
             shards,
         }
@@ -44,9 +47,13 @@ impl Uploads {
         bytes: usize,
     ) -> Result<Charge, Status> {
         // First, so that an account that waits for its share holds up no other.
-        let share = match account {
-            Some(account) => self.upload_shares.take(account, bytes).await,
-            None => None,
+        // Accounts then take turns, however many uploads each has.
+        let (share, _turn) = match account {
+            Some(account) => (
+                self.upload_shares.take(account, bytes).await,
+                self.turns.take(account, 1).await,
+            ),
+            None => (None, None),
         };
         let permits = u32::try_from(bytes.min(limit(&self.config))).unwrap_or(u32::MAX);
         let memory = self.upload_memory.clone().acquire_many_owned(permits).await;
