@@ -302,6 +302,13 @@ impl MailAccount {
         Ok(FetchStream(self.store.fetch(request).await?))
     }
 
+    /// The same for many pages, which may wait for a client. They delay no login and no short read.
+    pub(crate) async fn fetch_long(&self, mut request: v1::FetchRequest) -> Answer<FetchStream> {
+        request.account = Some(self.account());
+        let store = self.store.for_pages();
+        Ok(FetchStream(store.fetch(request).await?))
+    }
+
     /// What never changes about a batch of messages, with headers that have `max_header` octets at
     /// most. Others are left out. If there is much of it, the answer ends early: it says up to which
     /// UID it goes.

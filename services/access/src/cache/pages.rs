@@ -13,6 +13,10 @@ use crate::store_error::StoreError;
 /// Octets of the largest message that comes with its row.
 const INLINE_BODY: u64 = 128 << 10;
 
+/// The most messages of a short read, with bodies and without. They take about one page.
+const FEW_BODIES: u64 = 2;
+const FEW_RECORDS: u64 = 100;
+
 /// A read of a UID set. It takes one call, unless the call breaks or is paused.
 pub(super) struct Pages {
     mailbox: Mailbox,
@@ -97,7 +101,16 @@ impl Pages {
             ..FetchRequest::default()
         };
         self.last_span = None;
-        self.call = Some((self.mailbox.account().fetch(request).await?, end));
+        let few = match self.want.bodies {
+            true => FEW_BODIES,
+            false => FEW_RECORDS,
+        };
+        let account = self.mailbox.account();
+        let stream = match self.uids.len() > few {
+            true => account.fetch_long(request).await?,
+            false => account.fetch(request).await?,
+        };
+        self.call = Some((stream, end));
         Ok(())
     }
 
