@@ -56,7 +56,12 @@ impl Mailboxes for MailAdmin {
         request: Request<ListMessagesRequest>,
     ) -> Result<Response<Self::ListMessagesStream>, Status> {
         let request = request.into_inner();
-        let pages = self.everywhere.list_messages(request).await?;
+        // An export reads the pages at the pace of its disk or pipe. One row fits into the first page.
+        let store = match request.uids.as_slice() {
+            [range] if range.first == range.last => self.everywhere.clone(),
+            _ => self.everywhere.dedicated(),
+        };
+        let pages = store.list_messages(request).await?;
         let pages: Self::ListMessagesStream = Box::pin(pages.map_err(Status::from));
         Ok(Response::new(pages))
     }
