@@ -17,6 +17,7 @@ use postino_jmap::{MethodError, id};
 use postino_proto::store::v1::{WatchEvent, WatchRequest};
 use postino_web_login::{Caller, Problem};
 use serde_json::json;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::call::Call;
@@ -84,10 +85,30 @@ impl Options {
 /// State strings by type. Those of a shared account are under the keys of `shared::GROUPS`.
 type States = BTreeMap<String, String>;
 
+/// The mod-sequence and the epoch of a change stream's newest event.
+type Newest = watch::Receiver<(u64, u64)>;
+
+/// Reads `events` until they end or the result is dropped. Events that waited for a stopped client would fill
+/// the HTTP/2 window that all calls to the store share.
+fn newest(mut events: Items<WatchEvent>) -> Newest {
+    let (sender, receiver) = watch::channel((0, 0));
+    postino_task::spawn(async move {
+        loop {
+            let event = tokio::select! {
+                event = events.next() => event,
+                () = sender.closed() => None,
+            };
+            let Some(Ok(event)) = event else { break };
+            sender.send_replace((event.mod_seq, event.epoch));
+        }
+    });
+    receiver
+}
+
 struct Stream {
     call: Call,
     options: Options,
-    watch: Option<Items<WatchEvent>>,
+    watch: Option<Newest>,
     shared: SharedAccounts,
     /// The states that the client has.
     told: States,
@@ -229,12 +250,12 @@ impl Stream {
                     account: Some(self.call.account()),
                     since: None,
                 };
-                self.call.store().watch(request).await.map_err(failed)?
+                newest(self.call.store().watch(request).await.map_err(failed)?)
             }
         };
         let known = self.read.map(|(mod_seq, _)| (mod_seq, self.epoch));
         let next = tokio::select! {
-            event = watch.next() => event.and_then(Result::ok).map(|it| (it.mod_seq, it.epoch)),
+            event = watch.changed() => event.ok().map(|()| *watch.borrow_and_update()),
             () = self.shared.changed(), if known.is_some() => known,
         };
         let Some((mod_seq, epoch)) = next else {
