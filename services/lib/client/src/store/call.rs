@@ -88,7 +88,7 @@ impl StoreClient {
             };
             let outcome = tokio::select! {
                 biased;
-                outcome = self.attempt(self.2, &endpoint, limit, &attempt) => outcome,
+                outcome = self.attempt(self.lane(), &endpoint, limit, &attempt) => outcome,
                 () = self.replaced(shard, &endpoint), if repeat == Repeat::Always => {
                     Err(Verdict::Lost("no answer from the former leader".to_owned()))
                 }

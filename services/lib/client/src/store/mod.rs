@@ -87,13 +87,15 @@ const FOREIGN_PAUSE: Duration = Duration::from_secs(60);
 ///
 /// It belongs to the cluster of the first node that answers: nodes of others are of no use to it.
 #[derive(Clone)]
-pub struct StoreClient(
-    Opaque<Inner>,
-    /// The delegate for whom this clone acts.
-    Option<u64>,
-    /// The lane of this clone's calls to shards.
-    Lane,
-);
+pub struct StoreClient(Opaque<Inner>, Caller);
+
+/// For whom a clone acts, and the lane of its calls to shards. Each session holds clones, and an enum is
+/// smaller than an `Option` beside a lane.
+#[derive(Clone, Copy)]
+enum Caller {
+    Process(Lane),
+    Delegate(Lane, u64),
+}
 
 struct Inner {
     config: StoreClientConfig,
@@ -158,12 +160,22 @@ impl StoreClient {
             reads_missing: reads::Missing::default(),
             read_streams: read_stream::ReadStreams::default(),
         };
-        Self(Opaque::new(inner), None, Lane::Calls)
+        Self(Opaque::new(inner), Caller::Process(Lane::Calls))
     }
 
     /// A client whose calls to shards use `lane`.
     pub(crate) fn on(&self, lane: Lane) -> Self {
-        Self(self.0.clone(), self.1, lane)
+        let caller = match self.1 {
+            Caller::Process(_) => Caller::Process(lane),
+            Caller::Delegate(_, user) => Caller::Delegate(lane, user),
+        };
+        Self(self.0.clone(), caller)
+    }
+
+    fn lane(&self) -> Lane {
+        match self.1 {
+            Caller::Process(lane) | Caller::Delegate(lane, _) => lane,
+        }
     }
 
     /// A client for long reads that a slow mail client may hold up briefly. They share a connection with

@@ -16,7 +16,7 @@ use postino_telemetry::Role;
 use postino_types::{EmailAddress, ShardId};
 use tonic::Status;
 
-use super::{Place, StoreClient, timed, unary};
+use super::{Caller, Place, StoreClient, timed, unary};
 use crate::lane::Lane;
 use crate::{CallError, Channel, EndpointError};
 
@@ -53,18 +53,20 @@ impl StoreClient {
     /// account `user`. The store does not check reads.
     #[must_use]
     pub fn acting_as(&self, user: u64) -> Self {
-        Self(self.0.clone(), Some(user), self.2)
+        Self(self.0.clone(), Caller::Delegate(self.lane(), user))
     }
 
     pub(crate) fn is_delegate(&self) -> bool {
-        self.1.is_some()
+        matches!(self.1, Caller::Delegate(..))
     }
 
     pub(super) fn channel_to(&self, lane: Lane, endpoint: &str) -> Result<Channel, EndpointError> {
         let channels = &self.0.channels;
         match self.1 {
-            Some(user) => channels.acting_as(user).get_on(lane, endpoint, Role::Store),
-            None => channels.get_on(lane, endpoint, Role::Store),
+            Caller::Delegate(_, user) => {
+                channels.acting_as(user).get_on(lane, endpoint, Role::Store)
+            }
+            Caller::Process(_) => channels.get_on(lane, endpoint, Role::Store),
         }
     }
 
