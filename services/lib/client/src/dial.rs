@@ -4,8 +4,9 @@ mod watched;
 
 use std::future::Future;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -30,6 +31,24 @@ pub(crate) type Stream = Corked<Either<TcpStream, BufferedServerStream>>;
 /// did not come up, and tries anew for the next: those that had waited together would wait one after another.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// The server address of a dialer's last connection, while that is open.
+#[derive(Clone, Default)]
+pub(crate) struct Peer(Arc<Mutex<Weak<SocketAddr>>>);
+
+impl Peer {
+    fn get(&self) -> Option<SocketAddr> {
+        let address = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        address.upgrade().map(|address| *address)
+    }
+
+    /// Remembers the address until the result is dropped.
+    fn set(&self, address: SocketAddr) -> Arc<SocketAddr> {
+        let address = Arc::new(address);
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&address);
+        address
+    }
+}
+
 /// Connects by TCP and, with `tls`, shakes hands with a server that must show this role.
 pub(crate) struct Dialer {
     tcp: HttpConnector<Names>,
@@ -39,6 +58,9 @@ pub(crate) struct Dialer {
     /// When somebody had last waited in vain, and why.
     missed: Arc<Mutex<Option<(Instant, String)>>>,
     observer: Option<Observer>,
+    peer: Peer,
+    /// Another dialer's peer, which is tried before the name is resolved.
+    preferred: Option<Peer>,
 }
 
 impl Dialer {
@@ -53,6 +75,8 @@ impl Dialer {
             limit,
             missed: Arc::default(),
             observer: None,
+            peer: Peer::default(),
+            preferred: None,
         }
     }
 
@@ -65,12 +89,33 @@ impl Dialer {
     ) -> Self {
         let tell = Arc::new(tell);
         Self {
+            observer: Some(Observer { tell, silence }),
+            ..self.another()
+        }
+    }
+
+    /// The same for another channel, which needs no name server while the connection to `peer` is open.
+    pub(crate) fn beside(&self, peer: Peer) -> Self {
+        Self {
+            preferred: Some(peer),
+            ..self.another()
+        }
+    }
+
+    fn another(&self) -> Self {
+        Self {
             tcp: self.tcp.clone(),
             tls: self.tls.clone(),
             limit: self.limit,
             missed: Arc::default(),
-            observer: Some(Observer { tell, silence }),
+            observer: None,
+            peer: Peer::default(),
+            preferred: None,
         }
+    }
+
+    pub(crate) fn peer(&self) -> Peer {
+        self.peer.clone()
     }
 
     /// The timeout for one connection.
@@ -97,8 +142,10 @@ impl Service<Uri> for Dialer {
         if let Some((_, why)) = last.filter(|(at, _)| began < *at + PAUSE) {
             return Box::pin(async move { Err(io::Error::other(why)) });
         }
-        let dialed = timeout(self.limit, dial(uri, self.tcp.clone(), self.tls.clone()));
-        let observer = self.observer.clone();
+        let preferred = self.preferred.as_ref().and_then(Peer::get);
+        let dialed = dial(uri, preferred, self.tcp.clone(), self.tls.clone());
+        let dialed = timeout(self.limit, dialed);
+        let (observer, peer) = (self.observer.clone(), self.peer());
         Box::pin(async move {
             let dialed = dialed.await.unwrap_or_else(|_| late());
             if let Err(error) = &dialed {
@@ -111,7 +158,9 @@ impl Service<Uri> for Dialer {
                     (observer.tell)(Event::Failed(failure));
                 }
             }
-            Ok(TokioIo::new(Watched::new(dialed?, observer)))
+            let (stream, address) = dialed?;
+            let watched = Watched::new(stream, peer.set(address), observer);
+            Ok(TokioIo::new(watched))
         })
     }
 }
@@ -122,11 +171,26 @@ fn late<T>() -> io::Result<T> {
 
 async fn dial(
     uri: Uri,
+    preferred: Option<SocketAddr>,
     tcp: HttpConnector<Names>,
     tls: Option<(MutualTls, Role)>,
-) -> io::Result<Stream> {
-    let stream = tcp.oneshot(uri).await.map_err(io::Error::other)?;
-    let stream = stream.into_inner();
+) -> io::Result<(Stream, SocketAddr)> {
+    let direct = match preferred {
+        // A server that is stopping refuses, and the name may lead to another.
+        Some(address) => TcpStream::connect(address).await.ok(),
+        None => None,
+    };
+    let stream = match direct {
+        Some(stream) => {
+            stream.set_nodelay(true)?;
+            stream
+        }
+        None => {
+            let stream = tcp.oneshot(uri).await.map_err(io::Error::other)?;
+            stream.into_inner()
+        }
+    };
+    let address = stream.peer_addr()?;
     let stream = match tls {
         None => Either::Left(stream),
         Some((tls, role)) => {
@@ -134,5 +198,36 @@ async fn dial(
             Either::Right(stream.map_err(io::Error::other)?)
         }
     };
-    Ok(Corked::new(stream))
+    Ok((Corked::new(stream), address))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn listen() -> (TcpListener, SocketAddr) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("bound");
+        (listener, address)
+    }
+
+    async fn connect(dialer: &mut Dialer, address: SocketAddr) -> TokioIo<Watched> {
+        let uri: Uri = format!("http://{address}").parse().expect("a URI");
+        dialer.call(uri).await.expect("connected")
+    }
+
+    #[tokio::test]
+    async fn a_second_connection_uses_the_address_of_the_first_while_that_is_open() {
+        let ((_old, old), (_new, new)) = (listen().await, listen().await);
+        let mut first = Dialer::new(Names::default(), None, Duration::from_secs(60));
+        let mut second = first.beside(first.peer());
+        let open = connect(&mut first, old).await;
+        let _beside = connect(&mut second, new).await;
+        assert_eq!(second.peer.get(), Some(old));
+        drop(open);
+        let _alone = connect(&mut second, new).await;
+        assert_eq!(second.peer.get(), Some(new));
+    }
 }

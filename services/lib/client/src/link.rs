@@ -3,8 +3,8 @@
 //! An endpoint is skipped from the moment a connection to it fails or falls silent, until a new connection
 //! has received bytes from it. A slow call is no reason: a busy server still answers HTTP/2 pings.
 //!
-//! Only the connection of [`Lane::Calls`] decides this. The other lanes connect with their first call, have the
-//! same timeouts, and are replaced with it.
+//! Only the connection of [`Lane::Calls`] decides this. The other lanes connect to its address with their first
+//! call, have the same timeouts, and are replaced with it.
 
 mod probe;
 
@@ -17,7 +17,7 @@ use postino_telemetry::Role;
 use tokio::sync::Notify;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::dial::{Cause, Dialer, Event, Failure};
+use crate::dial::{Cause, Dialer, Event, Failure, Peer};
 use crate::lane::Lane;
 
 /// How long a connection to routing takes calls, until another one is there. One name stands for all routing
@@ -65,6 +65,7 @@ struct State {
 struct Connection {
     id: u64,
     channel: Channel,
+    peer: Peer,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -94,11 +95,12 @@ impl Link {
             let (id, link) = (next_id(), link.clone());
             let observer = move |event| Self::observe(&link, id, event);
             let dialer = target.dialer.observed(target.silence, observer);
+            let peer = dialer.peer();
             let channel = target.settings.connect_with_connector_lazy(dialer);
             Self {
                 target,
                 state: Mutex::new(State {
-                    connection: Connection { id, channel },
+                    connection: Connection { id, channel, peer },
                     lanes: HashMap::new(),
                     since: now,
                     used: now,
@@ -117,13 +119,16 @@ impl Link {
     pub(crate) fn channel(self: &Arc<Self>, lane: Lane, now: Instant) -> Channel {
         let mut state = self.lock();
         state.used = now;
+        let State {
+            connection, lanes, ..
+        } = &mut *state;
         let channel = match lane {
-            Lane::Calls => state.connection.channel.clone(),
+            Lane::Calls => connection.channel.clone(),
             Lane::Uploads | Lane::Pages => {
-                let shared = state.lanes.entry(lane);
-                shared.or_insert_with(|| self.new_channel()).clone()
+                let shared = lanes.entry(lane);
+                shared.or_insert_with(|| self.beside(connection)).clone()
             }
-            Lane::Dedicated => self.new_channel(),
+            Lane::Dedicated => self.beside(connection),
         };
         drop(state);
         if self.target.role == Role::Routing {
@@ -132,9 +137,10 @@ impl Link {
         channel
     }
 
-    /// A channel that connects with its first call. Its failures reach only its calls.
-    fn new_channel(&self) -> Channel {
-        let dialer = self.target.dialer.observed(self.target.silence, |_| {});
+    /// Another channel to the server of `connection`. It connects with its first call, and its failures reach
+    /// only its calls.
+    fn beside(&self, connection: &Connection) -> Channel {
+        let dialer = self.target.dialer.beside(connection.peer.clone());
         self.target.settings.connect_with_connector_lazy(dialer)
     }
 

@@ -5,6 +5,7 @@
 
 use std::error::Error;
 use std::io::{self, IoSlice};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -82,6 +83,8 @@ pub(super) struct Observer {
 /// A stream that tells its observer of its first bytes, and of a bad end.
 pub(crate) struct Watched {
     stream: Stream,
+    /// Keeps the dialer's `Peer` set.
+    _address: Arc<SocketAddr>,
     observer: Option<Observer>,
     /// When a read last returned.
     heard: Instant,
@@ -89,9 +92,14 @@ pub(crate) struct Watched {
 }
 
 impl Watched {
-    pub(super) fn new(stream: Stream, observer: Option<Observer>) -> Self {
+    pub(super) fn new(
+        stream: Stream,
+        address: Arc<SocketAddr>,
+        observer: Option<Observer>,
+    ) -> Self {
         Self {
             stream,
+            _address: address,
             observer,
             heard: Instant::now(),
             has_answered: false,

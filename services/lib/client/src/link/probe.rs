@@ -61,10 +61,11 @@ impl Link {
         let target = &self.target;
         let dialer = target.dialer.observed(target.silence, observer);
         let (settings, limit) = (target.settings.clone(), dialer.limit());
+        let peer = dialer.peer();
         let probe = async move {
             let connected = settings.connect_with_connector(dialer).await;
             match (connected, events.recv().await) {
-                (Ok(channel), Some(Event::Answered)) => Ok(Connection { id, channel }),
+                (Ok(channel), Some(Event::Answered)) => Ok(Connection { id, channel, peer }),
                 (_, Some(Event::Failed(failure))) => Err(failure),
                 _ => Err(Failure::closed()),
             }
