@@ -13,11 +13,17 @@ use tonic::Status;
 pub struct Uploads {
     pub(super) config: Arc<StoreConfig>,
     pub(super) shards: Shards,
-    upload_memory: Arc<Semaphore>,
-    /// Each account's share of that memory.
-    upload_shares: Arc<Shares>,
-    /// Each account's one place among those that wait for that memory.
-    turns: Arc<Shares>,
+    memory: Arc<Memory>,
+}
+
+/// The upload memory, and the order in which uploads get it.
+struct Memory {
+    limit: usize,
+    free: Arc<Semaphore>,
+    /// Each account's share of it.
+    shares: Shares,
+    /// Each account's one place among the waiting chunks.
+    turns: Shares,
 }
 
 /// A part of the upload memory. Dropping it returns that part.
@@ -32,9 +38,10 @@ impl Uploads {
     /// Takes its limits from `store.upload_memory` and `store.upload_account_memory`.
     pub fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
         Self {
-            upload_memory: Arc::new(Semaphore::new(limit(&config))),
-            upload_shares: Arc::new(Shares::new(config.upload_account_memory.as_usize())),
-            turns: Arc::new(Shares::new(1)),
+            memory: Arc::new(Memory::new(
+                config.upload_memory.as_usize(),
+                config.upload_account_memory.as_usize(),
+            )),
             config,
             shards,
         }
@@ -46,29 +53,86 @@ impl Uploads {
         account: Option<u64>,
         bytes: usize,
     ) -> Result<Charge, Status> {
-        // First, so that an account that waits for its share holds up no other.
+        self.memory.charge(account, bytes).await
+    }
+
+    /// The bytes of upload memory in use.
+    pub fn used_memory(&self) -> usize {
+        let free = self.memory.free.available_permits();
+        self.memory.limit.saturating_sub(free)
+    }
+}
+
+impl Memory {
+    fn new(limit: usize, share: usize) -> Self {
+        let limit = limit.min(Semaphore::MAX_PERMITS);
+        Self {
+            limit,
+            free: Arc::new(Semaphore::new(limit)),
+            shares: Shares::new(share),
+            turns: Shares::new(1),
+        }
+    }
+
+    async fn charge(&self, account: Option<u64>, bytes: usize) -> Result<Charge, Status> {
+        // The share comes first, so that an account that waits for it delays no other.
         // Accounts then take turns, however many uploads each has.
         let (share, _turn) = match account {
             Some(account) => (
-                self.upload_shares.take(account, bytes).await,
+                self.shares.take(account, bytes).await,
                 self.turns.take(account, 1).await,
             ),
             None => (None, None),
         };
-        let permits = u32::try_from(bytes.min(limit(&self.config))).unwrap_or(u32::MAX);
-        let memory = self.upload_memory.clone().acquire_many_owned(permits).await;
+        let permits = u32::try_from(bytes.min(self.limit)).unwrap_or(u32::MAX);
+        let memory = self.free.clone().acquire_many_owned(permits).await;
         Ok(Charge {
             _memory: Some(memory.map_err(internal)?),
             _share: share,
         })
     }
-
-    /// The bytes of upload memory in use.
-    pub fn used_memory(&self) -> usize {
-        limit(&self.config).saturating_sub(self.upload_memory.available_permits())
-    }
 }
 
-fn limit(config: &StoreConfig) -> usize {
-    config.upload_memory.as_usize().min(Semaphore::MAX_PERMITS)
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use futures::future::BoxFuture;
+
+    use super::*;
+
+    type Waiting<'a> = BoxFuture<'a, Result<Charge, Status>>;
+
+    fn poll(waiting: &mut Waiting<'_>) -> Option<Charge> {
+        waiting.now_or_never().map(|charge| charge.expect("open"))
+    }
+
+    /// Asks for all of the memory, which is in use.
+    fn wait(memory: &Memory, account: u64) -> Waiting<'_> {
+        let mut waiting = memory.charge(Some(account), memory.limit).boxed();
+        assert!(poll(&mut waiting).is_none());
+        waiting
+    }
+
+    #[test]
+    fn accounts_take_turns_however_many_uploads_each_has() {
+        let memory = Memory::new(10, 100);
+        let held = poll(&mut memory.charge(None, 10).boxed()).expect("free");
+        let (mut first, mut second) = (wait(&memory, 1), wait(&memory, 1));
+        let mut other = wait(&memory, 2);
+        drop(held);
+        drop(poll(&mut first).expect("the first in line"));
+        assert!(poll(&mut second).is_none());
+        drop(poll(&mut other).expect("the other account's turn"));
+        assert!(poll(&mut second).is_some());
+    }
+
+    #[test]
+    fn a_cancelled_upload_returns_its_turn() {
+        let memory = Memory::new(10, 100);
+        let held = poll(&mut memory.charge(None, 10).boxed()).expect("free");
+        let (cancelled, mut next) = (wait(&memory, 1), wait(&memory, 1));
+        drop(cancelled);
+        drop(held);
+        assert!(poll(&mut next).is_some());
+    }
 }
