@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::build;
 use super::files::{Files, Source};
 use super::plan::Plan;
+use super::workers::AccountLocks;
 
 /// How long no job starts after one has failed.
 const PAUSE: Duration = Duration::from_secs(60);
@@ -33,6 +34,8 @@ pub(super) struct Indexer {
     pub(super) stop: CancellationToken,
     /// Held while files are written or swept.
     turn: tokio::sync::Mutex<()>,
+    /// Held by a job while it awaits or has the turn.
+    accounts: AccountLocks,
     jobs: Mutex<Jobs>,
 }
 
@@ -56,6 +59,7 @@ impl Indexer {
             db,
             stop: CancellationToken::new(),
             turn: tokio::sync::Mutex::default(),
+            accounts: AccountLocks::default(),
             jobs: Mutex::default(),
         }
     }
@@ -99,6 +103,7 @@ impl Indexer {
         for range in ranges {
             let (mut first, last) = range.into_inner();
             while first <= last {
+                let _place = self.accounts.lock(source.account).await;
                 let step = self.in_turn(move |indexer| indexer.write_segment(source, first..=last));
                 let Some(Some(next)) = step.await? else {
                     return Ok(());

@@ -16,6 +16,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod words;
+mod workers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +36,7 @@ use indexer::Indexer;
 use plan::Plan;
 use query::Needle;
 use segment::Accents;
+use workers::Workers;
 
 const MAX_NEEDLES: usize = 256;
 
@@ -49,13 +51,18 @@ const WAIT: Duration = Duration::from_secs(2);
 pub struct SearchService {
     shards: Shards,
     indexer: Arc<Indexer>,
+    workers: Arc<Workers>,
 }
 
 impl SearchService {
     /// Keeps its files beside the database of `shards`.
     pub fn new(shards: Shards) -> Self {
         let indexer = Arc::new(Indexer::new(shards.db().clone()));
-        Self { shards, indexer }
+        Self {
+            shards,
+            indexer,
+            workers: Arc::new(Workers::new()),
+        }
     }
 
     /// Adds the `SearchIndex` service.
@@ -134,8 +141,7 @@ impl SearchIndex for SearchService {
         };
         let indexer = Arc::clone(&self.indexer);
         let find = move || query::find(&indexer.files, source, uid_next, &needles);
-        let matches = postino_task::blocking(find).await;
-        let matches = matches.map_err(|_| Status::internal("the search index failed"))?;
+        let matches = self.workers.run(account, find).await?;
         Ok(Response::new(FindTextResponse { matches, indexing }))
     }
 }
