@@ -16,6 +16,7 @@ impl MailAccount {
             mailbox,
             needles,
             ignore_accents: false,
+            small_mailboxes: false,
         };
         Ok(self.store.find_text(request).await?.matches)
     }

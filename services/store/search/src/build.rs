@@ -26,7 +26,7 @@ const MAX_MESSAGE_TEXT: u64 = 4 << 20;
 /// Of a larger message only the passages are read, not its attachments.
 const READ_WHOLE: u64 = 256 << 10;
 
-/// The UIDNEXT of the source, if this replica has all of it.
+/// The UIDNEXT of the source, if this replica has all of it. That of a pool is above all mailbox ids.
 pub(super) fn uid_next(
     snapshot: &Snapshot<'_>,
     space: Space,
@@ -39,6 +39,9 @@ pub(super) fn uid_next(
         )
     {
         return Ok(None);
+    }
+    if source.is_pool() {
+        return Ok(Some(u32::MAX));
     }
     let row = mailbox::find(snapshot, space, source.account, source.mailbox)?;
     let row = row.filter(|row| row.uid_validity == source.uid_validity);
@@ -62,10 +65,7 @@ pub(super) fn segment(
             writer.add_unknown_text();
         }
         writer.end_message(uid);
-        let is_full = writer.messages() >= MAX_MESSAGES
-            || writer.text >= MAX_TEXT
-            || writer.words() >= MAX_WORDS;
-        if is_full || stop.is_cancelled() {
+        if is_full(&writer) || stop.is_cancelled() {
             last = uid;
             return Ok(Flow::Break(()));
         }
@@ -80,8 +80,12 @@ pub(super) fn segment(
     Ok((name, writer))
 }
 
+pub(super) fn is_full(writer: &SegmentWriter) -> bool {
+    writer.messages() >= MAX_MESSAGES || writer.text >= MAX_TEXT || writer.words() >= MAX_WORDS
+}
+
 /// `None` if some of the text was not added.
-fn add_email(
+pub(super) fn add_email(
     snapshot: &Snapshot<'_>,
     space: Space,
     id: u64,

@@ -19,7 +19,7 @@ const CACHE: u64 = 64 << 20;
 const ENCRYPTED: &str = "encrypted";
 
 /// A mailbox in which a UID never changes its content. A restore changes the cluster, and a snapshot
-/// changes the space.
+/// changes the space. With the mailbox 0, it is the account's pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Source {
     pub(super) cluster: ClusterId,
@@ -30,6 +30,21 @@ pub(super) struct Source {
 }
 
 impl Source {
+    /// The small mailboxes of an account; see `pool`.
+    pub(super) fn pool(cluster: ClusterId, space: Space, account: u64) -> Self {
+        Self {
+            cluster,
+            space,
+            account,
+            mailbox: 0,
+            uid_validity: 0,
+        }
+    }
+
+    pub(super) fn is_pool(self) -> bool {
+        self.mailbox == 0
+    }
+
     fn directory(self) -> String {
         format!(
             "{FORMAT}.{}_{}_{}_{}_{}_{}_{}",
@@ -63,7 +78,7 @@ impl Source {
 /// What the name of a segment's file says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Name {
-    /// The segment covers all UIDs from `first` to `last`.
+    /// The segment covers all UIDs from `first` to `last`; in a pool, these mailbox ids.
     pub(super) first: u32,
     pub(super) last: u32,
     pub(super) messages: u32,
@@ -149,20 +164,24 @@ impl Files {
 
     /// A segment, unless it is gone or unreadable. A damaged one is deleted.
     pub(super) fn load(&self, source: Source, name: Name) -> Option<Arc<Segment>> {
-        self.cache.optionally_get_with((source, name), || {
-            let path = self.path(source, name);
-            let stored = fs::read(&path).ok()?;
-            let content = self.db.open_file(&sealed_name(source, name), stored);
-            match content.and_then(|content| Segment::read(&content)) {
-                Ok(segment) => Some(Arc::new(segment)),
-                Err(error) => {
-                    // Files are not synced, so a power failure causes this.
-                    let deleted = fs::remove_file(&path).is_ok();
-                    tracing::info!(%error, path = %path.display(), deleted, "a search index segment is damaged");
-                    None
-                }
+        self.cache
+            .optionally_get_with((source, name), || self.read(source, name).map(Arc::new))
+    }
+
+    /// The same, without the cache.
+    pub(super) fn read(&self, source: Source, name: Name) -> Option<Segment> {
+        let path = self.path(source, name);
+        let stored = fs::read(&path).ok()?;
+        let content = self.db.open_file(&sealed_name(source, name), stored);
+        match content.and_then(|content| Segment::read(&content)) {
+            Ok(segment) => Some(segment),
+            Err(error) => {
+                // Files are not synced, so a power failure causes this.
+                let deleted = fs::remove_file(&path).is_ok();
+                tracing::info!(%error, path = %path.display(), deleted, "a search index segment is damaged");
+                None
             }
-        })
+        }
     }
 
     /// Adds a segment, and removes those that it overlaps. One writer at a time.
@@ -173,6 +192,8 @@ impl Files {
         let stored = self.db.seal_file(&sealed_name(source, name), content);
         fs::write(&partial, stored)?;
         fs::rename(partial, self.path(source, name))?;
+        // A segment of a pool may have the name of the one that it replaces.
+        self.cache.invalidate(&(source, name));
         for old in self.list(source) {
             if old != name && old.first <= name.last && name.first <= old.last {
                 self.remove(source, old)?;

@@ -9,10 +9,10 @@ use postino_store_db::{Db, DbError};
 use postino_telemetry::metric::Exposition;
 use tokio_util::sync::CancellationToken;
 
-use super::build;
 use super::files::{Files, Source};
 use super::plan::Plan;
 use super::workers::AccountLocks;
+use super::{build, pool};
 
 /// How long no job starts after one has failed.
 const PAUSE: Duration = Duration::from_secs(60);
@@ -141,7 +141,10 @@ impl Indexer {
         if !has_room || uid_next.is_none_or(|next| next <= *uids.end()) {
             return Ok(None);
         }
-        let (name, writer) = build::segment(&snapshot, source, uids, &self.stop)?;
+        let (name, writer) = match source.is_pool() {
+            true => pool::segment(&snapshot, source, uids, &self.stop)?,
+            false => build::segment(&snapshot, source, uids, &self.stop)?,
+        };
         drop(snapshot);
         self.files.write(source, name, &writer.finish()?)?;
         if let Some(job) = self.jobs().running.get_mut(&source) {

@@ -3,13 +3,15 @@
 //! The index is derived data in plain files, outside the database, the log, checksums and backups. A
 //! mailbox is indexed from its first search on, by the node that serves the search. Its index is a set
 //! of immutable segments, each exact for one range of UIDs. UIDs that no readable segment covers are
-//! reported as possible matches, so any file may be lost or deleted at any time.
+//! reported as possible matches, so any file may be lost or deleted at any time. For searches of many
+//! mailboxes, the small ones of an account also share one index: see `pool`.
 
 mod build;
 mod files;
 mod filter;
 mod indexer;
 mod plan;
+mod pool;
 mod query;
 mod segment;
 mod sweep;
@@ -22,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use postino_proto::store::v1::search_index_server::{SearchIndex, SearchIndexServer};
-use postino_proto::store::v1::{FindTextRequest, FindTextResponse};
+use postino_proto::store::v1::{Account, FindTextRequest, FindTextResponse};
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_request::accounts::{self, no_mailbox, read_account};
 use postino_store_request::add_routes;
@@ -97,6 +99,40 @@ impl SearchService {
     pub fn write_metrics(&self, to: &mut Exposition) {
         self.indexer.write_metrics(to);
     }
+
+    /// Searches the small mailboxes of an account.
+    async fn find_in_pool(
+        &self,
+        account: Option<Account>,
+        needles: Vec<Needle>,
+    ) -> Result<FindTextResponse, Status> {
+        let (group, account) = accounts::readable(&self.shards, account)?;
+        let cluster = self.shards.node()?.identity().cluster;
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
+            let source = Source::pool(cluster, space, account);
+            Ok((source, pool::mailboxes(snapshot, source).map_err(broken)?))
+        });
+        let (source, mailboxes) = read.await?;
+        let question = Arc::new((mailboxes, needles));
+        let find = || {
+            let (indexer, question) = (Arc::clone(&self.indexer), Arc::clone(&question));
+            move || pool::find(&indexer.files, source, &question.0, &question.1)
+        };
+        let (response, plan) = self.workers.run(account, find()).await?;
+        let Some(indexing) = self.index(source, plan).await else {
+            return Ok(response);
+        };
+        let (mut response, _) = self.workers.run(account, find()).await?;
+        response.indexing = indexing;
+        Ok(response)
+    }
+
+    /// Starts a plan. If it is worth a wait, waits, and returns whether its job still runs.
+    async fn index(&self, source: Source, plan: Plan) -> Option<bool> {
+        let waits = plan.unindexed >= WAIT_FROM;
+        let done = self.indexer.start(source, plan).filter(|_| waits)?;
+        Some(tokio::time::timeout(WAIT, done.cancelled()).await.is_err())
+    }
 }
 
 #[tonic::async_trait]
@@ -117,6 +153,10 @@ impl SearchIndex for SearchService {
         };
         let needles = request.needles.iter().map(|it| Needle::parse(it, accents));
         let needles = needles.collect::<Result<Vec<_>, _>>()?;
+        if request.small_mailboxes {
+            let response = self.find_in_pool(request.account, needles).await?;
+            return Ok(Response::new(response));
+        }
         let (group, account) = accounts::readable(&self.shards, request.account)?;
         let (cluster, mailbox) = (self.shards.node()?.identity().cluster, request.mailbox);
         let indexer = Arc::clone(&self.indexer);
@@ -134,14 +174,14 @@ impl SearchIndex for SearchService {
             Ok((source, row.uid_next, plan))
         });
         let (source, uid_next, plan) = read.await?;
-        let waits = plan.unindexed >= WAIT_FROM;
-        let indexing = match self.indexer.start(source, plan) {
-            Some(done) if waits => tokio::time::timeout(WAIT, done.cancelled()).await.is_err(),
-            _ => false,
-        };
+        let indexing = self.index(source, plan).await == Some(true);
         let indexer = Arc::clone(&self.indexer);
         let find = move || query::find(&indexer.files, source, uid_next, &needles);
         let matches = self.workers.run(account, find).await?;
-        Ok(Response::new(FindTextResponse { matches, indexing }))
+        Ok(Response::new(FindTextResponse {
+            matches,
+            indexing,
+            small_mailboxes: Vec::new(),
+        }))
     }
 }

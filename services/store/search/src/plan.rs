@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use super::files::Name;
 
 /// Fewer messages are scanned: a file for them would cost more than it saves.
-const MIN_MESSAGES: u32 = 64;
+pub(super) const MIN_MESSAGES: u32 = 64;
 
 /// A segment with this many messages, or this much text, is not indexed again to make it larger.
 const SETTLED_MESSAGES: u32 = 2048;
@@ -13,7 +13,7 @@ const SETTLED_TEXT: u64 = 8 << 20;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Plan {
-    /// The UIDs to index, ascending.
+    /// The UIDs to index, ascending; in a pool, the mailbox ids.
     pub(super) ranges: Vec<RangeInclusive<u32>>,
     /// An upper bound of the messages in them that no segment covers.
     pub(super) unindexed: u32,

@@ -89,28 +89,50 @@ pub(super) fn find(
 ) -> Vec<TextMatches> {
     let mut unindexed = RoaringBitmap::new();
     unindexed.insert_range(1..uid_next);
-    let mut found = vec![(RoaringBitmap::new(), RoaringBitmap::new()); needles.len()];
+    let mut found = Found::new(needles);
     for name in files.list(source) {
         let Some(segment) = files.load(source, name) else {
             continue;
         };
         unindexed.remove_range(name.first..=name.last);
-        for (needle, (possible, certain)) in needles.iter().zip(&mut found) {
-            for (&uid, verdict) in segment.uids.iter().zip(needle.verdicts(&segment)) {
+        found.add(&segment, 0);
+    }
+    found.finish(&unindexed)
+}
+
+/// The possible and the certain matches of each needle.
+pub(super) struct Found<'a> {
+    needles: &'a [Needle],
+    matches: Vec<(RoaringBitmap, RoaringBitmap)>,
+}
+
+impl<'a> Found<'a> {
+    pub(super) fn new(needles: &'a [Needle]) -> Self {
+        let matches = vec![(RoaringBitmap::new(), RoaringBitmap::new()); needles.len()];
+        Self { needles, matches }
+    }
+
+    /// Adds the matches in a segment, with `offset` added to their UIDs.
+    pub(super) fn add(&mut self, segment: &Segment, offset: u32) {
+        for (needle, (possible, certain)) in self.needles.iter().zip(&mut self.matches) {
+            for (&uid, verdict) in segment.uids.iter().zip(needle.verdicts(segment)) {
                 if verdict >= Verdict::Possibly {
-                    possible.insert(uid);
+                    possible.insert(offset + uid);
                 }
                 if verdict == Verdict::Yes {
-                    certain.insert(uid);
+                    certain.insert(offset + uid);
                 }
             }
         }
     }
-    let matches = |(possible, certain): (RoaringBitmap, RoaringBitmap)| TextMatches {
-        possible: serialize(possible | &unindexed),
-        certain: serialize(certain),
-    };
-    found.into_iter().map(matches).collect()
+
+    pub(super) fn finish(self, unindexed: &RoaringBitmap) -> Vec<TextMatches> {
+        let matches = |(possible, certain): (RoaringBitmap, RoaringBitmap)| TextMatches {
+            possible: serialize(possible | unindexed),
+            certain: serialize(certain),
+        };
+        self.matches.into_iter().map(matches).collect()
+    }
 }
 
 fn serialize(mut uids: RoaringBitmap) -> Bytes {

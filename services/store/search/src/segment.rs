@@ -39,6 +39,23 @@ pub(super) struct Segment {
     pub(super) uids: Vec<u32>,
     #[prost(message, repeated, tag = "2")]
     pub(super) sections: Vec<Section>,
+    /// Only in a segment of a pool. Its `uids` count from 0, through the messages of these mailboxes.
+    #[prost(message, repeated, tag = "3")]
+    pub(super) members: Vec<Member>,
+}
+
+/// A mailbox in a segment of a pool, as it was when the segment was written.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Member {
+    #[prost(uint32, tag = "1")]
+    pub(super) mailbox: u32,
+    #[prost(uint32, tag = "2")]
+    pub(super) uid_validity: u32,
+    #[prost(uint32, tag = "3")]
+    pub(super) uid_next: u32,
+    /// Ascending.
+    #[prost(uint32, repeated, tag = "4")]
+    pub(super) uids: Vec<u32>,
 }
 
 /// The index of one kind of text.
@@ -122,7 +139,8 @@ impl Segment {
                 + 4 * section.plain_ends.len()
                 + filters
         };
-        4 * self.uids.len() + self.sections.iter().map(section).sum::<usize>()
+        let members: usize = self.members.iter().map(|it| 56 + 4 * it.uids.len()).sum();
+        members + 4 * self.uids.len() + self.sections.iter().map(section).sum::<usize>()
     }
 }
 
@@ -200,6 +218,7 @@ pub(super) struct SegmentWriter {
     sections: [SectionWriter; SECTIONS],
     /// Octets of the text that was added; a field's own section does not count.
     pub(super) text: u64,
+    pub(super) members: Vec<Member>,
 }
 
 #[derive(Default)]
@@ -286,6 +305,7 @@ impl SegmentWriter {
     pub(super) fn finish(self) -> io::Result<Vec<u8>> {
         let segment = Segment {
             uids: self.uid_differences,
+            members: self.members,
             sections: self
                 .sections
                 .into_iter()

@@ -93,7 +93,7 @@ impl Indexer {
             // An unknown age, or a time in the future, counts as old.
             let age = written.ok().and_then(|at| at.elapsed().ok());
             let is_old = age.is_none_or(|age| age >= min_age);
-            if is_gone || (is_old && remaining(&snapshot, source, name)? < name.messages) {
+            if is_gone || (is_old && self.remaining(&snapshot, source, name)? < name.messages) {
                 self.files.remove(source, name)?;
             }
         }
@@ -103,17 +103,36 @@ impl Indexer {
         }
         Ok(())
     }
+
+    /// How many messages of a segment are still in their mailbox.
+    fn remaining(
+        &self,
+        snapshot: &Snapshot<'_>,
+        source: Source,
+        name: Name,
+    ) -> Result<u32, DbError> {
+        if !source.is_pool() {
+            return count(snapshot, source, name.first, name.last);
+        }
+        let members = self.files.read(source, name).map(|it| it.members);
+        let mut remaining = 0;
+        for member in members.unwrap_or_default() {
+            let own = Source {
+                mailbox: u64::from(member.mailbox),
+                uid_validity: member.uid_validity,
+                ..source
+            };
+            if build::uid_next(snapshot, source.space, own)?.is_some() {
+                remaining += count(snapshot, own, 1, member.uid_next.saturating_sub(1))?;
+            }
+        }
+        Ok(remaining)
+    }
 }
 
-/// How many messages of a segment the mailbox still has.
-fn remaining(snapshot: &Snapshot<'_>, source: Source, name: Name) -> Result<u32, DbError> {
-    let range = message::between(
-        source.space,
-        source.account,
-        source.mailbox,
-        name.first,
-        name.last,
-    );
+/// The number of a mailbox's messages with UIDs from `first` to `last`.
+fn count(snapshot: &Snapshot<'_>, source: Source, first: u32, last: u32) -> Result<u32, DbError> {
+    let range = message::between(source.space, source.account, source.mailbox, first, last);
     let mut count = 0;
     snapshot.visit(Family::Mailbox, &range, &mut |_, _| {
         count += 1;

@@ -266,6 +266,7 @@ async fn find(search: &SearchService, text: &str) -> (Vec<u32>, Vec<u32>) {
         mailbox: mailbox::INBOX,
         needles: vec![needle(TextScope::Body, "", text)],
         ignore_accents: false,
+        small_mailboxes: false,
     };
     loop {
         let response = search.find_text(Request::new(request.clone())).await;

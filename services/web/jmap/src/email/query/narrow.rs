@@ -2,17 +2,23 @@
 
 use futures::future::{BoxFuture, join_all};
 use postino_message::text::Place;
-use postino_proto::store::v1::{FindTextRequest, TextMatches, TextNeedle, TextScope};
+use postino_proto::store::v1::{
+    FindTextRequest, FindTextResponse, SmallMailbox, TextMatches, TextNeedle, TextScope,
+};
 use postino_proto::uid_set;
 use roaring::RoaringBitmap;
 
 use super::filter::Content;
 use super::terms::Term;
 use crate::call::Call;
-use crate::index::Email;
+use crate::index::{Email, Index};
 
 /// Mailboxes that are asked about at the same time.
 const AT_ONCE: usize = 8;
+
+/// From this many mailboxes with fewer emails than this, one call asks about all small mailboxes.
+const MANY_SMALL: usize = 16;
+const SMALL_EMAILS: usize = 256;
 
 /// The UIDs of one mailbox that may contain a term, and those that do.
 #[derive(Default)]
@@ -21,37 +27,89 @@ struct Matches {
     certain: RoaringBitmap,
 }
 
-/// In order of mailbox: the matches of each term. An empty term has none.
+/// The answers of the store. An empty term has no matches.
 #[derive(Default)]
-pub(super) struct Narrowed(Vec<(u64, Vec<Option<Matches>>)>);
+pub(super) struct Narrowed {
+    /// In order of mailbox: the matches of each term.
+    mailboxes: Vec<(u64, Vec<Option<Matches>>)>,
+    small: Small,
+}
+
+/// The answer for all small mailboxes of the account.
+#[derive(Default)]
+struct Small {
+    /// In order of id.
+    mailboxes: Vec<SmallMailbox>,
+    /// The matches of each term, as numbers of messages.
+    matches: Vec<Option<Matches>>,
+}
+
+impl Small {
+    async fn ask(call: &Call, terms: &[Term]) -> Option<Self> {
+        let response = find(call, terms, None).await?;
+        Some(Self {
+            matches: by_term(terms, &response.matches)?,
+            mailboxes: response.small_mailboxes,
+        })
+    }
+
+    fn mailbox(&self, id: u64) -> Option<&SmallMailbox> {
+        let place = self.mailboxes.binary_search_by_key(&id, |it| it.mailbox);
+        self.mailboxes.get(place.ok()?)
+    }
+
+    /// The number of a message, if it is indexed.
+    fn number(&self, mailbox: u64, uid: u32) -> Option<u32> {
+        let mailbox = self.mailbox(mailbox)?;
+        let place = mailbox.uids.binary_search(&uid).ok()?;
+        mailbox.first_number.checked_add(u32::try_from(place).ok()?)
+    }
+}
 
 impl Narrowed {
     /// Asks about these mailboxes, which are in order. Without an answer, messages are read instead.
-    pub(super) async fn ask(call: &Call, terms: &[Term], mailboxes: &[u64]) -> Self {
+    pub(super) async fn ask(call: &Call, index: &Index, terms: &[Term], mailboxes: &[u64]) -> Self {
         if !terms.iter().any(is_asked) {
             return Self::default();
         }
+        let small = match has_many_small(index, mailboxes) {
+            true => Box::pin(Small::ask(call, terms)).await.unwrap_or_default(),
+            false => Small::default(),
+        };
+        let mut others = mailboxes.to_vec();
+        others.retain(|id| small.mailbox(*id).is_none());
         let mut answers = Vec::new();
-        for group in mailboxes.chunks(AT_ONCE) {
+        for group in others.chunks(AT_ONCE) {
             let mut calls: Vec<BoxFuture<'_, _>> = Vec::new();
             for &mailbox in group {
                 calls.push(Box::pin(ask(call, terms, mailbox)));
             }
             answers.extend(join_all(calls).await.into_iter().flatten());
         }
-        Self(answers)
+        Self {
+            mailboxes: answers,
+            small,
+        }
     }
 
     /// What is known of an email.
     pub(super) fn of(&self, email: &Email) -> Indexed<'_> {
         Indexed(email.locations().iter().find_map(|at| {
+            if let Some(number) = self.small.number(at.mailbox, at.uid) {
+                return Some((self.small.matches.as_slice(), number));
+            }
             let place = self
-                .0
+                .mailboxes
                 .binary_search_by_key(&at.mailbox, |line| line.0)
                 .ok()?;
-            Some((self.0[place].1.as_slice(), at.uid))
+            Some((self.mailboxes[place].1.as_slice(), at.uid))
         }))
     }
+}
+
+fn has_many_small(index: &Index, mailboxes: &[u64]) -> bool {
+    let sizes = mailboxes.iter().map(|id| index.counts(*id).total_emails);
+    sizes.filter(|emails| *emails < SMALL_EMAILS).count() >= MANY_SMALL
 }
 
 fn is_asked(term: &Term) -> bool {
@@ -72,9 +130,16 @@ fn named_parts(terms: &[Term]) -> Option<TextNeedle> {
 }
 
 async fn ask(call: &Call, terms: &[Term], mailbox: u64) -> Option<(u64, Vec<Option<Matches>>)> {
+    let response = find(call, terms, Some(mailbox)).await?;
+    Some((mailbox, by_term(terms, &response.matches)?))
+}
+
+/// Asks about one mailbox, or else about all small ones.
+async fn find(call: &Call, terms: &[Term], mailbox: Option<u64>) -> Option<FindTextResponse> {
     let request = FindTextRequest {
         account: Some(call.account()),
-        mailbox,
+        mailbox: mailbox.unwrap_or(0),
+        small_mailboxes: mailbox.is_none(),
         needles: terms
             .iter()
             .filter(|is| is_asked(is))
@@ -84,7 +149,7 @@ async fn ask(call: &Call, terms: &[Term], mailbox: u64) -> Option<(u64, Vec<Opti
         ignore_accents: true,
     };
     match call.store().find_text(request).await {
-        Ok(response) => Some((mailbox, by_term(terms, &response.matches)?)),
+        Ok(response) => Some(response),
         Err(error) => {
             tracing::debug!(%error, "searching without the index");
             None
@@ -121,7 +186,7 @@ fn by_term(terms: &[Term], mut answers: &[TextMatches]) -> Option<Vec<Option<Mat
     Some(all)
 }
 
-/// The matches in an email's mailbox, and its UID there.
+/// The matches in an email's mailbox, and its UID or number there.
 pub(super) struct Indexed<'a>(Option<(&'a [Option<Matches>], u32)>);
 
 impl Content for Indexed<'_> {

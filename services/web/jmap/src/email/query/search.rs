@@ -33,7 +33,7 @@ pub(super) async fn run(
         return compute(items, move || list(&own, mailbox, needs)).await;
     }
     let scope = query.filter.scope(index);
-    let narrowed = Arc::new(Narrowed::ask(call, &query.filter.terms, &scope).await);
+    let narrowed = Arc::new(Narrowed::ask(call, index, &query.filter.terms, &scope).await);
     let known = Arc::clone(&narrowed);
     let hits = compute(index.email_count(), move || {
         candidates(&own, &scope, &known)
