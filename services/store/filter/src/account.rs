@@ -13,6 +13,14 @@ use postino_types::MailboxName;
 use super::evaluate::Delivery;
 use super::library::Compiled;
 
+const USES: [SpecialUse; 5] = [
+    SpecialUse::Archive,
+    SpecialUse::Drafts,
+    SpecialUse::Junk,
+    SpecialUse::Sent,
+    SpecialUse::Trash,
+];
+
 /// An account in a snapshot. A read that fails counts as "absent" until [`Self::finish`] reports it.
 pub(super) struct Facts<'a, 's> {
     snapshot: &'a Snapshot<'s>,
@@ -22,7 +30,8 @@ pub(super) struct Facts<'a, 's> {
     delivery: &'a Delivery,
     address: &'a str,
     remote_ip: OnceCell<String>,
-    mailboxes: OnceCell<Vec<(u64, MailboxRow)>>,
+    /// The mailbox of each of [`USES`].
+    by_use: [OnceCell<Option<(u64, MailboxRow)>>; USES.len()],
     failure: Cell<Option<DbError>>,
 }
 
@@ -42,7 +51,7 @@ impl<'a, 's> Facts<'a, 's> {
             delivery,
             address,
             remote_ip: OnceCell::new(),
-            mailboxes: OnceCell::new(),
+            by_use: Default::default(),
             failure: Cell::new(None),
         }
     }
@@ -76,9 +85,12 @@ impl<'a, 's> Facts<'a, 's> {
     /// The first mailbox with a special-use attribute.
     pub(super) fn with_use(&self, attribute: &str) -> Option<&MailboxRow> {
         let wanted = special_use(attribute)?;
-        let all = || self.read(mailbox::all(self.snapshot, self.space, self.account));
-        let mut rows = self.mailboxes.get_or_init(all).iter().map(|(_, row)| row);
-        rows.find(|row| row.special_use == wanted)
+        let place = USES.iter().position(|it| i32::from(*it) == wanted)?;
+        let found = self.by_use[place].get_or_init(|| {
+            let found = mailbox::with_special_use(self.snapshot, self.space, self.account, wanted);
+            self.read(found)
+        });
+        found.as_ref().map(|(_, row)| row)
     }
 
     pub(super) fn finish(self) -> Result<(), DbError> {
@@ -88,15 +100,11 @@ impl<'a, 's> Facts<'a, 's> {
 
 /// The stored value of an attribute such as `\Junk`.
 pub(super) fn special_use(attribute: &str) -> Option<i32> {
-    use SpecialUse::{Archive, Drafts, Junk, Sent, Trash};
     let is_meant = |it: &SpecialUse| {
         it.known()
             .is_some_and(|it| it.attribute().eq_ignore_ascii_case(attribute))
     };
-    [Archive, Drafts, Junk, Sent, Trash]
-        .into_iter()
-        .find(is_meant)
-        .map(i32::from)
+    USES.into_iter().find(is_meant).map(i32::from)
 }
 
 impl postino_sieve::Account for Facts<'_, '_> {

@@ -18,7 +18,7 @@ use postino_proto::store::v1::UidRange;
 use postino_store_db::{DbError, Family, Key, Space};
 
 use super::keywords::KeywordSet;
-use super::{Range, Rows, decode, fixed, last_u32, last_u64};
+use super::{Flow, Range, Rows, decode, fixed, last_u32, last_u64};
 
 pub const MAILBOX: u8 = 3;
 #[doc(hidden)]
@@ -223,6 +223,26 @@ pub fn all(
     found
         .map(|(key, row)| Ok((last_u64(&key)?, decode(row)?)))
         .collect()
+}
+
+/// The oldest mailbox with a special use, and its id. Reads no mailbox after it.
+#[doc(hidden)]
+pub fn with_special_use(
+    rows: &impl Rows,
+    space: Space,
+    account: u64,
+    special_use: i32,
+) -> Result<Option<(u64, MailboxRow)>, DbError> {
+    let (range, mut found) = (mailboxes(space, account), None);
+    rows.visit(Family::Mailbox, &range, &mut |key, value| {
+        let row: MailboxRow = decode(Bytes::copy_from_slice(value))?;
+        if row.special_use != special_use {
+            return Ok(Flow::Continue(()));
+        }
+        found = Some((last_u64(key)?, row));
+        Ok(Flow::Break(()))
+    })?;
+    Ok(found)
 }
 
 pub fn name(space: Space, account: u64, name: &str) -> Key {

@@ -441,9 +441,8 @@ fn destination(commit: &Commit<'_>, target: &DeliverTarget) -> Result<u64, DbErr
     if wanted == 0 || commit.shard.level() < levels::DESTINATIONS {
         return Ok(INBOX);
     }
-    let mailboxes = mailbox::all(&commit.rows, commit.space(), target.account)?;
-    let found = mailboxes.iter().find(|(_, row)| row.special_use == wanted);
-    Ok(found.map_or(INBOX, |(id, _)| *id))
+    let found = mailbox::with_special_use(&commit.rows, commit.space(), target.account, wanted)?;
+    Ok(found.map_or(INBOX, |(id, _)| id))
 }
 
 /// Files a letter from some shard's spool for accounts of this one.
