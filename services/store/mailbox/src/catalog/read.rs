@@ -145,6 +145,9 @@ struct Reader<'a, R> {
 
 impl<R: Rows> Reader<'_, R> {
     fn mailboxes(&self, book: &mut Book) -> Result<(), DbError> {
+        let range = mailbox::subscriptions(self.space, self.account);
+        let subscriptions = self.rows.page(Family::Mailbox, &range, usize::MAX)?;
+        let subscribed: BTreeSet<Vec<u8>> = subscriptions.into_iter().map(|(key, _)| key).collect();
         for (id, row) in &self.mailboxes {
             let key = mailbox::subscribed(self.space, self.account, &row.name);
             let mailbox = CatalogMailbox {
@@ -152,7 +155,7 @@ impl<R: Rows> Reader<'_, R> {
                 uid_validity: row.uid_validity,
                 name: row.name.clone(),
                 special_use: row.special_use,
-                subscribed: self.rows.get(Family::Mailbox, key)?.is_some(),
+                subscribed: subscribed.contains(key.as_slice()),
                 sort_order: row.sort_order,
                 created_mod_seq: row.created_mod_seq,
                 edited_mod_seq: row.edited_mod_seq,
