@@ -2,6 +2,7 @@
 
 use futures::future::{BoxFuture, join_all};
 use postino_message::text::Place;
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{
     FindTextRequest, FindTextResponse, SmallMailbox, TextMatches, TextNeedle, TextScope,
 };
@@ -72,7 +73,7 @@ impl Narrowed {
         if !terms.iter().any(is_asked) {
             return Self::default();
         }
-        let small = match has_many_small(index, mailboxes) {
+        let small = match uses_shared_index(index, mailboxes) {
             true => Box::pin(Small::ask(call, terms)).await.unwrap_or_default(),
             false => Small::default(),
         };
@@ -107,9 +108,11 @@ impl Narrowed {
     }
 }
 
-fn has_many_small(index: &Index, mailboxes: &[u64]) -> bool {
+/// Never for a delegate with hidden mailboxes: the time of the lookup would depend on their text.
+fn uses_shared_index(index: &Index, mailboxes: &[u64]) -> bool {
     let sizes = mailboxes.iter().map(|id| index.counts(*id).total_emails);
-    sizes.filter(|emails| *emails < SMALL_EMAILS).count() >= MANY_SMALL
+    let small = sizes.filter(|emails| *emails < SMALL_EMAILS).count();
+    small >= MANY_SMALL && index.rights(0).contains(Rights::READER)
 }
 
 fn is_asked(term: &Term) -> bool {
