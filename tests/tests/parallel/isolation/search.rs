@@ -94,13 +94,13 @@ async fn a_repeated_search_of_many_small_mailboxes_reads_no_mail() -> Result<()>
     }
     assert_eq!(subjects(jmap, "needle").await?, ["f23", "f3", "new"]);
 
-    // Enough new mail to have the index written again.
-    for name in ["f5", "f6", "f7", "f8"] {
+    // Enough new mail to have the index written again. Two each, because a read of one message is no call.
+    for name in ["f5", "f6", "f7", "f8"].repeat(2) {
         append(imap, name, "later", "straw").await?;
     }
     until_indexed(&cluster, jmap).await?;
     assert_eq!(subjects(jmap, "needle").await?, ["f23", "f3", "new"]);
-    assert_eq!(subjects(jmap, "straw").await?, ["later"; 4]);
+    assert_eq!(subjects(jmap, "straw").await?, ["later"; 8]);
 
     move_alice(&cluster).await?;
     until_indexed(&cluster, jmap).await?;
