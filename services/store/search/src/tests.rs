@@ -246,7 +246,19 @@ async fn append(store: &Store, number: u64, message: Vec<u8>) {
     client.append(tokio_stream::iter(steps)).await.unwrap();
 }
 
-/// A store that leads its only shard, and an index over it.
+async fn expunge_first(store: &Store) {
+    let expunge = ExpungeRequest {
+        account: ACCOUNT,
+        mailbox: mailbox::INBOX,
+        uids: vec![UidRange { first: 1, last: 1 }],
+        ignore_deleted_flag: true,
+        copied: None,
+    };
+    let mut client = MailStoreClient::new(store.routes(&AuthConfig::default(), 16 << 20));
+    client.expunge(expunge).await.unwrap();
+}
+
+/// A store that leads its only shard and has the account, and an index over it.
 async fn start(directory: &Path) -> (Store, SearchService) {
     let channels = Channels::new(GrpcConfig::default());
     let nowhere = "http://127.0.0.1:1".to_owned();
@@ -256,7 +268,17 @@ async fn start(directory: &Path) -> (Store, SearchService) {
     cluster.init(1).await.unwrap();
     store.ready().await;
     let shards = Shards::new(cluster.db().clone(), cluster, channels, DEADLINE);
-    (store, SearchService::new(shards))
+    let search = SearchService::new(shards);
+    let init = Kind::InitAccount(InitAccountCommand {
+        account: 7,
+        address: "a@example.org".to_owned(),
+        ..InitAccountCommand::default()
+    });
+    let done = search
+        .shards
+        .propose_until_done(ShardId::new(1), init, None, DEADLINE);
+    done.await.unwrap();
+    (store, search)
 }
 
 /// The possible and the certain UIDs for a word in the body.
@@ -290,15 +312,6 @@ async fn find(search: &SearchService, text: &str) -> (Vec<u32>, Vec<u32>) {
 async fn the_index_follows_the_mailbox_and_survives_damage() {
     let directory = tempfile::tempdir().unwrap();
     let (store, search) = start(directory.path()).await;
-    let init = Kind::InitAccount(InitAccountCommand {
-        account: 7,
-        address: "a@example.org".to_owned(),
-        ..InitAccountCommand::default()
-    });
-    let done = search
-        .shards
-        .propose_until_done(ShardId::new(1), init, None, DEADLINE);
-    done.await.unwrap();
     let message = |text: &str| format!("Subject: s\r\n\r\n{text}\r\n").into_bytes();
     append(&store, 1, message("a Needle")).await;
     append(
@@ -345,15 +358,7 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
     fs::create_dir(root.join("0.0_older")).unwrap();
     indexer.sweep(source.cluster, Duration::ZERO).await.unwrap();
     assert_eq!(fs::read_dir(&root).unwrap().count(), 1);
-    let expunge = ExpungeRequest {
-        account: ACCOUNT,
-        mailbox: mailbox::INBOX,
-        uids: vec![UidRange { first: 1, last: 1 }],
-        ignore_deleted_flag: true,
-        copied: None,
-    };
-    let mut client = MailStoreClient::new(store.routes(&AuthConfig::default(), 16 << 20));
-    client.expunge(expunge).await.unwrap();
+    expunge_first(&store).await;
     indexer
         .sweep(source.cluster, Duration::from_secs(3600))
         .await
@@ -363,6 +368,58 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
     assert_eq!(fs::read_dir(&root).unwrap().count(), 0);
     assert_eq!(indexer.files.size().files, 0);
     assert_eq!(find(&search, "needle").await, (vec![2, 3], vec![2]));
+    store.shutdown(Duration::from_millis(100)).await;
+}
+
+/// The UIDs of INBOX that the pool has.
+async fn pooled(search: &SearchService) -> Vec<u32> {
+    let request = FindTextRequest {
+        account: ACCOUNT,
+        small_mailboxes: true,
+        ..FindTextRequest::default()
+    };
+    let response = search.find_text(Request::new(request)).await.unwrap();
+    response.into_inner().small_mailboxes.remove(0).uids
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn outdated_parts_of_a_pool_are_ignored_and_swept() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, search) = start(directory.path()).await;
+    for number in 1..=2 {
+        append(&store, number, b"Subject: s\r\n\r\nhay\r\n".to_vec()).await;
+    }
+    let (indexer, shard) = (&search.indexer, ShardId::new(1));
+    let cluster = search.shards.node().unwrap().identity().cluster;
+    let source = Source::pool(cluster, indexer.db.space(shard).unwrap(), 7);
+    let write = |to: Source, uid_validity_change: u32| {
+        let (snapshot, _) = indexer.db.view(shard).unwrap();
+        let (name, mut writer) = pool::segment(&snapshot, source, 1..=9, &indexer.stop).unwrap();
+        writer.members[0].uid_validity += uid_validity_change;
+        let content = writer.finish().unwrap();
+        indexer.files.write(to, name, &content).unwrap();
+    };
+
+    // A segment with another UIDVALIDITY replaces a cached one of the same name.
+    write(source, 0);
+    assert_eq!(pooled(&search).await, [1, 2]);
+    write(source, 1);
+    assert!(pooled(&search).await.is_empty());
+    indexer.sweep(cluster, Duration::ZERO).await.unwrap();
+    assert!(indexer.files.list(source).is_empty());
+
+    // The pool of an account that is not here goes at once.
+    let gone = Source::pool(cluster, source.space, 8);
+    write(gone, 0);
+    indexer.sweep(cluster, Duration::MAX).await.unwrap();
+    assert!(indexer.files.list(gone).is_empty());
+
+    write(source, 0);
+    indexer.sweep(cluster, Duration::ZERO).await.unwrap();
+    assert_eq!(pooled(&search).await, [1, 2]);
+    expunge_first(&store).await;
+    indexer.sweep(cluster, Duration::ZERO).await.unwrap();
+    assert!(indexer.files.list(source).is_empty());
     store.shutdown(Duration::from_millis(100)).await;
 }
 
