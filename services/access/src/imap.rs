@@ -7,6 +7,7 @@
 mod capabilities;
 mod command;
 mod config;
+mod decoding;
 mod deflate;
 mod equivalent_name;
 mod events;

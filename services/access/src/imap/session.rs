@@ -17,6 +17,7 @@ use postino_types::{FlagSet, MailboxName, ModSeq, Uid};
 use tracing::{Instrument, Span};
 
 use super::Server;
+use super::decoding::Decodings;
 use super::events::{self, Events};
 use super::failure::{Done, Failure, Outcome, Told, told_of_store};
 use super::link::{Closed, Link};
@@ -72,6 +73,8 @@ pub(super) struct Selected {
     pub(super) keywords_full: bool,
     /// The saved search result, `$` (RFC 5182).
     pub(super) saved: Selection,
+    /// Checkpoints in the parts that BINARY has decoded.
+    pub(super) decodings: Decodings,
 }
 
 impl Selected {

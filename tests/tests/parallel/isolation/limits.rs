@@ -1,1 +1,40 @@
-//! Placeholder.
+//! The limits on mailboxes and keywords, and large parts that are fetched in pieces.
+
+use anyhow::Result;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use postino_tests::imap::Imap;
+use postino_tests::{ALICE, PASSWORD, Postino, seed};
+
+#[tokio::test]
+async fn pieces_of_a_binary_part_equal_the_whole() -> Result<()> {
+    let postino = Postino::start().await?;
+    let mut rng = seed::fork();
+    let content: Vec<u8> = (0..1_500_000).map(|_| rng.u8(..)).collect();
+    let mut message = "Subject: a\r\nMIME-Version: 1.0\r\nContent-Type: application/pdf\r\n\
+        Content-Transfer-Encoding: base64\r\n\r\n"
+        .to_owned();
+    for line in content.chunks(57) {
+        message += &STANDARD.encode(line);
+        message += "\r\n";
+    }
+    let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
+    imap.ok("CREATE Files").await?;
+    imap.append("Files", message.as_bytes()).await?;
+    let size = format!("BINARY.SIZE[1] {}", content.len());
+    for (length, has_size) in [(100_000, true), (100_000, false), (400_000, false)] {
+        // This forgets the checkpoints.
+        imap.ok("EXAMINE Files").await?;
+        let mut pieces: Vec<(usize, &[u8])> = content.chunks(length).enumerate().collect();
+        rng.shuffle(&mut pieces);
+        for (index, piece) in pieces {
+            let more = if has_size { " BINARY.SIZE[1]" } else { "" };
+            let offset = index * length;
+            let fetch = format!("FETCH 1 (BINARY.PEEK[1]<{offset}.{length}>{more})");
+            let response = imap.ok(&fetch).await?;
+            assert_eq!(response.find(&size).is_some(), has_size, "{fetch}");
+            assert!(response.literals().concat() == piece, "{fetch}");
+        }
+    }
+    Ok(())
+}

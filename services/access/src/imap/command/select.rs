@@ -13,6 +13,7 @@ use postino_types::{Flag, FlagSet, ModSeq, Uid, UidValidity};
 
 use crate::account::Purpose;
 use crate::cache::Want;
+use crate::imap::decoding::Decodings;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::{Enabled, Selected, Session, Stage};
 use crate::imap::sharing::place::Place;
@@ -110,6 +111,7 @@ async fn open(
         flags: announced_flags(&state),
         keywords_full: state.keywords_full,
         saved: Selection::default(),
+        decodings: Decodings::default(),
     };
     notify::settle(&mut selected);
     Ok((state, selected))

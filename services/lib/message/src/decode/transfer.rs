@@ -26,10 +26,12 @@ impl Encoding {
 }
 
 /// Decodes one part's transfer encoding.
+#[derive(Clone)]
 pub struct TransferDecoder {
     state: State,
 }
 
+#[derive(Clone)]
 enum State {
     Identity,
     Base64 {

@@ -1,19 +1,20 @@
 //! `BINARY` and `BINARY.SIZE` (RFC 3516): parts without their transfer encoding.
 //!
-//! A literal announces its size, so a large encoded part is decoded twice: to count, and to send.
+//! A literal announces its size, so a large window of an encoded part is decoded twice: to count, and to
+//! send.
 
 use postino_imap::request::{Binary, BinaryValue};
 use postino_imap::response::{Code, FetchWriter};
 use postino_imap::{LiteralKind, put_literal_head};
-use postino_message::decode::{Encoding, TransferDecoder};
+use postino_message::decode::Encoding;
 use postino_message::{ByteRange, Email, Located, PartKind, Section, SectionText, locate};
 
 use super::Message;
 use super::reader::Reader;
+use crate::imap::decoding::Decoding;
 use crate::imap::failure::Failure;
 use crate::imap::link::Closed;
 use crate::imap::session::Session;
-use crate::store_error::StoreError;
 
 /// Decoded octets that are collected before the literal is announced.
 const HELD: usize = 256 << 10;
@@ -32,8 +33,12 @@ pub(super) async fn put(
     let BinaryValue::Content(_, partial) = binary.value else {
         let size = match found {
             None => 0,
-            Some((range, Encoding::Identity)) => range.len(),
-            Some(part) => Decoder::new(session, message, part, ALL)?.count().await?,
+            Some(part) => {
+                let mut decoder = Decoder::take(session, message, part)?;
+                let size = decoder.size(session).await?;
+                decoder.keep(session)?;
+                size
+            }
         };
         fetch.label(session.link.out(), &binary.label());
         session
@@ -50,15 +55,21 @@ pub(super) async fn put(
     let window = partial.map_or(ALL, |partial| {
         ByteRange::at(partial.offset.into(), partial.length.get().into())
     });
-    let mut decoder = Decoder::new(session, message, part, window)?;
+    let mut decoder = Decoder::take(session, message, part)?;
+    decoder.seek(window);
     let mut octets = Vec::new();
-    while octets.len() < HELD && decoder.read(&mut octets).await? {}
+    while octets.len() < HELD && decoder.read(session, &mut octets).await? {}
     let held = octets.len() as u64;
-    let mut left = match part {
-        (range, Encoding::Identity) => range.partial(window.start, window.len()).len() - held,
-        _ => {
-            let left = decoder.count().await?;
-            decoder = Decoder::new(session, message, part, window.partial(held, left))?;
+    let mut left = match decoder.decoding.size() {
+        Some(size) => {
+            ByteRange::at(0, size)
+                .partial(window.start, window.len())
+                .len()
+                - held
+        }
+        None => {
+            let left = decoder.count(session).await?;
+            decoder.seek(window.partial(held, left));
             left
         }
     };
@@ -69,7 +80,7 @@ pub(super) async fn put(
     session.link.put_binary(&octets).await?;
     while left > 0 {
         octets.clear();
-        let read = decoder.read(&mut octets).await;
+        let read = decoder.read(session, &mut octets).await;
         if !matches!(read, Ok(true)) {
             tracing::warn!(uid = %message.row.uid, "a message could not be read completely");
             return Err(Closed::CutOff.into());
@@ -77,7 +88,7 @@ pub(super) async fn put(
         left = left.saturating_sub(octets.len() as u64);
         session.link.put_binary(&octets).await?;
     }
-    Ok(())
+    decoder.keep(session)
 }
 
 const ALL: ByteRange = ByteRange {
@@ -105,66 +116,74 @@ fn find(email: &Email, binary: &Binary) -> Result<Option<(ByteRange, Encoding)>,
     }
 }
 
-/// Gives a window of a decoded part.
-struct Decoder {
-    reader: Reader,
-    /// `None` at the end of the part.
-    transfer: Option<TransferDecoder>,
-    /// Decoded octets still to skip, and then to give.
-    skip: u64,
-    left: u64,
+/// Reads the spans that a [`Decoding`] asks for.
+struct Decoder<'a> {
+    message: &'a Message<'a>,
+    decoding: Decoding,
+    /// Of the current span.
+    reader: Option<Reader>,
 }
 
-impl Decoder {
-    fn new(
+impl<'a> Decoder<'a> {
+    /// Starts with the checkpoints that the session has of the part.
+    fn take(
         session: &mut Session,
-        message: &Message<'_>,
+        message: &'a Message<'a>,
         (range, encoding): (ByteRange, Encoding),
-        window: ByteRange,
     ) -> Result<Self, Failure> {
-        let (range, skip) = match encoding {
-            Encoding::Identity => (range.partial(window.start, window.len()), 0),
-            _ => (range, window.start),
-        };
+        let decodings = &mut session.selected()?.decodings;
         Ok(Self {
-            reader: Reader::new(session, message, range)?,
-            transfer: Some(TransferDecoder::new(encoding)),
-            skip,
-            left: window.len(),
+            message,
+            decoding: decodings.take(message.row.uid, range, encoding),
+            reader: None,
         })
     }
 
-    /// Appends the next octets, which may be none. Returns false after the end.
-    async fn read(&mut self, out: &mut Vec<u8>) -> Result<bool, StoreError> {
-        let Some(mut transfer) = self.transfer.take().filter(|_| self.left > 0) else {
+    /// Returns the checkpoints to the session.
+    fn keep(self, session: &mut Session) -> Result<(), Failure> {
+        let decodings = &mut session.selected()?.decodings;
+        decodings.keep(self.message.row.uid, self.decoding);
+        Ok(())
+    }
+
+    fn seek(&mut self, window: ByteRange) {
+        self.decoding.seek(window);
+        self.reader = None;
+    }
+
+    /// Appends the window's next octets, which may be none. Returns false after its end.
+    async fn read(&mut self, session: &mut Session, out: &mut Vec<u8>) -> Result<bool, Failure> {
+        let Some(span) = self.decoding.span() else {
             return Ok(false);
         };
-        let start = out.len();
-        match self.reader.next().await? {
-            Some(octets) => {
-                transfer.feed(&octets, out);
-                self.transfer = Some(transfer);
-            }
-            None => transfer.finish(out),
+        let mut reader = match self.reader.take() {
+            Some(reader) => reader,
+            None => Reader::new(session, self.message, span)?,
+        };
+        if let Some(octets) = reader.next().await? {
+            self.decoding.feed(&octets, out);
+            self.reader = Some(reader);
         }
-        let at_most =
-            |wanted: u64, there: usize| usize::try_from(wanted).map_or(there, |n| n.min(there));
-        let skipped = at_most(self.skip, out.len() - start);
-        out.drain(start..start + skipped);
-        let given = at_most(self.left, out.len() - start);
-        out.truncate(start + given);
-        self.skip -= skipped as u64;
-        self.left -= given as u64;
         Ok(true)
     }
 
-    /// The number of octets that are left.
-    async fn count(mut self) -> Result<u64, StoreError> {
+    /// The number of octets that are left in the window.
+    async fn count(&mut self, session: &mut Session) -> Result<u64, Failure> {
         let (mut count, mut octets) = (0, Vec::new());
-        while self.read(&mut octets).await? {
+        while self.read(session, &mut octets).await? {
             count += octets.len() as u64;
             octets.clear();
         }
         Ok(count)
+    }
+
+    /// The size of the decoded part.
+    async fn size(&mut self, session: &mut Session) -> Result<u64, Failure> {
+        if self.decoding.size().is_none() {
+            // A window after the end decodes from the last checkpoint to the end.
+            self.seek(ByteRange::at(u64::MAX - 1, 1));
+            self.count(session).await?;
+        }
+        Ok(self.decoding.size().unwrap_or(0))
     }
 }
