@@ -19,9 +19,9 @@ pub(crate) enum StoreError {
     /// Over a limit of size.
     #[error("too big")]
     TooBig,
-    /// There are as many as the store holds.
-    #[error("too many")]
-    Limit,
+    /// There are as many as the store holds. The text names the limit, and is for users.
+    #[error("{0}")]
+    Limit(String),
     /// Held by another session.
     #[error("in use")]
     InUse,
@@ -55,7 +55,7 @@ impl From<CallError> for StoreError {
             CallError::Fault(fault) => match fault.kind {
                 FaultKind::OverQuota => Self::OverQuota,
                 FaultKind::TooBig => Self::TooBig,
-                FaultKind::Limit => Self::Limit,
+                FaultKind::Limit => Self::Limit(fault.message),
                 FaultKind::InUse => Self::InUse,
                 kind if kind.is_temporary() => Self::Unavailable(text),
                 _ => Self::Broken(text),
@@ -101,7 +101,7 @@ mod tests {
             StoreError::from(CallError::Refused { code, text })
         };
         assert!(matches!(fault(FaultKind::OverQuota), StoreError::OverQuota));
-        assert!(matches!(fault(FaultKind::Limit), StoreError::Limit));
+        assert!(matches!(fault(FaultKind::Limit), StoreError::Limit(text) if text == "why"));
         assert!(matches!(
             fault(FaultKind::NotLeader),
             StoreError::Unavailable(_)

@@ -50,6 +50,12 @@ impl AdminError {
             Self::Call(error) if error.fault() == Some(FaultKind::OverQuota) => {
                 "postino account quota ADDRESS SIZE raises the quota"
             }
+            // The text names the limit, and the arguments are not wrong.
+            Self::Node(status)
+                if CallError::from(status.clone()).fault() == Some(FaultKind::Limit) =>
+            {
+                return None;
+            }
             // Too much to do, or something moves.
             Self::Call(error) if error.fault().is_some() && error.is_temporary() => {
                 "try again in a moment; postino cluster status shows the state of the nodes"
@@ -146,6 +152,8 @@ mod tests {
         };
         assert!(next(FaultKind::OverQuota).contains("account quota"));
         assert!(next(FaultKind::Overloaded).contains("try again"));
+        let limit = Status::from(Fault::new(FaultKind::Limit, "why"));
+        assert_eq!(AdminError::from(limit).next_step(), None);
         let wrong = AdminError::from(Status::invalid_argument("mail shards are 1 to 16"));
         assert!(
             wrong

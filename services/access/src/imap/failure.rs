@@ -53,6 +53,11 @@ impl Failure {
         Self::No(Some(code.into()), text.into())
     }
 
+    /// `NO [LIMIT]`. The text names the limit and its value.
+    pub(super) fn limit(text: String) -> Self {
+        Self::No(Some(ResponseCode::Limit.into()), text.into())
+    }
+
     pub(super) fn bad(text: &'static str) -> Self {
         Self::Bad(text.into())
     }
@@ -94,14 +99,20 @@ impl From<MailboxNameError> for Failure {
 /// The response of a failure that can be told: condition, code, text.
 pub(super) type Told = (Condition, Option<Code>, Cow<'static, str>);
 
-/// What is told of a store's error. Its own text is for operators, not for clients.
+/// What is told of a store's error. Only a limit's own text is for clients.
 pub(super) fn told_of_store(error: &StoreError) -> Told {
     let (code, text) = match error {
         StoreError::NotFound => (ResponseCode::NonExistent, "no such mailbox"),
         StoreError::AlreadyExists => (ResponseCode::AlreadyExists, "the mailbox exists"),
         StoreError::OverQuota => (ResponseCode::OverQuota, "quota exceeded"),
         StoreError::TooBig => (ResponseCode::TooBig, "too large"),
-        StoreError::Limit => (ResponseCode::Limit, "limit exceeded"),
+        StoreError::Limit(text) => {
+            return (
+                Condition::No,
+                Some(ResponseCode::Limit.into()),
+                text.clone().into(),
+            );
+        }
         StoreError::InUse => (ResponseCode::InUse, "in use by another session"),
         StoreError::Forbidden => (ResponseCode::NoPerm, "permission denied"),
         StoreError::Refused(_) => (ResponseCode::Cannot, "operation not permitted"),

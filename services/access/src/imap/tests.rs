@@ -572,7 +572,7 @@ async fn a_search_has_a_hundred_keys_at_most() {
     script += &format!("C: a SEARCH OR SEEN (ALL{keys})\n");
     script += "S: * SEARCH 1\nS: a OK searched\n";
     script += &format!("C: a SEARCH OR SEEN (ALL ALL{keys})\n");
-    script += "S: a NO [LIMIT] too many search keys\n";
+    script += "S: a NO [LIMIT] too many search keys: the limit is 100\n";
     play(&script, &stage).await;
 }
 

@@ -140,7 +140,7 @@ impl<'a> Batch<'a> {
         }
         let count = self.command.messages.len();
         if count >= MAX_MESSAGES {
-            return Err(too_many());
+            return Err(too_many(&format!("the limit is {MAX_MESSAGES}")));
         }
         if let Some(last) = self.last.take() {
             self.await_uploads(UPLOADS - 1).await?;
@@ -188,7 +188,10 @@ impl<'a> Batch<'a> {
         let config = &self.context.config;
         let size = self.command_size + config.largest_inline();
         if count > 0 && size > config.raft.proposal_size.as_usize() {
-            return Err(too_many());
+            let limit = config.raft.proposal_size;
+            return Err(too_many(&format!(
+                "their structures exceed store.raft.proposal_size = {limit}"
+            )));
         }
         self.command.messages.push(message);
         self.last = Some(intake);
@@ -231,6 +234,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-fn too_many() -> Status {
-    Fault::new(FaultKind::Limit, "too many messages in one append").into()
+fn too_many(limit: &str) -> Status {
+    let text = format!("too many messages in one append: {limit}");
+    Fault::new(FaultKind::Limit, text).into()
 }

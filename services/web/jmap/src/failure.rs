@@ -21,7 +21,9 @@ pub(crate) fn refused(error: CallError) -> SetError {
         (Some(Code::InvalidArgument), _) => {
             SetError::described("invalidProperties", error.to_string())
         }
-        (_, Some(FaultKind::OverQuota)) => SetError::described("overQuota", error.to_string()),
+        (_, Some(FaultKind::OverQuota | FaultKind::Limit)) => {
+            SetError::described("overQuota", error.to_string())
+        }
         _ => {
             let (kind, text) = describe(&error);
             SetError::described(kind, text)

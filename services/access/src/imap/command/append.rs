@@ -102,8 +102,10 @@ async fn receive(
             (AppendStep::Chunk(octets), Some(message)) => message.take(octets, transfer).await?,
             (AppendStep::Url(url), Some(message)) => {
                 urls += 1;
-                if urls > session.server.config.max_arguments {
-                    return Err(Failure::no(ResponseCode::Limit, "too many URLs"));
+                let limit = session.server.config.max_arguments;
+                if urls > limit {
+                    let text = format!("too many URLs: access.imap.max_arguments = {limit}");
+                    return Err(Failure::limit(text));
                 }
                 if let Err(failure) = catenate::copy(session, &url, message, transfer).await {
                     // RFC 9051 section 6.3.12: a missing mailbox must be reported as TRYCREATE.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use postino_imap::Pattern;
 use postino_imap::command::{ListKind, ListSelection};
 use postino_imap::request::{List, Subscriptions};
-use postino_imap::response::{self, ListAttribute, ListData, ListLine, ResponseCode};
+use postino_imap::response::{self, ListAttribute, ListData, ListLine};
 use postino_proto::store::v1::{ListMailboxesResponse, MailboxState};
 use postino_types::SEPARATOR;
 
@@ -34,10 +34,12 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
     }
     let longest = list.patterns.iter().map(|pattern| pattern.len()).max();
     if list.reference.len() + longest.unwrap_or(0) > MAX_PATTERN {
-        return Err(Failure::no(ResponseCode::Limit, "the pattern is too long"));
+        let text = format!("the pattern is too long: the limit is {MAX_PATTERN} octets");
+        return Err(Failure::limit(text));
     }
     if list.patterns.len() > MAX_PATTERNS {
-        return Err(Failure::no(ResponseCode::Limit, "too many patterns"));
+        let text = format!("too many patterns: the limit is {MAX_PATTERNS}");
+        return Err(Failure::limit(text));
     }
     let subscriptions = list.kind == ListKind::Lsub || list.subscriptions != Subscriptions::Ignored;
     let user = session.store()?;

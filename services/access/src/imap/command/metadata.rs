@@ -120,7 +120,7 @@ pub(in crate::imap) async fn set(session: &mut Session, command: SetMetadata) ->
     let name = mailbox.as_ref().map(|place| &place.name);
     match store.set_metadata(name, entries).await {
         Ok(()) => Ok(Done::new("done")),
-        Err(StoreError::Limit) => Err(Failure::no(Code::MetadataTooMany, "too many entries")),
+        Err(StoreError::Limit(text)) => Err(Failure::No(Some(Code::MetadataTooMany), text.into())),
         Err(error) => Err(error.into()),
     }
 }

@@ -112,7 +112,9 @@ fn prepare(session: &mut Session, search: &Search) -> Result<Matcher, Failure> {
     let matcher = Matcher::with_context(program, context);
     match matcher.keys() <= MAX_KEYS {
         true => Ok(matcher),
-        false => Err(Failure::no(ResponseCode::Limit, "too many search keys")),
+        false => Err(Failure::limit(format!(
+            "too many search keys: the limit is {MAX_KEYS}"
+        ))),
     }
 }
 

@@ -44,7 +44,7 @@ pub(super) fn append_from(
     }
     let room = KeywordSet::room(commit.shard.level());
     let keywords = opened.mailbox.keyword_set(&command.keywords, room);
-    let keywords = keywords.ok_or_else(too_many_keywords)?;
+    let keywords = keywords.ok_or_else(|| too_many_keywords(room))?;
     let body = commit.take_source(command.body)?;
     let email = commit.put_email(command.email, command.email_size, body);
     let row = MessageRow {
@@ -90,11 +90,9 @@ pub(super) fn answer(commit: &Commit<'_>, mark: &AppendMarkRow) -> Answer {
     })
 }
 
-pub(super) fn too_many_keywords() -> super::Rejection {
-    refuse(
-        RefusalKind::Limit,
-        "the mailbox has reached its keyword limit",
-    )
+pub(super) fn too_many_keywords(limit: usize) -> super::Rejection {
+    let why = format!("too many keywords: the limit is {limit} per mailbox");
+    refuse(RefusalKind::Limit, why)
 }
 
 /// The bits that stand for system flags.

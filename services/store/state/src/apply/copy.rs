@@ -109,7 +109,7 @@ pub(super) fn put_in(
         let mut names = source.mailbox.keyword_names(old.keywords);
         names.retain(|_| changeable.keywords);
         let keywords = target.mailbox.keyword_set(&names, room);
-        let keywords = keywords.ok_or_else(too_many_keywords)?;
+        let keywords = keywords.ok_or_else(|| too_many_keywords(room))?;
         let row = MessageRow {
             system_flags: old.system_flags & changeable.system,
             keywords,

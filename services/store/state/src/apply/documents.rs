@@ -126,7 +126,9 @@ fn enforce_limit(commit: &mut Commit<'_>, account: u64, kind: DocumentKind) -> O
             continue;
         }
         if !is_expired && overflow == Overflow::Refuse {
-            let why = "the account has reached its limit for this kind of object";
+            let why = format!(
+                "too many objects of this kind: the limit is {most} per account, and {MAX_OCTETS} octets together"
+            );
             return Err(refuse(RefusalKind::Limit, why));
         }
         let deletion = DocumentWrite {

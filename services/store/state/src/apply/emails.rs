@@ -250,7 +250,8 @@ impl Batch {
         changeable.system |= DELETED;
         let names = if changeable.keywords { names } else { &[] };
         let keywords = keyword_set(commit, &mut opened.mailbox, names);
-        let keywords = keywords.ok_or_else(too_many_keywords)?;
+        let keywords =
+            keywords.ok_or_else(|| too_many_keywords(KeywordSet::room(commit.shard.level())))?;
         let mut is_changed = reused.is_empty();
         if reused.is_empty() {
             let row = MessageRow {

@@ -125,7 +125,7 @@ impl Change {
             FlagOperation::Remove => mailbox.known_keywords(&command.keywords),
             FlagOperation::Add | FlagOperation::Replace => {
                 let set = mailbox.keyword_set(&command.keywords, room);
-                set.ok_or_else(too_many_keywords)?
+                set.ok_or_else(|| too_many_keywords(room))?
             }
         };
         Ok(Self {

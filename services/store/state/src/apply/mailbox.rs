@@ -97,7 +97,7 @@ pub(super) fn add(
     if account.mailboxes >= limit {
         return Err(refuse(
             RefusalKind::Limit,
-            "the account has too many mailboxes",
+            format!("the account has too many mailboxes: store.mailbox_limit = {limit}"),
         ));
     }
     account.mailboxes += 1;

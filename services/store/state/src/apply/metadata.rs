@@ -71,7 +71,9 @@ fn check_limits(commit: &Commit<'_>, account: u64) -> Outcome<()> {
             Ok(Flow::Continue(()))
         })?;
     if entries > MAX_ENTRIES || octets > MAX_OCTETS {
-        let why = "the account has reached its metadata limit";
+        let why = format!(
+            "too many entries: the limit is {MAX_ENTRIES} per account, and {MAX_OCTETS} octets together"
+        );
         return Err(refuse(RefusalKind::Limit, why));
     }
     Ok(())

@@ -120,13 +120,14 @@ pub(super) fn result(outcome: EmailOutcome) -> Result<(), SetError> {
         EmailOutcome::Forbidden => crate::sharing::no_right(),
         EmailOutcome::NoMailbox => no_mailbox(),
         EmailOutcome::UnknownMailbox => unknown_mailbox(),
-        EmailOutcome::TooManyKeywords => {
-            SetError::described("tooManyKeywords", "a mailbox has reached its keyword limit")
-        }
+        EmailOutcome::TooManyKeywords => SetError::described(
+            "tooManyKeywords",
+            "too many keywords: the limit is 256 per mailbox",
+        ),
         EmailOutcome::OverQuota => SetError::described("overQuota", "the account is over quota"),
         EmailOutcome::TooManyMessages => SetError::described(
             "tooManyMailboxes",
-            "the call changes too many copies of emails",
+            "the call changes too many copies of emails: the limit is 20,000",
         ),
         EmailOutcome::Unspecified => SetError::new("serverFail"),
     })

@@ -127,7 +127,8 @@ pub(crate) fn add(flags: &mut EmailFlags, name: &str) -> Result<(), SetError> {
     match Keyword::parse(name) {
         Some(Keyword::System(bit)) => flags.system_flags |= bit,
         Some(Keyword::Other(_)) if flags.keywords.len() >= MAX_KEYWORDS => {
-            return Err(SetError::new("tooManyKeywords"));
+            let text = format!("too many keywords: the limit is {MAX_KEYWORDS} per mailbox");
+            return Err(SetError::described("tooManyKeywords", text));
         }
         Some(Keyword::Other(name)) => {
             let known = SPELLINGS.iter().find(|is| is.eq_ignore_ascii_case(&name));
