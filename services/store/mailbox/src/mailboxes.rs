@@ -125,7 +125,7 @@ fn list(rows: &impl Rows, space: Space, id: u64) -> Result<ListMailboxesResponse
     }
     Ok(ListMailboxesResponse {
         mailboxes,
-        subscribed: Vec::new(),
+        ..ListMailboxesResponse::default()
     })
 }
 
@@ -165,8 +165,10 @@ impl MailboxService {
         request: ListMailboxesRequest,
     ) -> Result<ListMailboxesResponse, Status> {
         let (group, id) = accounts::readable(&self.shards, request.account)?;
+        let limit = self.config.mailbox_limit;
         let read = self.shards.read_small(&group, move |snapshot, space| {
             let mut response = list(snapshot, space, id)?;
+            response.mailbox_limit = limit;
             if request.subscriptions {
                 response.subscribed = subscribed(snapshot, space, id)?;
             }

@@ -5,8 +5,8 @@ use postino_proto::admin::v1::mailboxes_client::MailboxesClient;
 use postino_proto::convert;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
-    Account, AccountState, BodyChunk, ListMailboxesRequest, ListMessagesRequest, LookupRequest,
-    MailboxState, MessagePage, ReadMessageRequest, UidRange,
+    Account, AccountState, BodyChunk, ListMailboxesRequest, ListMailboxesResponse,
+    ListMessagesRequest, LookupRequest, MailboxState, MessagePage, ReadMessageRequest, UidRange,
 };
 use postino_types::{AccountId, EmailAddress, FlagSet, ShardId};
 use tonic::{Code, Response, Status, Streaming};
@@ -106,6 +106,11 @@ impl MailAccount {
 
     /// Its mailboxes.
     pub async fn mailboxes(&self) -> Result<Vec<MailboxState>, AdminError> {
+        Ok(self.listing().await?.mailboxes)
+    }
+
+    /// Its mailboxes, with the store's limits.
+    pub(super) async fn listing(&self) -> Result<ListMailboxesResponse, AdminError> {
         let request = ListMailboxesRequest {
             account: Some(self.account),
             subscriptions: false,
@@ -113,7 +118,7 @@ impl MailAccount {
         let listed = patiently(ANSWER, request, async |request| {
             self.mail().list_mailboxes(request).await
         });
-        Ok(listed.await?.mailboxes)
+        listed.await
     }
 
     /// The rows of a mailbox's messages.

@@ -6,9 +6,10 @@ mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use clap::Args;
 use postino_archive::read::{Event, Message, Plan, Skipped};
@@ -17,6 +18,7 @@ use postino_archive::uidlist::{DEFAULT_UIDL_FORMAT, UidlFormat};
 use postino_types::{MailboxName, SpecialUse};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 use super::export::at;
 use super::sink::{self, Folder, Sink, SourceUids};
@@ -25,7 +27,7 @@ use crate::collections::loader::{Batch, Loader};
 use crate::progress::{Progress, Unit};
 use crate::sieve::{AccountScripts, copy, files};
 use crate::spam::{self, imported::SpamTraining};
-use crate::target::Target;
+use crate::target::{DEFAULT_DATA, Target};
 use outlook::Outlook;
 use summary::Summary;
 
@@ -33,6 +35,8 @@ use summary::Summary;
 const READ_AHEAD: usize = 32;
 /// Octets that may wait in the batches of several open mailboxes together.
 const MAX_PENDING: u64 = 32 << 20;
+/// How long a dry run waits for the server.
+const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_SUBSCRIPTIONS: &str =
     "subscriptions are not imported: the cluster is below feature level 8";
 
@@ -46,7 +50,7 @@ pub struct ImportArgs {
     /// The mailbox for a single file, or for the messages of the top directory.
     #[arg(long, value_name = "NAME", default_value = "INBOX")]
     pub mailbox: String,
-    /// Read everything and report what would be imported, without contacting the server.
+    /// Read everything and report what would be imported. It changes nothing, and needs no server.
     #[arg(long)]
     pub dry_run: bool,
     /// The old Dovecot's pop3_uidl_format, so that POP3 clients download nothing again.
@@ -134,8 +138,15 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let mut mailboxes = outlook.mailboxes();
     mailboxes.extend(plan.mailboxes().map(|name| (name.clone(), None)));
     let roles = roles::choose(mailboxes.iter().map(|(name, role)| (name, *role)));
+    let names: Vec<&MailboxName> = mailboxes.iter().map(|(name, _)| name).collect();
+    let uses: Vec<SpecialUse> = roles.iter().map(|(_, role)| *role).collect();
+    let reached = match dry_run {
+        true => connect_if_running(&target, &address).await,
+        false => None,
+    };
+    sink::check_mailbox_limit(sink.as_ref().or(reached.as_ref()), &names, &uses).await?;
     let mut import = Import {
-        mailboxes: mailboxes.iter().map(|(name, _)| name).collect(),
+        mailboxes: names,
         roles: roles.into_iter().collect(),
         sink: sink.as_ref(),
         path: path.display().to_string(),
@@ -171,6 +182,15 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
             .then(|| SpamTraining::offer(addresses)),
     };
     import.summary.print(&address, imported, target.json)
+}
+
+/// The account for a dry run, which also works before the server or the account exists.
+async fn connect_if_running(target: &Target, address: &str) -> Option<Sink> {
+    if !target.is_named() && !Path::new(DEFAULT_DATA).exists() {
+        return None;
+    }
+    let connected = timeout(DRY_RUN_TIMEOUT, Sink::connect(target, address)).await;
+    connected.ok()?.ok()
 }
 
 /// What the reading thread sends.

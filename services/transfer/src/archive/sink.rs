@@ -9,6 +9,7 @@
 
 mod batch;
 mod late;
+mod mailbox_limit;
 mod rejection;
 mod roles;
 mod room;
@@ -38,6 +39,7 @@ use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new};
 use batch::Batches;
 use late::Late;
+pub(crate) use mailbox_limit::check_mailbox_limit;
 use rejection::Rejection;
 use room::Room;
 pub(crate) use versions::INCOMPLETE;

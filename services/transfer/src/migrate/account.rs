@@ -74,6 +74,7 @@ async fn copy_folders(
         all_copied: false,
         subscribed,
     };
+    run.check_limit(&folders).await?;
     let notes = run.assign_roles(&folders).await;
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);

@@ -17,7 +17,9 @@ use super::state::{Copied, FolderState, StateFiles};
 use super::transfer::Transfer;
 use super::{Mode, Vanished};
 use crate::AdminError;
-use crate::archive::sink::{Folder, RENUMBERED, Sink, SourceUids, UNFINISHED, Uids};
+use crate::archive::sink::{
+    Folder, RENUMBERED, Sink, SourceUids, UNFINISHED, Uids, check_mailbox_limit,
+};
 
 /// What the folders of one account share.
 pub(super) struct FolderRun<'a> {
@@ -116,6 +118,26 @@ impl FolderRun<'_> {
         }
         state.messages.append(&mut vanished);
         outcome.and(self.save(&mut state).await)
+    }
+
+    /// Fails if the folders do not fit into the account.
+    pub(super) async fn check_limit(&self, folders: &[SourceFolder]) -> Result<(), AdminError> {
+        let mut copied = Vec::new();
+        for folder in folders {
+            let Some(name) = folder.mailbox() else {
+                continue;
+            };
+            // A folder that an earlier run copied has a mailbox, which the user may have renamed.
+            if !matches!(self.files.load(&folder.wire), Ok(Some(_))) {
+                copied.push((name, folder.special_use));
+            }
+        }
+        let names: Vec<&MailboxName> = copied.iter().map(|(name, _)| *name).collect();
+        let uses: Vec<_> = roles::choose(copied)
+            .iter()
+            .map(|(_, role)| *role)
+            .collect();
+        check_mailbox_limit(Some(self.sink), &names, &uses).await
     }
 
     /// Gives mailboxes their special uses. Returns notes by the name of the source folder.

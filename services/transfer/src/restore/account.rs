@@ -20,7 +20,7 @@ use super::repair::{Repair, Repairs};
 use super::summary::Summary;
 use super::{RestoreCommand, groups, kept, recreate, renamed};
 use crate::AdminError;
-use crate::archive::sink::{Folder, Message, Sink};
+use crate::archive::sink::{Folder, Message, Sink, check_mailbox_limit};
 use crate::collections::kind::Kind;
 use crate::collections::owner::Owner;
 use crate::progress::{Progress, Unit};
@@ -265,9 +265,26 @@ impl Run<'_> {
         self.summary.print(outcome, self.command.target.json)
     }
 
+    /// Fails if the saved mailboxes do not fit into the account.
+    async fn check_limit(&self, sink: Option<&Sink>) -> Result<(), AdminError> {
+        let names: Vec<&MailboxName> = self.names.iter().collect();
+        // Only an account that this command has created loses its unused default mailboxes.
+        let roles: Vec<_> = match self.summary.created {
+            true => self
+                .saved
+                .mailboxes
+                .iter()
+                .filter_map(|it| it.special_use)
+                .collect(),
+            false => Vec::new(),
+        };
+        check_mailbox_limit(sink, &names, &roles).await
+    }
+
     /// A dry run compares messages by size and date.
     async fn count(&mut self, sink: Option<&Sink>) -> Result<(), AdminError> {
         self.summary.created = sink.is_none();
+        self.check_limit(sink).await?;
         let live = match sink {
             Some(sink) => sink.mailboxes().await?,
             None => Vec::new(),
@@ -300,6 +317,7 @@ impl Run<'_> {
     }
 
     async fn store(&mut self, source: &Source, sink: &Sink) -> Result<(), AdminError> {
+        self.check_limit(Some(sink)).await?;
         let mut destinations = self.open(source, sink).await?;
         let mut outcome = self.append(source, &mut destinations).await;
         // Also after an error, so that the summary counts what was stored.

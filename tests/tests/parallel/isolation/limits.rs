@@ -1,5 +1,7 @@
 //! The limits on mailboxes and keywords, and large parts that are fetched in pieces.
 
+use std::fs;
+
 use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -36,5 +38,38 @@ async fn pieces_of_a_binary_part_equal_the_whole() -> Result<()> {
             assert!(response.literals().concat() == piece, "{fetch}");
         }
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn too_many_folders_are_refused_before_anything_is_imported() -> Result<()> {
+    let postino = Postino::builder()
+        .set("store.mailbox_limit", 10)
+        .start()
+        .await?;
+    let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
+    let existing = imap.ok("LIST \"\" *").await?.untagged.len();
+    let directory = tempfile::tempdir()?;
+    let mbox = "From a@example.org Thu Jan  2 03:04:05 2020\nSubject: a\n\ntext\n\n";
+    for number in existing..11 {
+        fs::write(directory.path().join(format!("f{number}")), mbox)?;
+    }
+    let path = directory.path().display().to_string();
+    let import = ["import", ALICE, path.as_str(), "--dry-run"];
+    let new = 11 - existing;
+    let text =
+        format!("11 mailboxes ({new} new, {existing} existing) exceed store.mailbox_limit = 10");
+    for arguments in [&import[..], &import[..3]] {
+        let output = postino.command(arguments).await?;
+        assert_ne!(output.code, 0);
+        assert!(output.stderr.contains(&text), "{}", output.stderr);
+    }
+    assert_eq!(imap.ok("LIST \"\" *").await?.untagged.len(), existing);
+    fs::remove_file(directory.path().join("f10"))?;
+    postino.done(&import[..3]).await?;
+    assert_eq!(imap.count("f9").await?, 1);
+    let refused = imap.command("CREATE more").await?.tagged;
+    assert!(refused.starts_with("NO [LIMIT]"), "{refused}");
+    assert!(refused.contains("store.mailbox_limit = 10"), "{refused}");
     Ok(())
 }

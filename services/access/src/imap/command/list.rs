@@ -239,6 +239,7 @@ mod tests {
                 mailbox("a/x", SpecialUse::Unspecified),
             ],
             subscribed: vec!["INBOX".into(), "a/x".into(), "gone".into()],
+            ..ListMailboxesResponse::default()
         }
     }
 

@@ -103,7 +103,7 @@ impl Place {
             .filter_map(|it| it.state.take());
         let known = ListMailboxesResponse {
             mailboxes: states.collect(),
-            subscribed: Vec::new(),
+            ..ListMailboxesResponse::default()
         };
         // RFC 4314 section 4: the nearest existing parent decides.
         let named = |name: &str| known.mailboxes.iter().find(|it| it.name == name);
