@@ -19,6 +19,8 @@ mod email;
 pub mod fault;
 mod flow;
 pub mod groups;
+#[doc(hidden)]
+pub mod keywords;
 mod legacy;
 pub mod login;
 mod options;

@@ -428,7 +428,20 @@ async fn many_changes() {
 
 #[tokio::test]
 async fn many_keywords() {
-    let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
+    let store = TestStore::start().await;
+    let mut ticks = tokio::time::interval(Duration::from_millis(20));
+    let raised = timeout(DEADLINE, async {
+        while !store
+            .account
+            .list_mailboxes(false)
+            .await
+            .is_ok_and(|it| it.extra_keywords)
+        {
+            ticks.tick().await;
+        }
+    });
+    raised.await.expect("the level rises");
+    let stage = Stage::start_on(store, config(), PlaintextPolicy::Loopback, None).await;
     let script = include_str!("tests/many_keywords.txt").replace("<keywords>", &all_keywords(4));
     play(&script, &stage).await;
 }

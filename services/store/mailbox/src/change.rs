@@ -111,6 +111,7 @@ impl MailboxService {
             target_uid_validity: answer.target_uid_validity,
             copied: answer.pairs,
             highest_mod_seq: Some(answer.highest_mod_seq),
+            keywords_dropped: answer.keywords_dropped,
         })
     }
 
@@ -131,6 +132,7 @@ impl MailboxService {
         Ok(MoveMessagesResponse {
             target_uid_validity: answer.target_uid_validity,
             moved: answer.pairs,
+            keywords_dropped: answer.keywords_dropped,
             previous_mod_seq: answer.previous_mod_seq,
             highest_mod_seq: answer.highest_mod_seq,
         })
@@ -360,6 +362,7 @@ async fn transfer(
         whole.target_mailbox = answer.target_mailbox;
         whole.highest_mod_seq = answer.highest_mod_seq;
         whole.previous_mod_seq = chain.add(answer.previous_mod_seq, answer.highest_mod_seq);
+        whole.keywords_dropped |= answer.keywords_dropped;
         whole.pairs.extend(answer.pairs);
         if answer.next_uid == 0 {
             return Ok(whole);

@@ -1,5 +1,6 @@
 //! Mailboxes: what they are called and how they stand.
 
+use postino_proto::keywords::WELL_KNOWN;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::open_mailbox_request::Which;
@@ -13,7 +14,6 @@ use postino_store_request::accounts::{
 };
 use postino_store_request::{convert, required};
 use postino_store_state::levels;
-use postino_store_state::model::keywords::KeywordSet;
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::{Flow, Rows, last_u32};
@@ -106,13 +106,24 @@ pub(crate) fn open_state(
         true => first_unseen(rows, space, account, id, &row)?,
         false => 0,
     };
-    let level = levels::of_space(rows, space).map_err(broken)?;
-    let room = KeywordSet::room(level.unwrap_or(0));
-    let state = MailboxState {
+    let level = levels::of_space(rows, space).map_err(broken)?.unwrap_or(0);
+    let mut state = MailboxState {
         first_unseen,
-        keywords_full: !row.has_room_for_keyword(room),
+        keywords_full: row.free_keywords(level) == 0,
         ..state(rows, space, account, id, row.clone())?
     };
+    // Without `\*` in PERMANENTFLAGS, clients set only the keywords that it lists.
+    if state.keywords_full && level >= levels::EXTRA_KEYWORDS {
+        for name in WELL_KNOWN {
+            if !state
+                .keywords
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(name))
+            {
+                state.keywords.push(name.to_owned());
+            }
+        }
+    }
     Ok((state, row))
 }
 
@@ -123,8 +134,10 @@ fn list(rows: &impl Rows, space: Space, id: u64) -> Result<ListMailboxesResponse
     for (mailbox, row) in found {
         mailboxes.push(state(rows, space, id, mailbox, row)?);
     }
+    let level = levels::of_space(rows, space).map_err(broken)?.unwrap_or(0);
     Ok(ListMailboxesResponse {
         mailboxes,
+        extra_keywords: level >= levels::EXTRA_KEYWORDS,
         ..ListMailboxesResponse::default()
     })
 }

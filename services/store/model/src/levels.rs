@@ -24,8 +24,9 @@ use postino_proto::store::v1::{
 use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
 
+use crate::model::mailbox::MailboxRow;
 use crate::model::spool::{self, ShardRow};
-use crate::model::{RowType, Rows, documents};
+use crate::model::{RowType, Rows, decode, documents, message};
 
 /// The lowest level of a shard that this build can go on from.
 const LOWEST: u32 = 1;
@@ -166,6 +167,9 @@ pub const SPLICES: u32 = 10;
 /// The level at which rows have fields for the cause of a cancellation, and for past holders of mail.
 #[doc(hidden)]
 pub const TYPED_MARKERS: u32 = 11;
+/// The level at which well-known keywords always fit into a mailbox, and Trash takes every message.
+#[doc(hidden)]
+pub const EXTRA_KEYWORDS: u32 = 11;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -314,6 +318,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ReopenAccount(reopen) if reopen.unless_for_good => EARLY_REOPENING,
         Kind::BackfillCatalog(_) | Kind::UpdateEmails(_) | Kind::EditMailbox(_) => CATALOG,
         Kind::WriteDocuments(command) if command.writes.iter().any(is_reminder_plan) => REMINDERS,
+        Kind::ImportRows(import) if has_extra_keywords(import) => EXTRA_KEYWORDS,
         Kind::ImportRows(import) if has_reminder_plan(import) => REMINDERS,
         Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
@@ -476,6 +481,19 @@ fn has_newer_samples(command: &postino_proto::store::v1::AddSamplesRequest) -> b
 fn quarantines(settle: &postino_proto::store::v1::SettleCommand) -> bool {
     let mut children = settle.letters.iter().flat_map(|it| &it.notifications);
     children.any(|child| !child.quarantined.is_empty())
+}
+
+/// Older builds cannot read the keywords beyond a mailbox's first 256.
+fn has_extra_keywords(import: &ImportRowsCommand) -> bool {
+    let is_long = |row: MailboxRow| row.keywords.len() > postino_proto::keywords::LIMIT;
+    let mut values = import.rows.iter().map(|row| &row.value);
+    match kind_of(import) {
+        Some(RowType::Mailbox) => {
+            values.any(|it| decode::<MailboxRow>(it.clone()).is_ok_and(is_long))
+        }
+        Some(RowType::Message) => values.any(|it| message::has_extra_keywords(it)),
+        _ => false,
+    }
 }
 
 fn has_kept_rows(import: &ImportRowsCommand) -> bool {

@@ -2,11 +2,13 @@
 
 use std::fs;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use postino_tests::imap::Imap;
+use postino_tests::jmap::{Jmap, text};
 use postino_tests::{ALICE, PASSWORD, Postino, seed};
+use serde_json::json;
 
 #[tokio::test]
 async fn pieces_of_a_binary_part_equal_the_whole() -> Result<()> {
@@ -57,12 +59,12 @@ async fn too_many_folders_are_refused_before_anything_is_imported() -> Result<()
     let path = directory.path().display().to_string();
     let import = ["import", ALICE, path.as_str(), "--dry-run"];
     let new = 11 - existing;
-    let text =
+    let expected =
         format!("11 mailboxes ({new} new, {existing} existing) exceed store.mailbox_limit = 10");
     for arguments in [&import[..], &import[..3]] {
         let output = postino.command(arguments).await?;
         assert_ne!(output.code, 0);
-        assert!(output.stderr.contains(&text), "{}", output.stderr);
+        assert!(output.stderr.contains(&expected), "{}", output.stderr);
     }
     assert_eq!(imap.ok("LIST \"\" *").await?.untagged.len(), existing);
     fs::remove_file(directory.path().join("f10"))?;
@@ -71,5 +73,59 @@ async fn too_many_folders_are_refused_before_anything_is_imported() -> Result<()
     let refused = imap.command("CREATE more").await?.tagged;
     assert!(refused.starts_with("NO [LIMIT]"), "{refused}");
     assert!(refused.contains("store.mailbox_limit = 10"), "{refused}");
+    Ok(())
+}
+
+/// Selects a new mailbox with one message, which has `count` keywords of its own.
+async fn select_tagged(imap: &mut Imap, name: &str, count: usize) -> Result<()> {
+    imap.ok(&format!("CREATE {name}")).await?;
+    let message = format!("Subject: {name}\r\n\r\ntext\r\n");
+    imap.append(name, message.as_bytes()).await?;
+    imap.ok(&format!("SELECT {name}")).await?;
+    let keywords: Vec<String> = (0..count).map(|it| format!("{name}{it}")).collect();
+    imap.ok(&format!("STORE 1 +FLAGS ({})", keywords.join(" ")))
+        .await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_move_to_trash_works_whatever_keywords_the_messages_have() -> Result<()> {
+    let postino = Postino::start().await?;
+    postino.until_risen().await?;
+    let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
+    for (name, count, is_dropped) in [("a", 200, false), ("b", 200, false), ("c", 256, true)] {
+        select_tagged(&mut imap, name, count).await?;
+        imap.ok("STORE 1 +FLAGS ($Forwarded)").await?;
+        let moved = imap.ok("MOVE 1:* Trash").await?;
+        let warning = moved.find("NO [LIMIT] some keywords were dropped: the limit is 480");
+        assert_eq!(warning.is_some(), is_dropped, "{name}");
+    }
+    select_tagged(&mut imap, "d", 256).await?;
+    let refused = imap.command("STORE 1 +FLAGS (more)").await?.tagged;
+    assert!(refused.contains("the limit is 256"), "{refused}");
+
+    let jmap = Jmap::login(&postino, ALICE).await?;
+    let query = json!({"filter": {"role": "trash"}});
+    let trash = text(&jmap.call("Mailbox/query", query).await?["ids"][0])?;
+    let query = json!({"filter": {"hasKeyword": "d0"}});
+    let email = text(&jmap.call("Email/query", query).await?["ids"][0])?;
+    let mark = json!({"update": {email.as_str(): {"keywords/$junk": true}}});
+    let marked = jmap.call("Email/set", mark).await?;
+    assert_eq!(marked["updated"], json!({email.as_str(): null}), "{marked}");
+    let delete = json!({"update": {email.as_str(): {"mailboxIds": {trash.as_str(): true}}}});
+    let deleted = jmap.call("Email/set", delete).await?;
+    let changes = deleted["updated"].get(&email).context("not updated")?;
+    assert_eq!(changes, &json!({"keywords": {"$junk": true}}));
+
+    imap.ok("SELECT Trash").await?;
+    for (key, found) in [
+        ("b199", "2"),
+        ("c0", "3"),
+        ("$Forwarded", "1 2 3"),
+        ("$Junk", "4"),
+    ] {
+        let response = imap.ok(&format!("SEARCH KEYWORD {key}")).await?;
+        assert!(response.find(&format!("SEARCH {found}")).is_some(), "{key}");
+    }
     Ok(())
 }

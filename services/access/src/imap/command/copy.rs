@@ -4,8 +4,9 @@ pub(super) mod across;
 
 use postino_imap::command::{Mailbox, Numbering};
 use postino_imap::request::MessageSet;
-use postino_imap::response::ResponseCode;
+use postino_imap::response::{self, Condition, ResponseCode};
 use postino_imap::{Expunges, Selection, View};
+use postino_proto::keywords::TRASH_LIMIT;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::UidPair;
 use postino_types::UidValidity;
@@ -51,6 +52,9 @@ pub(in crate::imap) async fn run(
         let validity = copied.target_uid_validity;
         trainer.transferred(&store, mailbox, &target.name, validity, &copied.copied);
     }
+    if copied.keywords_dropped {
+        warn_of_dropped_keywords(session);
+    }
     read_back(session, &target).await?;
     Ok(
         match code(&target, copied.target_uid_validity, &copied.copied) {
@@ -58,6 +62,17 @@ pub(in crate::imap) async fn run(
             None => Done::new("copied"),
         },
     )
+}
+
+/// An untagged NO is a warning (RFC 3501 section 7.1.2).
+pub(super) fn warn_of_dropped_keywords(session: &mut Session) {
+    let text = format!("some keywords were dropped: the limit is {TRASH_LIMIT} in Trash");
+    response::put_untagged(
+        session.link.out(),
+        Condition::No,
+        Some(&ResponseCode::Limit),
+        &text,
+    );
 }
 
 /// Whether a chosen message is expunged, and the client has not been told.

@@ -7,7 +7,9 @@ use postino_imap::{Expunges, Selection};
 use postino_proto::store::v1::MoveMessagesResponse;
 use postino_types::Uid;
 
-use super::copy::{across, code, expunge_issued, find_target, read_back, try_create};
+use super::copy::{
+    across, code, expunge_issued, find_target, read_back, try_create, warn_of_dropped_keywords,
+};
 use crate::cache::Delta;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::Session;
@@ -30,6 +32,9 @@ pub(in crate::imap) async fn run(
         true => within_account(session, &chosen, &target).await?,
         false => Box::pin(between_accounts(session, &chosen, &target)).await?,
     };
+    if moved.keywords_dropped {
+        warn_of_dropped_keywords(session);
+    }
     // COPYUID comes before the expunges (section 4.3).
     if let Some(code) = code(&target, moved.target_uid_validity, &moved.moved) {
         response::put_untagged(session.link.out(), Condition::Ok, Some(&code), "moved");
@@ -87,6 +92,7 @@ async fn between_accounts(
     Ok(MoveMessagesResponse {
         target_uid_validity: copied.target_uid_validity,
         moved: copied.copied,
+        keywords_dropped: copied.keywords_dropped,
         highest_mod_seq: removed.highest_mod_seq,
         previous_mod_seq: removed.previous_mod_seq,
     })

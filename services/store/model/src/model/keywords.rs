@@ -2,11 +2,18 @@
 
 use std::ops::BitOr;
 
+use postino_proto::keywords::{TRASH_LIMIT, WELL_KNOWN};
+
 use crate::levels::WIDE_KEYWORDS;
 
 /// Words of a set.
-pub(crate) const WORDS: usize = 4;
+pub(crate) const WORDS: usize = 8;
+/// Words that are used below feature level 11.
+pub(crate) const WIDE_WORDS: usize = 4;
 const WORD: usize = u64::BITS as usize;
+/// Entries in a mailbox's list of keywords, from feature level 11.
+pub(crate) const ENTRIES: usize = WORDS * WORD;
+const _: () = assert!(TRASH_LIMIT + WELL_KNOWN.len() <= ENTRIES);
 
 /// Keywords of a mailbox, by their places in its list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -17,7 +24,7 @@ impl KeywordSet {
     /// until every replica reads more.
     pub fn room(level: u32) -> usize {
         match level >= WIDE_KEYWORDS {
-            true => WORDS * WORD,
+            true => WIDE_WORDS * WORD,
             false => WORD,
         }
     }
@@ -27,10 +34,11 @@ impl KeywordSet {
         Self(words)
     }
 
-    /// The first word if there is nothing in the others, else all.
+    /// The first word, the first four or all: the fewest that hold the set.
     pub(crate) fn words(&self) -> &[u64] {
         match self.0 {
-            [_, 0, 0, 0] => &self.0[..1],
+            [_, 0, 0, 0, 0, 0, 0, 0] => &self.0[..1],
+            [.., 0, 0, 0, 0] => &self.0[..WIDE_WORDS],
             _ => &self.0,
         }
     }

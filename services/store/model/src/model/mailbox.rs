@@ -14,11 +14,13 @@
 //! open one, from `run_first` to the last UID; appending touches no run.
 
 use bytes::Bytes;
+use postino_proto::keywords::{self, is_well_known};
 use postino_proto::store::v1::UidRange;
 use postino_store_db::{DbError, Family, Key, Space};
 
-use super::keywords::KeywordSet;
+use super::keywords::{ENTRIES, KeywordSet};
 use super::{Flow, Range, Rows, decode, fixed, last_u32, last_u64};
+use crate::levels::EXTRA_KEYWORDS;
 
 pub const MAILBOX: u8 = 3;
 #[doc(hidden)]
@@ -163,19 +165,72 @@ impl MailboxRow {
         names.iter().filter_map(|name| self.place(name)).collect()
     }
 
-    /// These keywords, making places for new ones among as many as there is room for; `None` if
-    /// none is left.
+    /// How many keywords can be in use in a shard of this feature level.
     #[doc(hidden)]
-    pub fn keyword_set(&mut self, names: &[String], room: usize) -> Option<KeywordSet> {
-        let mut set = KeywordSet::default();
-        for name in names {
-            let place = match self.place(name) {
-                Some(place) => place,
-                None => self.new_place(name, set, room)?,
-            };
-            set.insert(place);
+    pub fn keyword_limit(&self, level: u32) -> usize {
+        match level >= EXTRA_KEYWORDS {
+            true => keywords::limit(self.special_use),
+            false => KeywordSet::room(level),
         }
-        Some(set)
+    }
+
+    /// How many more keywords can be used in a shard of this feature level.
+    #[doc(hidden)]
+    pub fn free_keywords(&self, level: u32) -> usize {
+        let is_exempt = |name: &str| level >= EXTRA_KEYWORDS && is_well_known(name);
+        let used = self
+            .keywords
+            .iter()
+            .filter(|it| it.count > 0 && !is_exempt(&it.name));
+        self.keyword_limit(level).saturating_sub(used.count())
+    }
+
+    /// These keywords, with new entries where needed; `None` if they exceed the limit.
+    #[doc(hidden)]
+    pub fn keyword_set(&mut self, names: &[String], level: u32) -> Option<KeywordSet> {
+        let (set, is_complete) = self.fitting_keywords(names, level);
+        is_complete.then_some(set)
+    }
+
+    /// Those of these keywords that fit into the limit, the first ones first, and whether all do.
+    #[doc(hidden)]
+    pub fn fitting_keywords(&mut self, names: &[String], level: u32) -> (KeywordSet, bool) {
+        let (mut set, mut is_complete) = (KeywordSet::default(), true);
+        // Counted only if a keyword is new.
+        let mut free: Option<usize> = None;
+        for name in names {
+            let known = self.place(name);
+            let place = if level < EXTRA_KEYWORDS {
+                known.or_else(|| self.new_place(name, set, KeywordSet::room(level)))
+            } else if known.is_some_and(|place| self.is_used(place, set)) {
+                known
+            } else if is_well_known(name) {
+                // Other spellings must not use up the entries that are left for these keywords.
+                let is_same = |place: &usize| {
+                    self.is_used(*place, set)
+                        && self.keywords[*place].name.eq_ignore_ascii_case(name)
+                };
+                let same = (0..self.keywords.len()).find(is_same);
+                same.or(known)
+                    .or_else(|| self.new_place(name, set, ENTRIES))
+            } else {
+                let left = free.unwrap_or_else(|| self.free_keywords(level));
+                free = Some(left.saturating_sub(1));
+                match left {
+                    0 => None,
+                    _ => known.or_else(|| self.new_place(name, set, ENTRIES)),
+                }
+            };
+            match place {
+                Some(place) => set.insert(place),
+                None => is_complete = false,
+            }
+        }
+        (set, is_complete)
+    }
+
+    fn is_used(&self, place: usize, taken: KeywordSet) -> bool {
+        self.keywords[place].count > 0 || taken.contains(place)
     }
 
     fn place(&self, name: &str) -> Option<usize> {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use postino_proto::store::v1 as proto;
 use postino_store_db::{DbError, Family, Key, Space};
 
-use super::keywords::{KeywordSet, WORDS};
+use super::keywords::{KeywordSet, WIDE_WORDS, WORDS};
 use super::mailbox::MailboxRow;
 use super::uidl::Uidl;
 use super::{Flow, Range, Rows, last_u32};
@@ -25,8 +25,10 @@ pub const SYSTEM: u8 = 31;
 
 /// The format of a row whose keywords fit one word, as all did once.
 const NARROW: u8 = 1;
-/// The format of a row with all words of its keywords.
+/// The format of a row with four words of keywords.
 const WIDE: u8 = 2;
+/// The format of a row with all words of its keywords; feature level 11.
+const EXTRA: u8 = 3;
 /// Added to the format of a row that ends with a POP3 UIDL; feature level 8.
 const WITH_UIDL: u8 = 4;
 /// Added to the format of a row with a save date, which comes before the UIDL; feature level 8.
@@ -36,6 +38,12 @@ const OTHERS: usize = 36;
 
 /// Ranges of up to this many UIDs are read by key: an iterator costs several point reads.
 const POINT_READS: u32 = 3;
+
+/// Whether an encoded row has the format of feature level 11.
+pub(crate) fn has_extra_keywords(row: &[u8]) -> bool {
+    row.first()
+        .is_some_and(|format| format & !(WITH_UIDL | WITH_SAVE_DATE) == EXTRA)
+}
 
 /// A message in a mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -62,7 +70,8 @@ impl MessageRow {
         let mut row = Vec::with_capacity(OTHERS + size_of_val(keywords) + saved);
         row.push(match keywords.len() {
             1 => NARROW,
-            _ => WIDE,
+            WIDE_WORDS => WIDE,
+            _ => EXTRA,
         });
         row.extend_from_slice(&self.email.to_be_bytes());
         row.push(self.system_flags);
@@ -90,7 +99,8 @@ impl MessageRow {
             .map(|format| format & !(WITH_UIDL | WITH_SAVE_DATE))
         {
             Some(NARROW) => 1,
-            Some(WIDE) => WORDS,
+            Some(WIDE) => WIDE_WORDS,
+            Some(EXTRA) => WORDS,
             _ => return Err(DbError::corrupt("the format of a message's row")),
         };
         let has_save_date = row[0] & WITH_SAVE_DATE != 0;

@@ -151,7 +151,7 @@ fn message_rows_are_golden() {
     let row = MessageRow {
         email: 1,
         system_flags: 9,
-        keywords: KeywordSet::from_words([2, 0, 0, 0]),
+        keywords: KeywordSet::from_words([2, 0, 0, 0, 0, 0, 0, 0]),
         mod_seq: 3,
         size: 4,
         date_ms: -1,
@@ -190,6 +190,23 @@ fn message_rows_are_golden() {
     let golden: &[u8] = b"\x02\0\0\0\0\0\0\0\x01\x09\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\0\x80\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\xff\xff\xff\xff\xff\xff\xff\xff\xff\xc4";
     assert_eq!(wide.encode().as_ref(), golden);
     assert_eq!(MessageRow::decode(golden).unwrap(), wide);
+    assert!(!super::message::has_extra_keywords(golden));
+    let extra = MessageRow {
+        keywords: [1, 64, 255, 511].into_iter().collect(),
+        ..row
+    };
+    let parts: [&[u8]; 6] = [
+        &[3],
+        &golden[1..42],
+        &[0; 24],
+        &[0x80],
+        &[0; 7],
+        &golden[42..],
+    ];
+    let golden = parts.concat();
+    assert_eq!(extra.encode().as_ref(), golden);
+    assert_eq!(MessageRow::decode(&golden).unwrap(), extra);
+    assert!(super::message::has_extra_keywords(&golden));
 }
 
 fn check<M: prost::Message + Default + PartialEq + std::fmt::Debug>(row: M, golden: &'static [u8]) {

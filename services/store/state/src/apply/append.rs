@@ -6,7 +6,6 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::{source_uids, undo_move};
-use crate::model::keywords::KeywordSet;
 use crate::model::mailbox;
 use crate::model::message::{self, MessageRow};
 use crate::model::spool::{self, AppendMarkRow};
@@ -42,9 +41,10 @@ pub(super) fn append_from(
     if !opened.account.has_room(command.email_size, 1) {
         return Err(refuse(RefusalKind::OverQuota, "the account is over quota"));
     }
-    let room = KeywordSet::room(commit.shard.level());
-    let keywords = opened.mailbox.keyword_set(&command.keywords, room);
-    let keywords = keywords.ok_or_else(|| too_many_keywords(room))?;
+    let level = commit.shard.level();
+    let keywords = opened.mailbox.keyword_set(&command.keywords, level);
+    let keywords =
+        keywords.ok_or_else(|| too_many_keywords(opened.mailbox.keyword_limit(level)))?;
     let body = commit.take_source(command.body)?;
     let email = commit.put_email(command.email, command.email_size, body);
     let row = MessageRow {

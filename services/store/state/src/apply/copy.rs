@@ -10,7 +10,7 @@ use super::commit::{Commit, Outcome, refuse};
 use super::delegate::Changeable;
 use super::filing::{Opened, runs_of};
 use crate::levels;
-use crate::model::keywords::KeywordSet;
+use crate::model::mailbox::MailboxRow;
 use crate::model::message::MessageRow;
 
 /// Copies or moves messages into another mailbox of the account, or the same one.
@@ -45,7 +45,7 @@ pub(super) fn transfer(commit: &mut Commit<'_>, command: &TransferCommand) -> Ou
         take_out(commit, &mut source, &messages)?;
     }
     let mut target = commit.open(command.account, target_id)?;
-    let uids = put_in(commit, &source, &mut target, &messages)?;
+    let (uids, keywords_dropped) = put_in(commit, &source, &mut target, &messages)?;
     if !moves {
         for (_, row) in &messages {
             commit.share_email(row.email, 1)?;
@@ -66,6 +66,7 @@ pub(super) fn transfer(commit: &mut Commit<'_>, command: &TransferCommand) -> Ou
         highest_mod_seq,
         next_uid,
         previous_mod_seq,
+        keywords_dropped,
     }))
 }
 
@@ -91,25 +92,34 @@ pub(super) fn take_out(
     Ok(())
 }
 
+/// Whether a mailbox takes a message without the keywords that exceed its limit, so that a user can always delete.
+pub(super) fn drops_keywords(mailbox: &MailboxRow, level: u32) -> bool {
+    level >= levels::EXTRA_KEYWORDS && mailbox.special_use == i32::from(SpecialUse::Trash)
+}
+
 /// Puts messages into a mailbox with the flags and dates they have; keywords get places of its own.
+/// Returns their UIDs, and whether keywords were dropped.
 pub(super) fn put_in(
     commit: &mut Commit<'_>,
     source: &Opened,
     target: &mut Opened,
     messages: &[(u32, MessageRow)],
-) -> Outcome<Vec<u32>> {
+) -> Outcome<(Vec<u32>, bool)> {
     if messages.is_empty() {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), false));
     }
     let mod_seq = target.next_mod_seq();
-    let room = KeywordSet::room(commit.shard.level());
+    let (level, mut has_dropped) = (commit.shard.level(), false);
     let changeable = Changeable::with(commit.rights(target.account_id, target.id)?);
     let mut uids = Vec::with_capacity(messages.len());
     for (_, old) in messages {
         let mut names = source.mailbox.keyword_names(old.keywords);
         names.retain(|_| changeable.keywords);
-        let keywords = target.mailbox.keyword_set(&names, room);
-        let keywords = keywords.ok_or_else(|| too_many_keywords(room))?;
+        let (keywords, is_complete) = target.mailbox.fitting_keywords(&names, level);
+        if !is_complete && !drops_keywords(&target.mailbox, level) {
+            return Err(too_many_keywords(target.mailbox.keyword_limit(level)));
+        }
+        has_dropped |= !is_complete;
         let row = MessageRow {
             system_flags: old.system_flags & changeable.system,
             keywords,
@@ -120,5 +130,5 @@ pub(super) fn put_in(
         uids.push(commit.insert(target, &row)?);
     }
     commit.close(target);
-    Ok(uids)
+    Ok((uids, has_dropped))
 }

@@ -8,11 +8,13 @@ use postino_proto::store::v1::{
     EmailOutcome, EmailUpdate, RefusalKind, UpdateEmailsCommand, UpdateEmailsResponse,
 };
 
-use super::append::{system_flags, too_many_keywords};
+use super::append::system_flags;
 use super::commit::{Commit, Outcome, refuse};
+use super::copy::drops_keywords;
 use super::delegate::{Changeable, REMOVE};
 use super::filing::{Opened, runs_of};
 use super::undo_move;
+use crate::levels;
 use crate::model::catalog::{self, Location};
 use crate::model::keywords::KeywordSet;
 use crate::model::mailbox::{self, MailboxRow};
@@ -33,6 +35,7 @@ pub(super) fn update(commit: &mut Commit<'_>, command: &UpdateEmailsCommand) -> 
         mod_seq: previous_mod_seq + 1,
         budget: MESSAGES,
         expunged: BTreeMap::new(),
+        keywords_dropped: Vec::new(),
     };
     let mut outcomes = Vec::new();
     if command.if_mod_seq.is_none_or(|is| is == previous_mod_seq) {
@@ -45,6 +48,7 @@ pub(super) fn update(commit: &mut Commit<'_>, command: &UpdateEmailsCommand) -> 
         previous_mod_seq,
         mod_seq: commit.account(command.account)?.highest_mod_seq,
         outcomes,
+        keywords_dropped: batch.keywords_dropped,
     }))
 }
 
@@ -55,6 +59,8 @@ struct Batch {
     budget: u64,
     /// UIDs by mailbox.
     expunged: BTreeMap<u64, Vec<u32>>,
+    /// Emails that did not keep all keywords in Trash.
+    keywords_dropped: Vec<u64>,
 }
 
 /// The messages of one email, and their mailboxes.
@@ -139,13 +145,26 @@ impl Batch {
         if targets.is_empty() {
             return Ok(EmailOutcome::NoMailbox);
         }
+        let level = commit.shard.level();
+        let is_move = targets != copies.mailboxes_after(&EmailUpdate::default());
+        let mut keywords = Vec::new();
         for &id in &targets {
             let Some(mut row) = mailbox::find(&commit.rows, space, self.account, id)? else {
                 return Ok(EmailOutcome::UnknownMailbox);
             };
-            if keyword_set(commit, &mut row, &names).is_none() {
+            let mut required = match is_move {
+                true if drops_keywords(&row, level) => Vec::new(),
+                // The other keywords stay on the messages that have them.
+                false if level >= levels::EXTRA_KEYWORDS => added(update, &names),
+                _ => names.clone(),
+            };
+            if !fitting_keywords(&mut row, &required, level).1 {
                 return Ok(EmailOutcome::TooManyKeywords);
             }
+            if required.len() < names.len() {
+                required.extend_from_slice(&names);
+            }
+            keywords.push(required);
         }
         let leaving = copies.visible().copied();
         let leaving: Vec<_> = leaving
@@ -165,8 +184,11 @@ impl Batch {
             pop3_uidl: None,
             ..first
         };
-        for &id in &targets {
-            self.show(commit, id, &copies.reused_in(id), &model, &names)?;
+        for (&id, names) in targets.iter().zip(&keywords) {
+            let has_all = self.show(commit, id, &copies.reused_in(id), &model, names)?;
+            if is_move && !has_all {
+                self.keywords_dropped.push(update.email);
+            }
         }
         self.expunge(commit, &leaving)?;
         Ok(EmailOutcome::Done)
@@ -236,6 +258,7 @@ impl Batch {
     }
 
     /// Gives the `reused` messages of a mailbox the flags of `model`. Without any, it inserts `model`.
+    /// Returns whether all keywords fit.
     fn show(
         &self,
         commit: &mut Commit<'_>,
@@ -243,15 +266,14 @@ impl Batch {
         reused: &[(Location, MessageRow)],
         model: &MessageRow,
         names: &[String],
-    ) -> Outcome<()> {
+    ) -> Outcome<bool> {
         let mut opened = commit.open(self.account, mailbox)?;
         let mut changeable = Changeable::with(commit.rights(self.account, mailbox)?);
         // To reuse a \Deleted message is to insert one.
         changeable.system |= DELETED;
         let names = if changeable.keywords { names } else { &[] };
-        let keywords = keyword_set(commit, &mut opened.mailbox, names);
-        let keywords =
-            keywords.ok_or_else(|| too_many_keywords(KeywordSet::room(commit.shard.level())))?;
+        let (keywords, has_all) =
+            fitting_keywords(&mut opened.mailbox, names, commit.shard.level());
         let mut is_changed = reused.is_empty();
         if reused.is_empty() {
             let row = MessageRow {
@@ -278,7 +300,7 @@ impl Batch {
         if is_changed {
             self.close(commit, opened);
         }
-        Ok(())
+        Ok(has_all)
     }
 
     fn expunge(
@@ -320,8 +342,17 @@ impl Batch {
     }
 }
 
-/// The keywords as a mailbox spells them; `None` if it has no room for them.
-fn keyword_set(commit: &Commit<'_>, row: &mut MailboxRow, names: &[String]) -> Option<KeywordSet> {
+/// Those of an email's new keywords that the update adds.
+fn added(update: &EmailUpdate, names: &[String]) -> Vec<String> {
+    let is_added = |name: &&String| {
+        let mut added = update.add_flags.iter().flat_map(|flags| &flags.keywords);
+        added.any(|it| it.eq_ignore_ascii_case(name))
+    };
+    names.iter().filter(is_added).cloned().collect()
+}
+
+/// The keywords that fit into a mailbox, as it spells them, and whether all do.
+fn fitting_keywords(row: &mut MailboxRow, names: &[String], level: u32) -> (KeywordSet, bool) {
     let names = row.spelled(names.to_vec());
-    row.keyword_set(&names, KeywordSet::room(commit.shard.level()))
+    row.fitting_keywords(&names, level)
 }

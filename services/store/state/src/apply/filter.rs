@@ -8,7 +8,7 @@ use super::append::system_flags;
 use super::commit::{Commit, Outcome, Rejection};
 use super::filing::Opened;
 use super::mailbox::{add_with_parents, subscribe};
-use crate::model::keywords::KeywordSet;
+use crate::levels;
 use crate::model::mailbox::{self, INBOX};
 use crate::model::message::MessageRow;
 use crate::model::{fixed, sieve};
@@ -68,11 +68,17 @@ pub(super) fn store(
     message: &MessageRow,
 ) -> Outcome<()> {
     // RFC 5232 section 5: flags that cannot be stored are ignored.
-    let room = KeywordSet::room(commit.shard.level());
-    let keywords = opened.mailbox.keyword_set(&copy.keywords, room);
+    let level = commit.shard.level();
+    let keywords = match level >= levels::EXTRA_KEYWORDS {
+        true => opened.mailbox.fitting_keywords(&copy.keywords, level).0,
+        false => opened
+            .mailbox
+            .keyword_set(&copy.keywords, level)
+            .unwrap_or_default(),
+    };
     let row = MessageRow {
         system_flags: system_flags(copy.system_flags),
-        keywords: keywords.unwrap_or_default(),
+        keywords,
         mod_seq: opened.next_mod_seq(),
         ..*message
     };

@@ -21,8 +21,7 @@ const LOOK: u32 = 100;
 pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Outcome {
     let mut opened = commit.open(command.account, command.mailbox)?;
     let previous_mod_seq = Some(opened.mailbox.highest_mod_seq);
-    let room = KeywordSet::room(commit.shard.level());
-    let change = Change::of(&mut opened.mailbox, command, room)?;
+    let change = Change::of(&mut opened.mailbox, command, commit.shard.level())?;
     let (messages, next_uid) = commit.messages(&opened, &command.uids, command.limit)?;
     let changeable = Changeable::with(commit.rights(command.account, command.mailbox)?);
     let mut mod_seq = None;
@@ -82,7 +81,7 @@ pub fn unchanged_flags(
     let Some(mut mailbox) = mailbox::find(rows, space, account, id)? else {
         return Ok(None);
     };
-    // No message has a keyword yet that would need room.
+    // No message has a keyword yet that would need room, so the lowest level will do.
     let Ok(change) = Change::of(&mut mailbox, command, 0) else {
         return Ok(None);
     };
@@ -114,8 +113,8 @@ struct Change {
 }
 
 impl Change {
-    /// A mailbox has room for `room` keywords.
-    fn of(mailbox: &mut MailboxRow, command: &StoreFlagsCommand, room: usize) -> Outcome<Self> {
+    /// `level` is the shard's feature level.
+    fn of(mailbox: &mut MailboxRow, command: &StoreFlagsCommand, level: u32) -> Outcome<Self> {
         let operation = command.operation();
         let keywords = match operation {
             FlagOperation::Unspecified => {
@@ -124,8 +123,8 @@ impl Change {
             // No message has a keyword that the mailbox does not know.
             FlagOperation::Remove => mailbox.known_keywords(&command.keywords),
             FlagOperation::Add | FlagOperation::Replace => {
-                let set = mailbox.keyword_set(&command.keywords, room);
-                set.ok_or_else(|| too_many_keywords(room))?
+                let set = mailbox.keyword_set(&command.keywords, level);
+                set.ok_or_else(|| too_many_keywords(mailbox.keyword_limit(level)))?
             }
         };
         Ok(Self {

@@ -6,7 +6,7 @@ use postino_jmap::id::EMAIL;
 use postino_jmap::set::{Set, SetResponse};
 use postino_jmap::{Arguments, SetError};
 use postino_proto::store::v1::{AppendEntry, EmailUpdate, UpdateEmailsRequest};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{create, repeat, training, update};
 use crate::call::{Call, Outcome};
@@ -55,20 +55,32 @@ pub(super) async fn set_after_copy(
         if_mod_seq: transition.if_mod_seq(),
         updates: updates.clone(),
     };
+    let mut keywords_dropped: Vec<u64> = Vec::new();
     let results = match call.store().update_emails(request).await {
         Ok(answer) => {
             transition.record(answer.previous_mod_seq, answer.mod_seq)?;
             training::report(call, &index, &updates).await;
+            keywords_dropped.clone_from(&answer.keywords_dropped);
             answer.outcomes().map(update::result).collect()
         }
         Err(error) if has_created => vec![Err(refused(error)); updates.len()],
         Err(error) => return Err(failed(error)),
     };
+    if !keywords_dropped.is_empty() {
+        index = call.index().await.unwrap_or(index);
+    }
+    // `updated` has the properties that the server changed by itself (RFC 8620 section 5.3).
+    let changes = |email: u64| match index.email(email) {
+        Some(it) if keywords_dropped.contains(&email) => {
+            json!({ "keywords": it.keywords.to_json() })
+        }
+        _ => Value::Null,
+    };
     for (update, result) in updates.iter().zip(results) {
         let id = EMAIL.format(update.email);
         match update.destroy {
             true => response.destroy(id, result),
-            false => response.update(id, result.map(|()| Value::Null)),
+            false => response.update(id, result.map(|()| changes(update.email))),
         }
     }
     Ok(transition.finish(response))

@@ -137,7 +137,7 @@ async fn report_moves(call: &Call, before: &Index, updates: &[EmailUpdate]) {
         let response = CopyMessagesResponse {
             target_uid_validity: target.uid_validity,
             copied,
-            highest_mod_seq: None,
+            ..CopyMessagesResponse::default()
         };
         let _ = copies.try_send((request, response));
     }

@@ -122,7 +122,7 @@ pub(super) fn result(outcome: EmailOutcome) -> Result<(), SetError> {
         EmailOutcome::UnknownMailbox => unknown_mailbox(),
         EmailOutcome::TooManyKeywords => SetError::described(
             "tooManyKeywords",
-            "too many keywords: the limit is 256 per mailbox",
+            "too many keywords: the limit is 256 per mailbox, and 480 in Trash",
         ),
         EmailOutcome::OverQuota => SetError::described("overQuota", "the account is over quota"),
         EmailOutcome::TooManyMessages => SetError::described(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use postino_jmap::SetError;
+use postino_proto::keywords::{LIMIT, is_well_known};
 use postino_proto::store::v1::EmailFlags;
 use postino_types::Flag;
 use serde_json::Value;
@@ -20,9 +21,6 @@ const SYSTEM: [(&str, u32); 4] = [
 
 /// The registered spellings, for IMAP clients that compare with case.
 const SPELLINGS: [&str; 5] = ["$Forwarded", "$Junk", "$NotJunk", "$Phishing", "$MDNSent"];
-
-/// The most keywords that a mailbox can have.
-const MAX_KEYWORDS: usize = 256;
 
 /// One valid keyword.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,12 +120,21 @@ pub(crate) fn parse(value: &Value) -> Result<EmailFlags, SetError> {
     Ok(flags)
 }
 
+/// The keywords that count towards the limit.
+fn counted(flags: &EmailFlags) -> usize {
+    flags
+        .keywords
+        .iter()
+        .filter(|it| !is_well_known(it))
+        .count()
+}
+
 /// Adds the flag of a keyword.
 pub(crate) fn add(flags: &mut EmailFlags, name: &str) -> Result<(), SetError> {
     match Keyword::parse(name) {
         Some(Keyword::System(bit)) => flags.system_flags |= bit,
-        Some(Keyword::Other(_)) if flags.keywords.len() >= MAX_KEYWORDS => {
-            let text = format!("too many keywords: the limit is {MAX_KEYWORDS} per mailbox");
+        Some(Keyword::Other(name)) if !is_well_known(&name) && counted(flags) >= LIMIT => {
+            let text = format!("too many keywords: the limit is {LIMIT} per mailbox");
             return Err(SetError::described("tooManyKeywords", text));
         }
         Some(Keyword::Other(name)) => {

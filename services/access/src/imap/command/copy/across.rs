@@ -5,9 +5,10 @@
 
 use postino_imap::Selection;
 use postino_proto::convert;
+use postino_proto::keywords::is_well_known;
 use postino_proto::store::v1::{
     AppendBegin, AppendEntry, AppendFinish, CopyMessagesResponse, MailboxState, ReadMessageRequest,
-    UidPair,
+    SpecialUse, UidPair,
 };
 use postino_types::Uid;
 
@@ -40,12 +41,14 @@ pub(in crate::imap) async fn copy(
         state: target.state().await.map_err(try_create)?,
         copied: Vec::new(),
         last_entry: None,
+        keywords_dropped: false,
     };
     let Err(failure) = transfer.run(session, chosen).await else {
         let response = CopyMessagesResponse {
             target_uid_validity: transfer.state.uid_validity,
             copied: transfer.copied,
             highest_mod_seq: None,
+            keywords_dropped: transfer.keywords_dropped,
         };
         return Ok((response, transfer.last_entry));
     };
@@ -70,6 +73,7 @@ struct Transfer<'a> {
     state: MailboxState,
     copied: Vec<UidPair>,
     last_entry: Option<AppendEntry>,
+    keywords_dropped: bool,
 }
 
 impl Transfer<'_> {
@@ -101,27 +105,36 @@ impl Transfer<'_> {
 
     async fn copy_message(&mut self, row: &Row) -> Result<(), Failure> {
         let (account, name) = (&self.target.account, &self.target.name);
-        let source = ReadMessageRequest {
-            account: Some(self.source.account().account()),
-            mailbox: self.source.id(),
+        let (from, mailbox) = (self.source.account().account(), self.source.id());
+        let source = || ReadMessageRequest {
+            account: Some(from),
+            mailbox,
             uid: row.uid.get(),
             ..ReadMessageRequest::default()
         };
-        let begin = AppendBegin {
+        let begin = || AppendBegin {
             account: Some(account.account()),
             mailbox: name.to_string(),
             size: row.size,
             upload_id: upload_id(),
         };
         let keywords = row.keywords.as_deref().map(convert::keywords);
-        let finish = AppendFinish {
+        let mut finish = AppendFinish {
             system_flags: row.system_flags.into(),
             keywords: keywords.unwrap_or_default(),
             internal_date_ms: row.internal_date_ms,
             internal_date_offset: row.internal_date_offset,
             ..AppendFinish::default()
         };
-        let appended = match account.copy_from(source, begin, finish).await {
+        let mut appended = account.copy_from(source(), begin(), finish.clone()).await;
+        if matches!(appended, Err(StoreError::Limit(_)))
+            && self.state.special_use() == SpecialUse::Trash
+        {
+            finish.keywords.retain(|keyword| is_well_known(keyword));
+            appended = account.copy_from(source(), begin(), finish).await;
+            self.keywords_dropped = true;
+        }
+        let appended = match appended {
             // Either the target or the message is gone.
             Err(StoreError::NotFound) => {
                 let opened = account.open_mailbox(name, Purpose::Status).await;

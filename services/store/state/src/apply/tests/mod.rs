@@ -18,6 +18,7 @@ mod forwards;
 mod groups;
 mod holding;
 mod itip;
+mod keywords;
 mod levels;
 mod lineage;
 mod mailboxes;
