@@ -8,6 +8,7 @@
 //! that keeps its UIDs stops at the first message over quota, so that a repeat can still give out the rest.
 
 mod batch;
+mod keywords;
 mod late;
 mod mailbox_limit;
 mod rejection;
@@ -38,6 +39,7 @@ use super::held::Held;
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new};
 use batch::Batches;
+use keywords::Keywords;
 use late::Late;
 pub(crate) use mailbox_limit::check_mailbox_limit;
 use rejection::Rejection;
@@ -166,7 +168,9 @@ impl Sink {
         source: Option<SourceUids>,
     ) -> Result<Folder<'_>, AdminError> {
         let source = source.filter(|source| source.uid_validity != 0);
-        let state = match self.find(name).await? {
+        let listing = self.account.listing().await?;
+        let mut mailboxes = listing.mailboxes.into_iter();
+        let state = match mailboxes.find(|state| state.name == name.as_str()) {
             Some(state) => state,
             None => self.create(name, SpecialUse::default()).await?,
         };
@@ -189,6 +193,7 @@ impl Sink {
             is_renumbered: false,
             is_over_quota: false,
             room,
+            keywords: Keywords::new(&state, listing.extra_keywords),
             late: Late::new(),
             held: Held::of(&self.account, &state).await?,
             versions: Versions::default(),
@@ -321,6 +326,7 @@ pub struct Folder<'a> {
     /// Whether a message was rejected for the quota.
     is_over_quota: bool,
     room: Room,
+    keywords: Keywords,
     late: Late,
     held: Held,
     versions: Versions,
@@ -394,7 +400,7 @@ impl Folder<'_> {
         let upload_id = self.upload_id(&message.source);
         let mut finish = AppendFinish {
             system_flags: convert::system_flag_bits(&message.attributes.flags),
-            keywords: convert::keywords(&message.attributes.flags),
+            keywords: self.keywords.fitting(&message.attributes.flags, 1),
             internal_date_ms: message.attributes.arrived_ms,
             internal_date_offset: message.date_offset,
             email: None,
@@ -440,6 +446,7 @@ impl Folder<'_> {
     /// level 8.
     pub async fn set_flags(&mut self, uids: &[u32], flags: &FlagSet) -> Result<(), AdminError> {
         self.flush().await?;
+        let keywords = self.keywords.fitting(flags, uids.len());
         for uids in uids.chunks(UIDS_PER_CALL) {
             let request = StoreFlagsRequest {
                 account: Some(self.sink.account.account),
@@ -447,7 +454,7 @@ impl Folder<'_> {
                 uids: ranges(uids),
                 operation: FlagOperation::Replace.into(),
                 system_flags: convert::system_flag_bits(flags),
-                keywords: convert::keywords(flags),
+                keywords: keywords.clone(),
                 unchanged_since: None,
             };
             let done = patiently(ANSWER, request, async |request| {

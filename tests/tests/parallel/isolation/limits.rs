@@ -129,3 +129,35 @@ async fn a_move_to_trash_works_whatever_keywords_the_messages_have() -> Result<(
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn an_mbox_with_300_keywords_is_imported_whole() -> Result<()> {
+    let postino = Postino::start().await?;
+    postino.until_risen().await?;
+    let mut mbox = String::new();
+    for number in 0..300 {
+        let more = if number == 299 { " $Forwarded" } else { "" };
+        mbox += &format!(
+            "From a@example.org Thu Jan  2 03:04:05 2020\nSubject: {number}\n\
+             X-Keywords: k{number}{more}\n\ntext\n\n"
+        );
+    }
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("cases");
+    fs::write(&file, mbox)?;
+    let path = file.display().to_string();
+    let import = ["import", ALICE, path.as_str(), "--mailbox", "Cases"];
+    let output = postino.command(&import).await?;
+    assert_eq!(output.code, 0, "{}", output.stderr);
+    let warning =
+        "Cases: the limit is 256 keywords per mailbox; left out of 44 messages: k256 k257";
+    assert!(output.stderr.contains(warning), "{}", output.stderr);
+    let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
+    assert_eq!(imap.count("Cases").await?, 300);
+    imap.ok("EXAMINE Cases").await?;
+    for (key, found) in [("k255", "SEARCH 256"), ("$Forwarded", "SEARCH 300")] {
+        let response = imap.ok(&format!("SEARCH KEYWORD {key}")).await?;
+        assert!(response.find(found).is_some(), "{key}");
+    }
+    Ok(())
+}
