@@ -17,16 +17,19 @@ pub(super) fn speaks_tls(endpoint: &str) -> bool {
     first_octet(endpoint).is_ok_and(|octet| octet == ALERT)
 }
 
-fn first_octet(endpoint: &str) -> io::Result<u8> {
+pub(super) fn connect(endpoint: &str) -> io::Result<TcpStream> {
     // `cluster init` takes any scheme, and none: whether there is TLS does not depend on it.
     let host = endpoint
         .split_once("://")
         .map_or(endpoint, |(_, host)| host);
     let mut addresses = host.trim_end_matches('/').to_socket_addrs()?;
     let connect = |address| TcpStream::connect_timeout(&address, PATIENCE).ok();
-    let mut stream = addresses
-        .find_map(connect)
-        .ok_or(io::ErrorKind::NotConnected)?;
+    let stream = addresses.find_map(connect);
+    stream.ok_or_else(|| io::ErrorKind::NotConnected.into())
+}
+
+fn first_octet(endpoint: &str) -> io::Result<u8> {
+    let mut stream = connect(endpoint)?;
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.write_all(PREFACE)?;
     let mut octet = [0];

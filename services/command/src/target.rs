@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 use super::AdminError;
-use super::knock::speaks_tls;
+use super::knock::{self, speaks_tls};
 use super::next_step::CERTIFICATE;
 use crate::lock::is_in_use;
 use crate::place::Place;
@@ -112,6 +112,16 @@ impl Target {
     #[doc(hidden)]
     pub fn is_named(&self) -> bool {
         !matches!(self.place(), Ok(None))
+    }
+
+    /// Whether the system accepts connections now. It does not wait for one that is starting.
+    #[doc(hidden)]
+    pub fn is_listening(&self) -> bool {
+        let endpoint = match self.place() {
+            Ok(Some(Place::Endpoint(endpoint))) => Some(endpoint),
+            _ => self.listener("admin").map(|address| address.to_string()),
+        };
+        endpoint.is_some_and(|endpoint| knock::connect(&endpoint).is_ok())
     }
 
     fn place(&self) -> Result<Option<Place>, AdminError> {
@@ -356,6 +366,33 @@ mod tests {
             found
         });
         assert_eq!(found.expect("ports"), ports);
+    }
+
+    #[test]
+    fn only_a_running_system_is_listening() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let mut target = Target {
+            data: Some(directory.path().to_owned()),
+            endpoint: None,
+            identity: Identity {
+                certificate: None,
+                key: None,
+                authorities: None,
+                trust_domain: None,
+            },
+            json: false,
+        };
+        assert!(!target.is_listening());
+        let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+        let address = listener.local_addr()?;
+        let ports = Ports::from([("admin".to_owned(), address)]);
+        let _file = ports::PortsFile::write(directory.path(), &ports).expect("written");
+        assert!(target.is_listening());
+        target.endpoint = Some("no port".to_owned());
+        assert!(!target.is_listening());
+        target.endpoint = Some(format!("http://{address}"));
+        assert!(target.is_listening());
+        Ok(())
     }
 
     #[test]

@@ -6,7 +6,7 @@ mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use clap::Args;
 use postino_archive::read::{Event, Message, Plan, Skipped};
 use postino_archive::roles;
 use postino_archive::uidlist::{DEFAULT_UIDL_FORMAT, UidlFormat};
+use postino_proto::store::v1::ListMailboxesResponse;
 use postino_types::{MailboxName, SpecialUse};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -27,7 +28,7 @@ use crate::collections::loader::{Batch, Loader};
 use crate::progress::{Progress, Unit};
 use crate::sieve::{AccountScripts, copy, files};
 use crate::spam::{self, imported::SpamTraining};
-use crate::target::{DEFAULT_DATA, Target};
+use crate::target::Target;
 use outlook::Outlook;
 use summary::Summary;
 
@@ -140,11 +141,11 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let roles = roles::choose(mailboxes.iter().map(|(name, role)| (name, *role)));
     let names: Vec<&MailboxName> = mailboxes.iter().map(|(name, _)| name).collect();
     let uses: Vec<SpecialUse> = roles.iter().map(|(_, role)| *role).collect();
-    let reached = match dry_run {
-        true => connect_if_running(&target, &address).await,
-        false => None,
+    let listing = match &sink {
+        Some(sink) => Some(sink.listing().await?),
+        None => listing_if_running(&target, &address).await,
     };
-    sink::check_mailbox_limit(sink.as_ref().or(reached.as_ref()), &names, &uses).await?;
+    let warning = sink::check_mailbox_limit(&listing.unwrap_or_default(), &names, &uses)?;
     let mut import = Import {
         mailboxes: names,
         roles: roles.into_iter().collect(),
@@ -156,6 +157,9 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
         has_scripts: !scripts.is_empty(),
         summary: Summary::new(dry_run),
     };
+    if let Some(text) = warning {
+        import.summary.warn(address.clone(), text);
+    }
     let acls = acls::read(&plan, &address, &mut import.summary);
     let mut loader = Loader::new((!dry_run).then_some(&target), &address);
     let reading = import.read(plan, outlook, pop3_uidl_format, &mut loader, &progress);
@@ -184,13 +188,13 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     import.summary.print(&address, imported, target.json)
 }
 
-/// The account for a dry run, which also works before the server or the account exists.
-async fn connect_if_running(target: &Target, address: &str) -> Option<Sink> {
-    if !target.is_named() && !Path::new(DEFAULT_DATA).exists() {
+/// The account's mailboxes for a dry run, which also works before the server or the account exists.
+async fn listing_if_running(target: &Target, address: &str) -> Option<ListMailboxesResponse> {
+    if !target.is_listening() {
         return None;
     }
-    let connected = timeout(DRY_RUN_TIMEOUT, Sink::connect(target, address)).await;
-    connected.ok()?.ok()
+    let listed = async { Sink::connect(target, address).await?.listing().await };
+    timeout(DRY_RUN_TIMEOUT, listed).await.ok()?.ok()
 }
 
 /// What the reading thread sends.

@@ -27,8 +27,8 @@ use postino_proto::admin::v1::imports_client::ImportsClient;
 use postino_proto::convert;
 use postino_proto::store::v1::{
     AppendBegin, AppendFinish, BatchMessage, CreateMailboxRequest, ExpungeRequest, FlagOperation,
-    ImportMailboxRequest, ImportMailboxResponse, MailboxState, MessageOrigin,
-    SetSubscriptionRequest, SpecialUse, StoreFlagsRequest, UidOutcome, UidRange,
+    ImportMailboxRequest, ImportMailboxResponse, ListMailboxesResponse, MailboxState,
+    MessageOrigin, SetSubscriptionRequest, SpecialUse, StoreFlagsRequest, UidOutcome, UidRange,
 };
 use postino_types::{EmailAddress, FlagSet, MailboxName};
 use tempfile::SpooledTempFile;
@@ -160,6 +160,11 @@ impl Sink {
         self.account.mailboxes().await
     }
 
+    /// The same with the store's limits.
+    pub(crate) async fn listing(&self) -> Result<ListMailboxesResponse, AdminError> {
+        self.account.listing().await
+    }
+
     /// Opens a mailbox, and creates it and its parents if they are missing. With `source`, a mailbox
     /// that has never held a message takes over the source's UIDs, and an earlier import resumes.
     pub async fn open(
@@ -168,7 +173,7 @@ impl Sink {
         source: Option<SourceUids>,
     ) -> Result<Folder<'_>, AdminError> {
         let source = source.filter(|source| source.uid_validity != 0);
-        let listing = self.account.listing().await?;
+        let listing = self.listing().await?;
         let mut mailboxes = listing.mailboxes.into_iter();
         let state = match mailboxes.find(|state| state.name == name.as_str()) {
             Some(state) => state,

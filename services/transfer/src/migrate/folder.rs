@@ -16,10 +16,10 @@ use super::source::Source;
 use super::state::{Copied, FolderState, StateFiles};
 use super::transfer::Transfer;
 use super::{Mode, Vanished};
-use crate::AdminError;
 use crate::archive::sink::{
     Folder, RENUMBERED, Sink, SourceUids, UNFINISHED, Uids, check_mailbox_limit,
 };
+use crate::{AdminError, output};
 
 /// What the folders of one account share.
 pub(super) struct FolderRun<'a> {
@@ -137,7 +137,9 @@ impl FolderRun<'_> {
             .iter()
             .map(|(_, role)| *role)
             .collect();
-        check_mailbox_limit(Some(self.sink), &names, &uses).await
+        let warning = check_mailbox_limit(&self.sink.listing().await?, &names, &uses)?;
+        output::warnings(warning.as_slice());
+        Ok(())
     }
 
     /// Gives mailboxes their special uses. Returns notes by the name of the source folder.

@@ -266,7 +266,7 @@ impl Run<'_> {
     }
 
     /// Fails if the saved mailboxes do not fit into the account.
-    async fn check_limit(&self, sink: Option<&Sink>) -> Result<(), AdminError> {
+    async fn check_limit(&mut self, sink: Option<&Sink>) -> Result<(), AdminError> {
         let names: Vec<&MailboxName> = self.names.iter().collect();
         // Only an account that this command has created loses its unused default mailboxes.
         let roles: Vec<_> = match self.summary.created {
@@ -278,7 +278,13 @@ impl Run<'_> {
                 .collect(),
             false => Vec::new(),
         };
-        check_mailbox_limit(sink, &names, &roles).await
+        let listing = match sink {
+            Some(sink) => Some(sink.listing().await?),
+            None => None,
+        };
+        let warning = check_mailbox_limit(&listing.unwrap_or_default(), &names, &roles)?;
+        self.summary.warnings.extend(warning);
+        Ok(())
     }
 
     /// A dry run compares messages by size and date.

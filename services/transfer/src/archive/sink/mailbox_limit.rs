@@ -7,31 +7,14 @@ use postino_proto::store::v1::{self as proto, ListMailboxesResponse, MailboxStat
 use postino_store::StoreConfig;
 use postino_types::{MailboxName, SpecialUse};
 
-use super::Sink;
-use crate::{AdminError, output};
+use crate::AdminError;
 
 const RAISE: &str = "raise store.mailbox_limit on every store, or leave out some folders";
 
 /// Fails if creating the mailboxes `names` would exceed the limit. Some of them are to get the `roles`.
 ///
-/// Without a sink, or with a store of 0.3.0, the limit is unknown. Exceeding its default is then only a warning.
-pub(crate) async fn check_mailbox_limit(
-    sink: Option<&Sink>,
-    names: &[&MailboxName],
-    roles: &[SpecialUse],
-) -> Result<(), AdminError> {
-    let listing = match sink {
-        Some(sink) => sink.account.listing().await?,
-        None => ListMailboxesResponse::default(),
-    };
-    if let Some(warning) = check(&listing, names, roles)? {
-        output::warnings(&[warning]);
-    }
-    Ok(())
-}
-
-/// May return a warning.
-fn check(
+/// If `listing` has no limit, as from a store of 0.3.0, exceeding the default only returns a warning.
+pub(crate) fn check_mailbox_limit(
     listing: &ListMailboxesResponse,
     names: &[&MailboxName],
     roles: &[SpecialUse],
@@ -69,7 +52,7 @@ fn check(
     }
 }
 
-/// Whether [`Sink::assign_role`] deletes the mailbox when another one gets its role.
+/// Whether `Sink::assign_role` deletes the mailbox when another one gets its role.
 fn is_replaced(mailbox: &MailboxState, roles: &[SpecialUse]) -> bool {
     let is_default = |role: &SpecialUse| {
         mailbox.special_use() == proto::SpecialUse::from(*role)
@@ -102,7 +85,8 @@ mod tests {
             ..ListMailboxesResponse::default()
         };
         let names: Vec<MailboxName> = names.iter().map(|it| it.parse().unwrap()).collect();
-        check(&listing, &Vec::from_iter(&names), roles).map_err(|error| error.to_string())
+        check_mailbox_limit(&listing, &Vec::from_iter(&names), roles)
+            .map_err(|error| error.to_string())
     }
 
     #[test]
