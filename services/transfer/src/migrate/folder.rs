@@ -120,18 +120,17 @@ impl FolderRun<'_> {
         outcome.and(self.save(&mut state).await)
     }
 
-    /// Fails if the folders do not fit into the account.
+    /// Fails if the folders do not fit into the account. A repeated run is not checked, so that it still updates
+    /// the folders that fit.
     pub(super) async fn check_limit(&self, folders: &[SourceFolder]) -> Result<(), AdminError> {
-        let mut copied = Vec::new();
-        for folder in folders {
-            let Some(name) = folder.mailbox() else {
-                continue;
-            };
-            // A folder that an earlier run copied has a mailbox, which the user may have renamed.
-            if !matches!(self.files.load(&folder.wire), Ok(Some(_))) {
-                copied.push((name, folder.special_use));
-            }
+        let has_state = |folder: &SourceFolder| !matches!(self.files.load(&folder.wire), Ok(None));
+        if folders.iter().any(has_state) {
+            return Ok(());
         }
+        let copied: Vec<_> = folders
+            .iter()
+            .filter_map(|folder| Some((folder.mailbox()?, folder.special_use)))
+            .collect();
         let names: Vec<&MailboxName> = copied.iter().map(|(name, _)| *name).collect();
         let uses: Vec<_> = roles::choose(copied)
             .iter()
