@@ -358,7 +358,11 @@ impl Import<'_> {
 
     async fn close(&mut self, sink: &Sink) -> Result<(), AdminError> {
         while let Some((mailbox, folder)) = self.open.pop_first() {
-            let report = folder.finish().await?;
+            let finished = folder.finish_with_details().await?;
+            if let Some(text) = finished.keyword_warning {
+                self.summary.warn(mailbox.to_string(), text);
+            }
+            let report = finished.report;
             // Without a list, a repeated import must not undo what the user has unsubscribed from.
             let subscribe = match &self.subscriptions {
                 Some(subscribed) => subscribed.contains(&mailbox),

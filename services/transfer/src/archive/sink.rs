@@ -113,6 +113,15 @@ pub struct Report {
     pub uids: Uids,
 }
 
+/// The result of [`Folder::finish_with_details`].
+pub(crate) struct Finished {
+    pub(crate) report: Report,
+    /// Whether a message was rejected for the quota.
+    pub(crate) is_over_quota: bool,
+    /// Names the keywords that were left out.
+    pub(crate) keyword_warning: Option<String>,
+}
+
 /// A message that was not stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refused {
@@ -496,10 +505,14 @@ impl Folder<'_> {
         Ok(self.report)
     }
 
-    /// Like [`finish`](Self::finish). Also returns whether a message was rejected for the quota.
-    pub(crate) async fn finish_with_quota(mut self) -> Result<(Report, bool), AdminError> {
+    /// Like [`finish`](Self::finish), with more than the released [`Report`] can hold.
+    pub(crate) async fn finish_with_details(mut self) -> Result<Finished, AdminError> {
         self.complete().await?;
-        Ok((self.report, self.is_over_quota))
+        Ok(Finished {
+            report: self.report,
+            is_over_quota: self.is_over_quota,
+            keyword_warning: self.keywords.take_warning(),
+        })
     }
 
     async fn complete(&mut self) -> Result<(), AdminError> {

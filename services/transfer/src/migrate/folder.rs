@@ -301,7 +301,11 @@ impl FolderRun<'_> {
         report: &mut FolderReport,
     ) -> Result<(), AdminError> {
         let is_renumbered = |copy: &Copied| copy.source_uid != 0 && copy.uid != copy.source_uid;
-        let uids = match folder.finish().await?.uids {
+        let finished = folder.finish_with_details().await?;
+        if let Some(text) = &finished.keyword_warning {
+            report.note(text);
+        }
+        let uids = match finished.report.uids {
             Uids::Kept if state.messages.iter().any(is_renumbered) => Uids::New(RENUMBERED),
             uids => uids,
         };

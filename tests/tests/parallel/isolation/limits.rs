@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use postino_tests::imap::Imap;
 use postino_tests::jmap::{Jmap, text};
 use postino_tests::{ALICE, PASSWORD, Postino, seed};
-use serde_json::json;
+use serde_json::{Value, json};
 
 #[tokio::test]
 async fn pieces_of_a_binary_part_equal_the_whole() -> Result<()> {
@@ -146,12 +146,21 @@ async fn an_mbox_with_300_keywords_is_imported_whole() -> Result<()> {
     let file = directory.path().join("cases");
     fs::write(&file, mbox)?;
     let path = file.display().to_string();
-    let import = ["import", ALICE, path.as_str(), "--mailbox", "Cases"];
+    let import = [
+        "import",
+        ALICE,
+        path.as_str(),
+        "--mailbox",
+        "Cases",
+        "--json",
+    ];
     let output = postino.command(&import).await?;
     assert_eq!(output.code, 0, "{}", output.stderr);
-    let warning =
-        "Cases: the limit is 256 keywords per mailbox; left out of 44 messages: k256 k257";
-    assert!(output.stderr.contains(warning), "{}", output.stderr);
+    let summary: Value = serde_json::from_slice(&output.stdout)?;
+    let warning = &summary["warnings"][0];
+    assert_eq!(warning["path"], "Cases", "{summary}");
+    let start = "the limit is 256 keywords per mailbox; left out of 44 messages: k256 k257";
+    assert!(text(&warning["text"])?.starts_with(start), "{summary}");
     let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
     assert_eq!(imap.count("Cases").await?, 300);
     imap.ok("EXAMINE Cases").await?;

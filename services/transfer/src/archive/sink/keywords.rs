@@ -12,7 +12,7 @@ use crate::output::{self, counted};
 /// Dropped keywords that the warning names.
 const NAMED: usize = 50;
 
-/// The keywords of one mailbox. Prints a warning when it is dropped, so also after a failure.
+/// The keywords of one mailbox. If no caller takes its warning, as after a failure, it prints it when dropped.
 pub(super) struct Keywords {
     mailbox: String,
     limit: usize,
@@ -69,8 +69,10 @@ impl Keywords {
         false
     }
 
-    fn warning(&self) -> Option<String> {
-        if self.messages == 0 {
+    /// Names the keywords that were left out, once.
+    pub(super) fn take_warning(&mut self) -> Option<String> {
+        let messages = std::mem::take(&mut self.messages);
+        if messages == 0 {
             return None;
         }
         let mut names: Vec<&str> = self.left_out.iter().map(String::as_str).collect();
@@ -78,10 +80,9 @@ impl Keywords {
             *last = "and more";
         }
         Some(format!(
-            "{}: the limit is {} keywords per mailbox; left out of {}: {}",
-            self.mailbox,
+            "the limit is {} keywords per mailbox; left out of {}: {}",
             self.limit,
-            counted(self.messages as u64, "message", "messages"),
+            counted(messages as u64, "message", "messages"),
             names.join(" ")
         ))
     }
@@ -89,7 +90,9 @@ impl Keywords {
 
 impl Drop for Keywords {
     fn drop(&mut self) {
-        output::warnings(self.warning().as_slice());
+        if let Some(text) = self.take_warning() {
+            output::warnings(&[format!("{}: {text}", self.mailbox)]);
+        }
     }
 }
 
@@ -109,7 +112,8 @@ mod tests {
         assert_eq!(keywords.fitting(&flags, 1), ["$Junk", "K7"]);
         let mut keywords = Keywords::new(&state, false);
         assert_eq!(keywords.fitting(&flags, 2), ["K7"]);
-        let text = "a: the limit is 256 keywords per mailbox; left out of 2 messages: $Junk new";
-        assert_eq!(keywords.warning().as_deref(), Some(text));
+        let text = "the limit is 256 keywords per mailbox; left out of 2 messages: $Junk new";
+        assert_eq!(keywords.take_warning().as_deref(), Some(text));
+        assert_eq!(keywords.take_warning(), None);
     }
 }
