@@ -139,9 +139,11 @@ pub(crate) fn add(flags: &mut EmailFlags, name: &str) -> Result<(), SetError> {
         }
         Some(Keyword::Other(name)) => {
             let known = SPELLINGS.iter().find(|is| is.eq_ignore_ascii_case(&name));
-            flags
-                .keywords
-                .push(known.map_or(name, |is| (*is).to_owned()));
+            let name = known.map_or(name, |is| (*is).to_owned());
+            // Well-known keywords do not count, so their spellings must not add up.
+            if !flags.keywords.contains(&name) {
+                flags.keywords.push(name);
+            }
         }
         None => return Err(SetError::invalid("keywords", "a keyword is not valid")),
     }
@@ -158,6 +160,7 @@ mod tests {
     fn keywords_are_flags_and_back() {
         let mut flags = parse(&json!({"$Seen": true, "$forwarded": true})).expect("valid");
         assert_eq!(flags.system_flags, 1);
+        add(&mut flags, "$FORWARDED").expect("valid");
         assert_eq!(flags.keywords, ["$Forwarded"]);
         flags
             .keywords
