@@ -38,6 +38,13 @@ pub(super) const BODIES: [&str; 8] = [
     "bodies-0", "bodies-1", "bodies-2", "bodies-3", "bodies-4", "bodies-5", "bodies-6", "bodies-7",
 ];
 
+/// The last level of a family with levels. It holds most of the rows.
+pub(super) const LAST_LEVEL: i32 = 6;
+
+/// Bytes of the last level that one compaction rewrites at most. RocksDB may extend a compaction to
+/// twice `max_compaction_bytes`, and compacts level 0 into a last level of up to this size.
+pub(super) const COMPACTION: u64 = 256 << 20;
+
 /// How a family's files are laid out.
 enum Layout {
     /// Rows that change and are looked up: levels.
@@ -122,6 +129,11 @@ impl Family {
         }
     }
 
+    /// Whether RocksDB compacts a part of a column family at a time, and never all of it.
+    pub(super) const fn has_levels(self) -> bool {
+        matches!(self.layout(), Layout::Rows)
+    }
+
     /// How much a memory table of a column family may hold, in bytes. The sum over
     /// all is bounded by [`DbSettings::write_buffer`]: larger ones of bodies would
     /// not get full.
@@ -197,6 +209,7 @@ impl Family {
         match self.layout() {
             Layout::Rows => {
                 options.set_level_compaction_dynamic_level_bytes(true);
+                options.set_max_compaction_bytes(COMPACTION / 2);
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
             }
             Layout::Journal => {

@@ -8,8 +8,10 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::PathBuf;
 
+use rocksdb::LiveFile;
 use tokio::sync::watch;
 
+use super::family::{COMPACTION, LAST_LEVEL};
 use super::{Db, DbError, Family};
 
 /// RocksDB's name for the number of merges that run.
@@ -162,6 +164,22 @@ fn allocate(mut file: &File, bytes: u64) -> io::Result<()> {
     }
 }
 
+/// Bytes that one compaction of a family can write before it deletes its input.
+pub(super) fn compaction_space(family: Family, files: &[LiveFile]) -> u64 {
+    let of_column = |column: &str| {
+        let (mut upper, mut last) = (0, 0);
+        for file in files.iter().filter(|it| it.column_family_name == column) {
+            match family.has_levels() && file.level == LAST_LEVEL {
+                true => last += file.size as u64,
+                false => upper += file.size as u64,
+            }
+        }
+        upper + COMPACTION.min(last)
+    };
+    let columns = family.columns().into_iter();
+    columns.map(of_column).max().unwrap_or(0)
+}
+
 /// The file system that the database is on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Disk {
@@ -197,10 +215,9 @@ impl Db {
 
     /// RocksDB merges the files of one column family at a time, and writes no more than they have.
     fn for_merging(&self) -> Result<u64, DbError> {
-        let mut largest = 0;
-        for column in Family::ALL.into_iter().flat_map(Family::columns) {
-            largest = largest.max(self.octets_of(column)?);
-        }
+        let files = self.inner.rocks.live_files()?;
+        let needs = Family::ALL.map(|family| compaction_space(family, &files));
+        let largest = needs.into_iter().max().unwrap_or(0);
         let merges = self.inner.rocks.property_int_value(MERGES)?;
         match merges {
             Some(0) => Ok(largest),
@@ -289,6 +306,28 @@ mod tests {
         assert_eq!(db.unfinished().unwrap(), 0);
         std::fs::write(directory.path().join("999999.sst"), [0; 100]).unwrap();
         assert_eq!(db.unfinished().unwrap(), 100);
+    }
+
+    #[test]
+    fn a_family_with_levels_does_not_reserve_its_whole_size() {
+        let files = |column: &str| {
+            let levels = [(0, 16), (5, 100), (LAST_LEVEL, 500), (LAST_LEVEL, 500)];
+            levels.map(|(level, mib): (i32, usize)| LiveFile {
+                column_family_name: column.to_owned(),
+                name: String::new(),
+                size: mib << 20,
+                level,
+                start_key: None,
+                end_key: None,
+                num_entries: 0,
+                num_deletions: 0,
+            })
+        };
+        let mib = |family, column| compaction_space(family, &files(column)) >> 20;
+        assert_eq!(mib(Family::Mailbox, "mailbox"), 116 + 256);
+        assert_eq!(mib(Family::Email, "mailbox"), 0);
+        assert_eq!(mib(Family::Log, "log"), 1116);
+        assert_eq!(mib(Family::Bodies, "bodies-3"), 1116);
     }
 
     #[test]

@@ -235,6 +235,8 @@ impl Job<'_> {
     fn lacking(&self) -> Result<u64, DbError> {
         let disk = self.db.disk()?;
         let needed = disk.needed(Room::Low, self.reserve).max(disk.for_merging);
+        // `compact` waits for this much.
+        let needed = needed.max(self.column_size()?);
         Ok(needed.saturating_add(MARGIN).saturating_sub(disk.free))
     }
 
