@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use postino_store_db::{Db, Room, RoomWatch};
+use postino_store_db::{Db, DbError, Room, RoomWatch};
 use postino_store_raft::RaftNode;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -53,7 +53,12 @@ pub async fn reclaim(db: Db, least: u64, stop: CancellationToken) {
             () = tokio::time::sleep(RECLAIM) => {}
         }
         let merging = db.clone();
-        match postino_task::blocking(move || merging.merge_deleted(least)).await {
+        let merge = move || -> Result<Option<u64>, DbError> {
+            let bodies = merging.merge_deleted(least)?;
+            let rows = merging.merge_deleted_rows(least)?;
+            Ok(bodies.into_iter().chain(rows).reduce(u64::saturating_add))
+        };
+        match postino_task::blocking(merge).await {
             Ok(Ok(None)) => {}
             Ok(Ok(Some(back))) => {
                 tracing::info!(

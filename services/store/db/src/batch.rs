@@ -15,6 +15,8 @@ pub struct WriteBatch {
     links: Vec<LinkChange>,
     /// Only while the database has a journal.
     touched: Option<Touched>,
+    /// The number of single rows that it deletes, indexed by family.
+    pub(super) deleted: [u64; Family::ALL.len()],
 }
 
 impl WriteBatch {
@@ -29,6 +31,7 @@ impl WriteBatch {
             touched: is_journaled.then(Touched::new),
             rocks: rocksdb::WriteBatch::with_capacity_bytes(bytes),
             links: Vec::new(),
+            deleted: [0; Family::ALL.len()],
         }
     }
 
@@ -81,6 +84,7 @@ impl WriteBatch {
             self.links.push(LinkChange::Remove(key.as_ref().to_vec()));
         }
         self.rocks.delete_cf(handle, key);
+        self.deleted[family as usize] += 1;
     }
 
     /// Sets or removes rows of one family; `None` removes. Faster than one call for each.
@@ -106,7 +110,10 @@ impl WriteBatch {
                     let value = self.db.seal(family, &key, &value);
                     self.rocks.put_cf(handle, &key, value);
                 }
-                None => self.rocks.delete_cf(handle, &key),
+                None => {
+                    self.rocks.delete_cf(handle, &key);
+                    self.deleted[family as usize] += 1;
+                }
             }
         }
     }

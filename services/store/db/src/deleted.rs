@@ -6,6 +6,8 @@
 //! which needs room for an eighth of all. That writes one byte for each one deleted, at most. Where the
 //! disk has little room left, less is enough, so that there is always room for merging.
 
+mod rows;
+
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -31,6 +33,9 @@ pub(super) struct Deleted {
     merging: AtomicBool,
     /// Held during a merge: the disk keeps room for one at a time.
     turn: Mutex<()>,
+    /// Set when the process ends.
+    is_stopping: AtomicBool,
+    rows: rows::DeletedRows,
 }
 
 /// Whether deleted bodies are to be cut out of the files.
@@ -44,13 +49,20 @@ enum Verdict {
     NoRoom,
 }
 
+/// The deleted bytes from which files are compacted on a disk that is not full.
+fn threshold(files: u64, free: u64, least: u64) -> u64 {
+    match free / 2 < files {
+        // Later there may be no space for the compaction.
+        true => least.max(files / 8),
+        false => least.max(files / 2),
+    }
+}
+
 /// `is_full` is a disk that has no room for anything new: there the first `least` octets count.
 fn judge(deleted: u64, files: u64, free: u64, least: u64, is_full: bool) -> Verdict {
     let many = match is_full {
         true => least,
-        // Whoever waits longer may wait until there is no room for it.
-        false if free / 2 < files => least.max(files / 8),
-        false => least.max(files / 2),
+        false => threshold(files, free, least),
     };
     if least == 0 || deleted < many {
         Verdict::Wait
@@ -174,18 +186,31 @@ impl Db {
     }
 
     /// Merges all files of a column family. Returns false if [`Db::break_off_merge`] came meanwhile.
-    pub(super) fn merge_column(&self, column: &str, mut options: CompactOptions) -> bool {
+    pub(super) fn merge_column(&self, column: &str, options: CompactOptions) -> bool {
+        self.merge_range(column, None, None, options)
+    }
+
+    /// The same for the files that overlap a range of keys, both ends included.
+    fn merge_range(
+        &self,
+        column: &str,
+        start: Option<&[u8]>,
+        end: Option<&[u8]>,
+        mut options: CompactOptions,
+    ) -> bool {
         let (rocks, merging) = (&self.inner.rocks, &self.inner.deleted.merging);
         // Others go on meanwhile.
         options.set_exclusive_manual_compaction(false);
         merging.store(true, Ordering::Relaxed);
-        rocks.compact_range_cf_opt(self.column(column), None::<&[u8]>, None::<&[u8]>, &options);
+        rocks.compact_range_cf_opt(self.column(column), start, end, &options);
         merging.swap(false, Ordering::Relaxed)
     }
 
     /// Breaks a merge off, if there is one: for the end of the process. Nothing may be written any
     /// more then.
     pub fn break_off_merge(&self) {
+        let is_stopping = &self.inner.deleted.is_stopping;
+        is_stopping.store(true, Ordering::Relaxed);
         if self.inner.deleted.merging.swap(false, Ordering::Relaxed) {
             self.inner.rocks.cancel_all_background_work(false);
         }

@@ -281,10 +281,16 @@ impl Db {
             db.written(dropped)
         })?;
         // What shares a file with other shards. Of bodies that is most, unless they came by a snapshot.
-        let bodies = [rocksdb::Range::new(&range.start, &end)];
-        for handle in self.handles(Family::Bodies) {
-            let left = self.inner.rocks.get_approximate_sizes_cf(handle, &bodies);
-            self.count_deleted(left.into_iter().sum());
+        let rows = [rocksdb::Range::new(&range.start, &end)];
+        for family in families() {
+            for handle in self.handles(family) {
+                let left = self.inner.rocks.get_approximate_sizes_cf(handle, &rows);
+                let left: u64 = left.into_iter().sum();
+                match family {
+                    Family::Bodies => self.count_deleted(left),
+                    _ => self.count_deleted_bytes(family, left),
+                }
+            }
         }
         let mut batch = self.batch();
         for family in families() {

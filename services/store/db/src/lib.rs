@@ -220,6 +220,7 @@ impl Db {
         let _counted = self.count_links(&mut batch)?;
         let _paused = self.pause_conversion();
         self.inner.wal_cache.written(batch.size());
+        self.count_deleted_rows(&batch.deleted);
         self.written(self.inner.rocks.write(batch.into_rocks()))
     }
 

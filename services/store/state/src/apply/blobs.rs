@@ -64,6 +64,7 @@ fn evict(commit: &mut Commit<'_>, account: u64, written: Option<u64>) -> Outcome
     for (place, (id, row)) in all.into_iter().enumerate() {
         size += row.size;
         if place >= MAX_BLOBS || size > MAX_SIZE || row.expires_ms <= now_ms {
+            commit.deleted_row_bytes += row.size;
             commit
                 .rows
                 .delete(Family::Mailbox, blobs::blob(space, account, id));

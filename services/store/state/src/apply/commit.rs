@@ -75,6 +75,8 @@ pub(crate) struct Commit<'a> {
     pub(super) gone: Vec<(u64, u32)>,
     /// Octets of bodies that went, and lie in files by now.
     pub(super) deleted: u64,
+    /// Bytes of deleted uploads, and of reaped rows of the family `Mailbox`.
+    pub(super) deleted_row_bytes: u64,
     /// Of the command under way; joins the others when it is done.
     pub(super) freed: Vec<(u64, u32)>,
     pub(super) catalog: Pending,
@@ -115,6 +117,7 @@ impl<'a> Commit<'a> {
             news: News::default(),
             gone: Vec::new(),
             deleted: 0,
+            deleted_row_bytes: 0,
             freed: Vec::new(),
             catalog: Pending::default(),
             delegate: None,

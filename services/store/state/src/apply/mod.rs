@@ -112,7 +112,7 @@ pub use closed::refusal as closed_refusal;
 use commit::Outcome;
 pub(crate) use commit::{Commit, Rejection};
 pub use flags::unchanged_flags;
-use postino_store_db::{Db, Space};
+use postino_store_db::{Db, Family, Space};
 use postino_store_raft::{ApplyHalt, CommittedEntry, Machine, Progress};
 #[doc(hidden)]
 pub use restored::{record_act, record_restore};
@@ -191,10 +191,15 @@ impl Machine for Applier {
         }
         let mut batch = self.db.batch();
         progress.put(&mut batch);
-        let deleted = commit.deleted;
+        let (deleted, row_bytes) = (commit.deleted, commit.deleted_row_bytes);
         let news = commit.write_into(&mut batch);
         self.db.write(batch)?;
         self.db.count_deleted(deleted);
+        if row_bytes > 0 {
+            self.db.count_deleted_bytes(Family::Mailbox, row_bytes);
+            // The log's files may still hold the entries that brought these rows.
+            self.db.count_deleted_bytes(Family::Log, row_bytes);
+        }
         // Only now: whoever is told reads what was written.
         self.notifier.tell(shard, news);
         if let Some((index, bodies_upto)) = summed_up {

@@ -1,6 +1,7 @@
 //! What is old goes: uploads nobody finished, marks nobody will ask for, messages of mailboxes
 //! that were removed. The leader proposes it with the times; each command does a page.
 
+use bytes::Bytes;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{ReapAnswer, ReapCommand};
 use postino_store_db::{DbError, Family, Key};
@@ -160,7 +161,23 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
         } else {
             limit
         };
-        let rows = commit.rows.page(family, &rest, limit)?;
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        commit.rows.visit(family, &rest, &mut |key, value| {
+            bytes += value.len() as u64;
+            // A page of upload chunks can have 512 MiB.
+            let value = match kind == RowType::BlobChunk {
+                true => Bytes::new(),
+                false => Bytes::copy_from_slice(value),
+            };
+            rows.push((key.to_vec(), value));
+            Ok(match rows.len() < limit {
+                true => Flow::Continue(()),
+                false => Flow::Break(()),
+            })
+        })?;
+        if family == Family::Mailbox {
+            commit.deleted_row_bytes += bytes;
+        }
         more |= rows.len() == limit;
         if let Some((last, _)) = rows.last() {
             *gone = last[prefix.len()..].to_vec();
