@@ -54,9 +54,20 @@ pub(crate) fn largest(call: &Call) -> u64 {
     call.server.message_size.saturating_add(1 << 20)
 }
 
+/// `blobNotFound`. If an upload is missing, it names the limits that may have deleted it.
+pub(crate) fn not_found(blobs: Vec<&str>) -> SetError {
+    const LIMITS: &str = "An account keeps its newest 1,000 uploads, up to 512 MiB in total, \
+                          for at most 24 hours. Upload the file again.";
+    let error = match blobs.iter().any(|blob| blob.starts_with(upload::ID.0)) {
+        true => SetError::described("blobNotFound", LIMITS),
+        false => SetError::new("blobNotFound"),
+    };
+    error.with("notFound", blobs)
+}
+
 /// The whole content of a blob of at most `limit` bytes.
 pub(crate) async fn read(call: &Call, blob: &str, limit: u64) -> Result<Bytes, SetError> {
-    let missing = || SetError::new("blobNotFound").with("notFound", vec![blob]);
+    let missing = || not_found(vec![blob]);
     let too_large = || SetError::described("tooLarge", format!("The blob exceeds {limit} bytes."));
     let content = open(call, blob).await.map_err(of_object)?;
     let mut content = content.ok_or_else(missing)?;

@@ -38,9 +38,11 @@ async fn an_email_is_created_read_forwarded_and_imported() -> Result<()> {
     let set = jmap
         .call("Email/set", json!({"create": {"a": draft, "b": lost}}))
         .await?;
+    let limits = "An account keeps its newest 1,000 uploads, up to 512 MiB in total, \
+                  for at most 24 hours. Upload the file again.";
     assert_eq!(
         set["notCreated"]["b"],
-        json!({"type": "blobNotFound", "notFound": ["U1"]})
+        json!({"type": "blobNotFound", "notFound": ["U1"], "description": limits})
     );
     let id = text(&set["created"]["a"]["id"])?;
     let email = get(&jmap, &id, Value::Null).await?;

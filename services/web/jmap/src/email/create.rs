@@ -69,7 +69,7 @@ async fn read_blobs(
     }
     match missing.is_empty() {
         true => Ok(blobs),
-        false => Err(SetError::new("blobNotFound").with("notFound", missing)),
+        false => Err(blob::not_found(missing)),
     }
 }
 
