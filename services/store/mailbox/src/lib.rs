@@ -26,6 +26,7 @@ mod retention;
 mod sharing;
 mod snooze;
 mod steps;
+mod subscription_limit;
 mod subscriptions;
 mod watch;
 

@@ -19,8 +19,8 @@ use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
-use super::MailboxService;
 use super::steps::Steps;
+use super::{MailboxService, subscription_limit};
 
 /// Messages that are looked at for the first unseen one. Beyond that, none is named: SELECT must
 /// not become slow, and a client can make no assumption then (RFC 3501 section 7.1).
@@ -251,6 +251,14 @@ impl MailboxService {
             name: convert::mailbox_name(&request.name)?,
             subscribed: request.subscribed,
         };
+        if command.subscribed {
+            let name = command.name.clone();
+            let limit = subscription_limit::limit(self.config.mailbox_limit);
+            let checked = read_account(&self.shards, &group, account, move |snapshot, space| {
+                subscription_limit::check(snapshot, space, account, &name, limit)
+            });
+            checked.await?;
+        }
         self.shards
             .propose(&group, Kind::Subscribe(command), None)
             .await?;
