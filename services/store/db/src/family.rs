@@ -41,8 +41,8 @@ pub(super) const BODIES: [&str; 8] = [
 /// The last level of a family with levels. It holds most of the rows.
 pub(super) const LAST_LEVEL: i32 = 6;
 
-/// Bytes of the last level that one compaction rewrites at most. RocksDB may extend a compaction to
-/// twice `max_compaction_bytes`, and compacts level 0 into a last level of up to this size.
+/// Bytes of the last level that one compaction normally rewrites at most. RocksDB cuts new files so that
+/// they overlap half of this, and compacts level 0 into a last level of up to this size.
 pub(super) const COMPACTION: u64 = 256 << 20;
 
 /// How a family's files are laid out.

@@ -167,17 +167,30 @@ fn allocate(mut file: &File, bytes: u64) -> io::Result<()> {
 /// Bytes that one compaction of a family can write before it deletes its input.
 pub(super) fn compaction_space(family: Family, files: &[LiveFile]) -> u64 {
     let of_column = |column: &str| {
-        let (mut upper, mut last) = (0, 0);
-        for file in files.iter().filter(|it| it.column_family_name == column) {
-            match family.has_levels() && file.level == LAST_LEVEL {
-                true => last += file.size as u64,
-                false => upper += file.size as u64,
-            }
-        }
-        upper + COMPACTION.min(last)
+        let files = files.iter().filter(|it| it.column_family_name == column);
+        let (mut last, upper): (Vec<&LiveFile>, Vec<&LiveFile>) =
+            files.partition(|it| family.has_levels() && it.level == LAST_LEVEL);
+        last.sort_by(|a, b| a.end_key.cmp(&b.end_key));
+        // A file is compacted with all that it overlaps. That exceeds `COMPACTION` if 0.3.0 wrote the
+        // file, or if a snapshot was ingested below it.
+        let above = upper.iter().filter(|it| it.level == LAST_LEVEL - 1);
+        let widest = above
+            .map(|it| overlap(it, &last))
+            .fold(COMPACTION, u64::max);
+        total_size(&upper) + widest.min(total_size(&last))
     };
     let columns = family.columns().into_iter();
     columns.map(of_column).max().unwrap_or(0)
+}
+
+/// Bytes of the files of a sorted level that overlap the keys of `file`.
+fn overlap(file: &LiveFile, level: &[&LiveFile]) -> u64 {
+    let rest = &level[level.partition_point(|it| it.end_key < file.start_key)..];
+    total_size(&rest[..rest.partition_point(|it| it.start_key <= file.end_key)])
+}
+
+fn total_size(files: &[&LiveFile]) -> u64 {
+    files.iter().map(|it| it.size as u64).sum()
 }
 
 /// The file system that the database is on.
@@ -213,7 +226,7 @@ impl Db {
         })
     }
 
-    /// RocksDB merges the files of one column family at a time, and writes no more than they have.
+    /// Bytes that the largest possible compaction has yet to write.
     fn for_merging(&self) -> Result<u64, DbError> {
         let files = self.inner.rocks.live_files()?;
         let needs = Family::ALL.map(|family| compaction_space(family, &files));
@@ -309,25 +322,27 @@ mod tests {
     }
 
     #[test]
-    fn a_family_with_levels_does_not_reserve_its_whole_size() {
-        let files = |column: &str| {
-            let levels = [(0, 16), (5, 100), (LAST_LEVEL, 500), (LAST_LEVEL, 500)];
-            levels.map(|(level, mib): (i32, usize)| LiveFile {
+    fn a_family_with_levels_reserves_its_upper_levels_and_their_widest_overlap() {
+        let mib = |family: Family, column: &str, end: u8| {
+            let file = |level: i32, mib: usize, start: u8, end: u8| LiveFile {
                 column_family_name: column.to_owned(),
                 name: String::new(),
                 size: mib << 20,
                 level,
-                start_key: None,
-                end_key: None,
+                start_key: Some(vec![start]),
+                end_key: Some(vec![end]),
                 num_entries: 0,
                 num_deletions: 0,
-            })
+            };
+            let mut files = vec![file(0, 16, 0, 99), file(5, 50, 15, end)];
+            files.extend((0..10_u8).map(|at| file(LAST_LEVEL, 64, at * 10, at * 10 + 9)));
+            compaction_space(family, &files) >> 20
         };
-        let mib = |family, column| compaction_space(family, &files(column)) >> 20;
-        assert_eq!(mib(Family::Mailbox, "mailbox"), 116 + 256);
-        assert_eq!(mib(Family::Email, "mailbox"), 0);
-        assert_eq!(mib(Family::Log, "log"), 1116);
-        assert_eq!(mib(Family::Bodies, "bodies-3"), 1116);
+        assert_eq!(mib(Family::Mailbox, "mailbox", 20), 66 + 256);
+        assert_eq!(mib(Family::Mailbox, "mailbox", 70), 66 + 7 * 64);
+        assert_eq!(mib(Family::Email, "mailbox", 20), 0);
+        assert_eq!(mib(Family::Log, "log", 20), 66 + 640);
+        assert_eq!(mib(Family::Bodies, "bodies-3", 20), 66 + 640);
     }
 
     #[test]
