@@ -10,7 +10,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rocksdb::{CompactOptions, LiveFile};
 
@@ -19,8 +19,11 @@ use crate::family::{COMPACTION, LAST_LEVEL};
 use crate::room::compaction_space;
 use crate::{Db, DbError, Family, Key};
 
-/// The next pass waits for this many times the duration of the last one's compactions.
-const PAUSE: u32 = 4;
+/// A pass starts no slice after this time, so that bodies and RocksDB's own compactions get their turn.
+const PASS: Duration = Duration::from_secs(15);
+/// After a compaction that freed less than an eighth, a full disk repeats it only for counted deletions,
+/// or after this time.
+const REST: Duration = Duration::from_secs(3600);
 
 /// The arrays are indexed by family, and hold what is not yet in the Meta rows.
 #[derive(Default)]
@@ -29,7 +32,17 @@ pub(super) struct DeletedRows {
     bytes: [AtomicU64; Family::ALL.len()],
     /// RocksDB's sequence number at the last pass.
     looked: AtomicU64,
-    paused_until: Mutex<Option<Instant>>,
+    progress: Mutex<[Progress; Family::ALL.len()]>,
+}
+
+/// The state of a family's compaction, which can take several passes.
+#[derive(Default)]
+struct Progress {
+    /// The first key of the next slice, if the compaction is unfinished.
+    next: Option<Vec<u8>>,
+    /// Bytes of the family's files when the compaction began.
+    size_before: u64,
+    rests_until: Option<Instant>,
 }
 
 fn keys(family: Family) -> [Key; 2] {
@@ -76,8 +89,8 @@ impl Db {
         }
     }
 
-    /// As [`Db::merge_deleted`], for the other families. A full disk compacts every family that has
-    /// an eighth of `least`, whatever was counted. Returns the bytes that were freed, if any.
+    /// As [`Db::merge_deleted`], for the other families. A full disk needs only an eighth of `least`,
+    /// and also looks for deleted rows that were not counted. Returns the bytes that were freed, if any.
     #[doc(hidden)]
     pub fn merge_deleted_rows(&self, least: u64) -> Result<Option<u64>, DbError> {
         let (inner, state) = (&self.inner, &self.inner.deleted.rows);
@@ -87,52 +100,60 @@ impl Db {
         if least == 0 || inner.deleted.is_stopping.load(Ordering::Relaxed) {
             return Ok(None);
         }
+        let progress = state.progress.lock();
+        let mut progress = progress.unwrap_or_else(PoisonError::into_inner);
         let mut due = Vec::new();
         for family in Family::STATE.into_iter().chain([Family::Log]) {
-            if self.is_due(family, least)? {
+            let progress = &progress[family as usize];
+            // New counts stay in memory during a compaction, since its end clears the saved ones.
+            if progress.next.is_some() || self.is_due(family, least, progress.rests_until)? {
                 due.push(family);
             }
         }
         let now = inner.rocks.latest_sequence_number();
-        let before = state.looked.swap(now, Ordering::Relaxed);
-        let paused_until = state.paused_until.lock();
-        let mut paused_until = paused_until.unwrap_or_else(PoisonError::into_inner);
-        let began = Instant::now();
         // A backup keeps the old files, so a compaction would only take space.
-        if due.is_empty()
-            || paused_until.is_some_and(|until| began < until)
-            || self.has_view_before(before)?
-        {
+        if self.has_view_before(state.looked.swap(now, Ordering::Relaxed))? {
             return Ok(None);
         }
-        let mut freed = 0;
+        let (deadline, mut freed) = (Instant::now() + PASS, 0);
         for family in due {
+            let progress = &mut progress[family as usize];
             let files = self.octets_of(family.name())?;
-            if self.merge_slices(family)? {
+            if progress.next.is_none() {
+                progress.size_before = files;
+            }
+            let is_done = self.merge_slices(family, &mut progress.next, deadline)?;
+            let left = self.octets_of(family.name())?;
+            freed += files.saturating_sub(left);
+            if is_done {
+                let freed_little = left > progress.size_before / 8 * 7;
+                progress.rests_until = freed_little.then(|| Instant::now() + REST);
                 let mut batch = self.batch();
                 for key in keys(family) {
                     batch.delete(Family::Meta, key);
                 }
                 self.write(batch)?;
             }
-            freed += files.saturating_sub(self.octets_of(family.name())?);
         }
-        *paused_until = Some(Instant::now() + began.elapsed() * PAUSE);
         Ok((freed > 0).then_some(freed))
     }
 
-    fn is_due(&self, family: Family, least: u64) -> Result<bool, DbError> {
+    fn is_due(
+        &self,
+        family: Family,
+        least: u64,
+        rests_until: Option<Instant>,
+    ) -> Result<bool, DbError> {
         let counts = self.save_counts(family)?;
         let files = self.octets_of(family.name())?;
-        if !self.inner.room.borrow().is_ample() {
-            return Ok(files > least / 8);
-        }
-        if files < least {
-            return Ok(false);
-        }
         let live_rows = self.property(family, "rocksdb.estimate-num-keys")?;
         let deleted = estimate(counts, live_rows.unwrap_or(0), files);
-        Ok(deleted >= threshold(files, self.disk()?.free, least))
+        if !self.inner.room.borrow().is_ample() {
+            let is_resting = rests_until.is_some_and(|until| Instant::now() < until);
+            let suspected = if is_resting { deleted } else { files };
+            return Ok(suspected > least / 8);
+        }
+        Ok(deleted >= least && deleted >= threshold(files, self.disk()?.free, least))
     }
 
     /// Adds the new counts to the Meta rows. Returns the totals of rows and of bytes.
@@ -154,14 +175,21 @@ impl Db {
         Ok(totals)
     }
 
-    /// Compacts a family a slice at a time. Returns false if it stopped before the end.
-    fn merge_slices(&self, family: Family) -> Result<bool, DbError> {
+    /// Compacts a family a slice at a time, from `start` on. Returns false if it stopped before the end.
+    fn merge_slices(
+        &self,
+        family: Family,
+        start: &mut Option<Vec<u8>>,
+        deadline: Instant,
+    ) -> Result<bool, DbError> {
         let (rocks, column) = (&self.inner.rocks, family.name());
-        let ends = slice_ends(family, rocks.live_files()?);
-        let (mut start, mut previous_began) = (None::<Vec<u8>>, None::<u64>);
+        let mut ends = slice_ends(family, rocks.live_files()?);
+        ends.retain(|end| start.as_ref().is_none_or(|start| start <= end));
+        let mut previous_began = None::<u64>;
         for end in ends.into_iter().map(Some).chain([None]) {
             // A view that outlasts a slice may keep every replaced file on the disk.
             if self.inner.deleted.is_stopping.load(Ordering::Relaxed)
+                || Instant::now() > deadline
                 || self.has_view_before(previous_began.map_or(0, |number| number + 1))?
             {
                 return Ok(false);
@@ -180,7 +208,7 @@ impl Db {
             if !self.merge_range(column, start.as_deref(), end.as_deref(), options) {
                 return Ok(false);
             }
-            start = end.map(|key| [key.as_slice(), &[0]].concat());
+            *start = end.map(|key| [key.as_slice(), &[0]].concat());
         }
         Ok(true)
     }
@@ -274,6 +302,21 @@ mod tests {
         for family in families {
             assert!(db.contains(family, key(1)).unwrap());
         }
+    }
+
+    #[test]
+    fn a_disk_that_stays_full_compacts_again_only_for_counted_deletions() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open_still(directory.path()).unwrap();
+        fill(&db, Family::Mailbox, 0..4, MIB);
+        db.pretend_room(Room::Low);
+        assert!(freed(&db, MIB) < MIB / 8);
+        let mut batch = db.batch();
+        batch.delete_range(Family::Mailbox, &KeyRange::new(key(0), key(1)));
+        db.write(batch).unwrap();
+        assert_eq!(freed(&db, MIB), 0);
+        db.count_deleted_bytes(Family::Mailbox, MIB);
+        assert!(freed(&db, MIB) > MIB / 2);
     }
 
     #[test]
