@@ -44,7 +44,7 @@ pub use http::{HttpService, Readiness, serve_http};
 pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_public, is_within};
 pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
 pub use listeners::{BindError, Listeners};
-pub use memory::{LetterMemory, LetterShare};
+pub use memory::{LetterMemory, LetterShare, Reservation, Tenure};
 pub use rates::{NetworkLimit, NetworkRate, Rate};
 pub use shutdown::Shutdown;
 pub use tls::{TlsAcceptor, TlsError};

@@ -1,4 +1,9 @@
 //! Memory for letters that come in: all sessions of a service share it, and no network takes all.
+//!
+//! In an access process, JMAP and DAV requests share it too. They wait for a [`Reservation`].
+
+mod line;
+mod reservation;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -7,6 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ipnet::IpNet;
 use postino_config::ByteSize;
 
+use self::line::Line;
+pub use self::reservation::{Reservation, Tenure};
 use crate::{customer, is_within};
 
 /// Octets up to which a letter is a small one.
@@ -120,6 +127,7 @@ struct Pool {
 struct Taken {
     all: usize,
     networks: HashMap<IpAddr, usize>,
+    line: Line,
 }
 
 impl Pool {
@@ -138,7 +146,7 @@ impl Pool {
         let mut taken = self.taken();
         let of_network = taken.networks.get(&client.network).copied().unwrap_or(0);
         let others = taken.all - of_network;
-        if of_network + octets > client.part_of(self.size - others) {
+        if of_network + octets > client.part_of(self.size.saturating_sub(others)) {
             return false;
         }
         taken.all += octets;
@@ -158,6 +166,7 @@ impl Pool {
                 taken.networks.remove(&client.network);
             }
         }
+        taken.serve_waiting(self.size);
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
