@@ -78,6 +78,9 @@ pub struct ExtraListeners {
     pub managesieve: Option<TcpListener>,
     /// Copies, moves and replies that JMAP has made in this process, for spam training.
     pub copies: Option<tokio::sync::mpsc::Receiver<Copied>>,
+    /// `access.message_memory`, if the web listener shares it.
+    #[doc(hidden)]
+    pub memory: Option<LetterMemory>,
 }
 
 impl ExtraListeners {
@@ -86,6 +89,7 @@ impl ExtraListeners {
         Self {
             managesieve: listeners.take("managesieve"),
             copies: None,
+            memory: None,
         }
     }
 }
@@ -172,9 +176,11 @@ pub async fn run_with(
         shutdown: shutdown.clone(),
         metrics: managesieve::Metrics::new(&registry),
     };
+    let own_memory = || LetterMemory::new(config.letter_memory, &rates.exempt);
+    let memory = extra.memory.unwrap_or_else(own_memory);
     let imap = imap::Server::new(
         config.imap,
-        LetterMemory::new(config.letter_memory, &rates.exempt),
+        memory,
         plaintext,
         tls.clone(),
         logins(LoginProtocol::Imap),

@@ -19,7 +19,7 @@ mod site;
 
 pub use applications::Backends;
 pub use config::{MtaStsConfig, MtaStsMode, WebConfig, WebTls};
-pub use listener::{Port, Ports, Surroundings, serve, serve_with};
+pub use listener::{Port, Ports, Surroundings, serve, serve_sharing, serve_with};
 pub use postino_web_egress::{Egress, EgressConfig};
 pub use postino_web_jmap::JmapConfig;
 pub use site::Site;

@@ -19,15 +19,17 @@ use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use postino_client::{DirectoryCache, StoreClient};
+use postino_config::ByteSize;
 use postino_net::{
-    Acceptor, Connection, ListenerMetrics, NetConfig, NetworkRate, Shutdown, TlsAcceptor,
-    serve_sessions,
+    Acceptor, Connection, LetterMemory, ListenerMetrics, NetConfig, NetworkRate, Shutdown,
+    TlsAcceptor, serve_sessions,
 };
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use postino_web_egress::Egress;
 use postino_web_jmap::{JmapConfig, Outside};
 use postino_web_login::Applications;
+use postino_web_login::memory::RequestMemory;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
@@ -40,7 +42,7 @@ use tower::ServiceExt as _;
 use crate::acme::challenge;
 use crate::activity::{Activity, Watched};
 use crate::gate::Gate;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, report_waiting};
 use crate::routes::{self, Files};
 use crate::{Backends, Site, WebConfig, responses};
 
@@ -55,6 +57,8 @@ const STREAMS: u32 = 100;
 /// Unsent bytes of one HTTP/2 response at which its body is no longer read.
 const SEND_BUFFER: usize = 64 << 10;
 const HTTP2: &[u8] = b"h2";
+/// The memory for requests if the caller has no budget to share.
+const MEMORY: ByteSize = ByteSize::mib(256);
 
 /// A bound listener.
 pub struct Port {
@@ -95,6 +99,7 @@ pub struct Surroundings {
 struct Server {
     router: Router,
     gate: Gate,
+    memory: LetterMemory,
     store: StoreClient,
     tls: Option<TlsAcceptor>,
     handshake_timeout: Duration,
@@ -125,7 +130,24 @@ pub async fn serve_with(
     jmap: JmapConfig,
     shutdown: Shutdown,
 ) {
+    let memory = LetterMemory::new(MEMORY, &[]);
+    serve_sharing(config, ports, around, egress, jmap, memory, shutdown).await;
+}
+
+/// The same, within the memory that the process also uses for IMAP.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn serve_sharing(
+    config: WebConfig,
+    ports: Ports,
+    around: Surroundings,
+    egress: Option<Egress>,
+    jmap: JmapConfig,
+    memory: LetterMemory,
+    shutdown: Shutdown,
+) {
     let metrics = Arc::new(Metrics::new(&around.registry));
+    report_waiting(&around.registry, memory.clone());
     let store = around.directory.store();
     let egress = egress.filter(|_| config.mail && ports.web.is_some());
     let outside = egress.map(|it| Outside::new(it, store.clone(), &around.backends.hostname));
@@ -153,6 +175,7 @@ pub async fn serve_with(
                 requests: around.requests.clone(),
                 application_requests: around.application_requests.clone(),
             },
+            memory: memory.clone(),
             store: store.clone(),
             tls: port.tls,
             handshake_timeout: around.net.handshake_timeout.get(),
@@ -350,6 +373,7 @@ impl Server {
         }
         let arrival = self.gate.arrival(peer, &parts.headers);
         let is_compressible = responses::accepts_gzip(&parts.headers);
+        let memory = RequestMemory::new(&self.memory);
         let mut response = match self.gate.refusal(peer, &parts.headers, kind) {
             Some(refusal) => refusal,
             None if kind.is_jmap() && parts.method == Method::OPTIONS => responses::preflight(),
@@ -357,6 +381,7 @@ impl Server {
                 if let Some(arrival) = &arrival {
                     parts.extensions.insert(arrival.clone());
                 }
+                parts.extensions.insert(memory.clone());
                 let request = Request::from_parts(parts, body);
                 let Ok(response) = self.router.clone().oneshot(request).await;
                 response
@@ -373,7 +398,7 @@ impl Server {
         responses::add_defaults(&mut response, arrival.as_ref().map(|own| &own.origin));
         self.metrics
             .answered(kind.label(), response.status(), began);
-        response
+        memory.send(response).await
     }
 
     /// Ends an event stream at shutdown. The client then connects to another process.

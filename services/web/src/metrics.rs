@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use postino_net::ListenersMetrics;
+use postino_net::{LetterMemory, ListenersMetrics};
 use postino_telemetry::metric::{Buckets, Counter, DurationsBy, Family, Labels};
 use postino_telemetry::{Registry, Role};
 
@@ -46,4 +46,14 @@ impl Metrics {
             .inc();
         self.durations.with(&[request]).since(began);
     }
+}
+
+pub(crate) fn report_waiting(registry: &Registry, memory: LetterMemory) {
+    registry.source(move |to| {
+        to.gauge(
+            "postino_access_web_requests_waiting",
+            "JMAP and DAV requests that wait for access.message_memory",
+        )
+        .put(&[], memory.waiting());
+    });
 }

@@ -18,6 +18,7 @@ pub(crate) fn start(process: &mut Process) -> Result<()> {
     let listeners = AccessListeners::take(&mut process.listeners);
     let mut extra = ExtraListeners::take(&mut process.listeners);
     extra.copies = process.copied.take();
+    extra.memory = Some(process.access_memory.clone());
     let clients = Clients {
         store: process.store.clone(),
         authenticator: process.authenticator()?,

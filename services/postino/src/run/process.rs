@@ -8,7 +8,9 @@ use anyhow::{Context, Result};
 use postino_admin::ports::{Ports, PortsFile};
 use postino_client::credential::{Authenticator, ExternalLogins};
 use postino_client::{Channels, DirectoryCache, RoutingClient, StoreClient};
-use postino_net::{HttpService, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http};
+use postino_net::{
+    HttpService, LetterMemory, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http,
+};
 use postino_store::Keyring;
 use postino_telemetry::{Guard, Registry, Role};
 use postino_tls::{MutualTls, Party};
@@ -47,6 +49,8 @@ pub(crate) struct Process {
     /// From JMAP to the access role's spam training.
     pub(super) copies: tokio::sync::mpsc::Sender<postino_access::Copied>,
     pub(super) copied: Option<tokio::sync::mpsc::Receiver<postino_access::Copied>>,
+    /// `access.message_memory`, which IMAP, JMAP and DAV share.
+    pub(super) access_memory: LetterMemory,
     authenticator: OnceLock<Authenticator>,
     logins: ExternalLogins,
     tls: OnceLock<TlsAcceptor>,
@@ -129,7 +133,10 @@ impl Process {
         telemetry.register(&registry);
         channels.register(&registry);
         let (copies, copied) = tokio::sync::mpsc::channel(1000);
+        let access_memory =
+            LetterMemory::new(config.access.letter_memory, &config.access.rates.exempt);
         Ok(Self {
+            access_memory,
             copies,
             copied: Some(copied),
             directory: DirectoryCache::new(store.clone()),

@@ -46,11 +46,18 @@ pub(super) fn start(process: &mut Process) -> Result<()> {
     if ports.web.is_some() || ports.console.is_some() {
         let (config, surroundings) = (process.config.web.clone(), surroundings(process)?);
         let egress = Egress::new(&process.config.web_egress).context("web_egress.ca_file")?;
-        let jmap = process.config.jmap.clone();
+        let (jmap, memory) = (process.config.jmap.clone(), process.access_memory.clone());
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {
-            let serving =
-                postino_web::serve_with(config, ports, surroundings, egress, jmap, shutdown);
+            let serving = postino_web::serve_sharing(
+                config,
+                ports,
+                surroundings,
+                egress,
+                jmap,
+                memory,
+                shutdown,
+            );
             role(Role::Access, serving).await;
             anyhow::Ok(())
         });

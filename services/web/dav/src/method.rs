@@ -6,13 +6,14 @@ mod objects;
 mod outbox;
 mod propfind;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::State;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use futures::FutureExt as _;
 use postino_groupware::User;
+use postino_web_login::memory::Tenure;
 use postino_web_login::{Caller, Logins};
 
 use crate::failure::{Failure, Result};
@@ -45,6 +46,7 @@ async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
         user: User::new(store, caller.account(), &caller.address().folded()),
         path: Path::parse(parts.uri.path()).ok_or_else(Failure::not_found)?,
         headers: parts.headers,
+        memory: caller.memory().clone(),
     };
     let answer = match parts.method.as_str() {
         "GET" | "HEAD" => get::get(request).boxed(),
@@ -64,5 +66,11 @@ async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
         }
         _ => return Err(Failure::new(405, "The method is not supported.")),
     };
-    answer.await
+    let response = answer.await?;
+    // A streamed response holds a page and its text for as long as the client takes.
+    let is_streamed = response.body().size_hint().exact().is_none();
+    if is_streamed {
+        request.reserve_page(Tenure::Long).await?;
+    }
+    Ok(response)
 }

@@ -46,7 +46,9 @@ pub(crate) fn supported(resource: &Resource) -> Vec<Name<'static>> {
 
 /// Clients are careless with the depth of reports, so it is ignored.
 pub(crate) async fn report(request: &Request, body: Body) -> Result<Response> {
-    let body = read_xml(body).await?.ok_or_else(|| expected("report"))?;
+    let body = read_xml(request, body)
+        .await?
+        .ok_or_else(|| expected("report"))?;
     let resource = request.resource().await?;
     let name = supported(&resource)
         .into_iter()

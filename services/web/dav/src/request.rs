@@ -6,7 +6,7 @@ use postino_contacts::Version;
 use postino_dav::Refusal;
 use postino_dav::xml::Element;
 use postino_groupware::{Conditions, Tags, User};
-use postino_web_login::read_body;
+use postino_web_login::memory::{RequestMemory, Tenure};
 
 use crate::failure::{Failure, Result};
 use crate::resource::{Path, Resource};
@@ -16,16 +16,25 @@ use crate::walk::blocking;
 const MAX_XML: usize = 16 << 20;
 /// A larger body is parsed on a blocking thread.
 const SMALL: usize = 16 << 10;
+/// The bytes of a page of objects from the store.
+const PAGE: u64 = 2 << 20;
 
 pub(crate) struct Request {
     pub(crate) user: User,
     pub(crate) path: Path,
     pub(crate) headers: HeaderMap,
+    pub(crate) memory: RequestMemory,
 }
 
 impl Request {
     pub(crate) async fn resource(&self) -> Result<Resource> {
         self.path.resolve(&self.user).await
+    }
+
+    /// Waits for the memory of one more page of objects.
+    pub(crate) async fn reserve_page(&self, tenure: Tenure) -> Result<()> {
+        self.memory.take(PAGE, tenure).await?.keep();
+        Ok(())
     }
 
     /// A value that is not UTF-8 counts as empty.
@@ -104,9 +113,10 @@ impl Request {
     }
 }
 
-/// The root of an XML body; `None` if the body is empty.
-pub(crate) async fn read_xml(body: Body) -> Result<Option<Element>> {
-    let body = read_body(body, MAX_XML).await?;
+/// The root of an XML body; `None` if the body is empty. Also reserves a page for the answer.
+pub(crate) async fn read_xml(request: &Request, body: Body) -> Result<Option<Element>> {
+    let body = request.memory.read_body(body, MAX_XML).await?;
+    request.reserve_page(Tenure::Short).await?;
     let size = body.trim_ascii().len();
     let parse = move || Ok(Some(Element::parse(&body).map_err(Refusal::from)?));
     match size {

@@ -14,6 +14,7 @@ use postino_proto::store::v1::{Account, LoginProtocol, LoginTokenKind};
 use postino_types::{EmailAddress, Secret};
 
 use crate::logins::{is_exposed_demo, throttled, unauthenticated, wrong_password};
+use crate::memory::RequestMemory;
 use crate::{Arrival, Logins, Problem, cookie, cross_site};
 
 /// How long a stream waits to learn whether its token is still valid.
@@ -48,6 +49,7 @@ pub struct Caller {
     client: IpAddr,
     method: Method,
     proof: Proof,
+    memory: RequestMemory,
 }
 
 /// A caller with a session or an admin token. The store checks whether it is an administrator.
@@ -73,6 +75,12 @@ impl Caller {
     /// How the caller has authenticated.
     pub fn method(&self) -> Method {
         self.method
+    }
+
+    /// The memory of the request.
+    #[doc(hidden)]
+    pub fn memory(&self) -> &RequestMemory {
+        &self.memory
     }
 
     /// The session's or the API token; `None` with Basic or a provider's access token.
@@ -134,15 +142,20 @@ impl Caller {
     pub async fn by_authorization(parts: &Parts, logins: Logins) -> Result<Self, Problem> {
         if let Some(encoded) = authorization(&parts.headers, "Basic") {
             return Self::by_password(LoginProtocol::Dav, logins, encoded, Arrival::of(parts)?)
-                .await;
+                .await?
+                .for_mail(parts);
         }
         authorization(&parts.headers, "Bearer").ok_or_else(unauthenticated)?;
         Self::over(LoginProtocol::Dav, parts, logins)
             .await?
-            .for_mail()
+            .for_mail(parts)
     }
 
-    fn for_mail(self) -> Result<Self, Problem> {
+    fn for_mail(mut self, parts: &Parts) -> Result<Self, Problem> {
+        if let Some(memory) = parts.extensions.get::<RequestMemory>() {
+            memory.bind(self.account.account);
+            self.memory = memory.clone();
+        }
         match self.method {
             Method::AdminToken => Err(Problem::forbidden("An admin token does not open mail.")),
             _ => Ok(self),
@@ -167,6 +180,7 @@ impl Caller {
                 LoginTokenKind::Unspecified => return Err(unauthenticated()),
             },
             proof: Proof::Token(token),
+            memory: RequestMemory::default(),
         })
     }
 
@@ -209,6 +223,7 @@ impl Caller {
             client: arrival.client,
             method,
             proof: Proof::Password(user),
+            memory: RequestMemory::default(),
         }
     }
 }
@@ -246,7 +261,7 @@ where
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         match Self::of(parts, Logins::from_ref(state)).await {
-            Ok(caller) => caller.for_mail(),
+            Ok(caller) => caller.for_mail(parts),
             Err(problem)
                 if problem.status() == StatusCode::UNAUTHORIZED
                     && !cross_site::is_browser(&parts.headers) =>

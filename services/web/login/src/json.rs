@@ -56,21 +56,32 @@ pub fn is_json(headers: &HeaderMap) -> bool {
 
 /// Reads a body of at most `limit` bytes. A larger one is a 413, at once if it has a Content-Length.
 pub async fn read_body(body: Body, limit: usize) -> Result<Bytes, Problem> {
-    let too_large = || {
-        let detail = format!("The body must not exceed {limit} bytes.");
-        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail)
-    };
     if body.size_hint().lower() > limit as u64 {
-        return Err(too_large());
+        return Err(too_large(limit));
     }
-    let timeout = TIMEOUT + Duration::from_secs((limit / SLOWEST) as u64);
+    let timeout = time_to_receive(limit);
     match tokio::time::timeout(timeout, Limited::new(body, limit).collect()).await {
         Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-        Ok(Err(_)) => Err(Problem::bad_request("The body is incomplete.")),
-        Err(_) => Err(Problem::new(
-            StatusCode::REQUEST_TIMEOUT,
-            "The body did not arrive in time.",
-        )),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large(limit)),
+        Ok(Err(_)) => Err(incomplete()),
+        Err(_) => Err(late()),
     }
+}
+
+pub(crate) fn time_to_receive(limit: usize) -> Duration {
+    TIMEOUT + Duration::from_secs((limit / SLOWEST) as u64)
+}
+
+pub(crate) fn too_large(limit: usize) -> Problem {
+    let detail = format!("The body must not exceed {limit} bytes.");
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail)
+}
+
+pub(crate) fn incomplete() -> Problem {
+    Problem::bad_request("The body is incomplete.")
+}
+
+pub(crate) fn late() -> Problem {
+    let detail = "The body did not arrive in time.";
+    Problem::new(StatusCode::REQUEST_TIMEOUT, detail)
 }

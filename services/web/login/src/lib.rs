@@ -9,6 +9,7 @@ mod cookie;
 mod cross_site;
 mod json;
 mod logins;
+pub mod memory;
 mod origin;
 mod problem;
 mod routes;

@@ -31,7 +31,9 @@ pub(super) async fn create(
     body: Body,
     Creation(root, answer): Creation,
 ) -> Result<Response> {
-    let body = read_xml(body).await?.unwrap_or_else(|| Element::new(root));
+    let body = read_xml(request, body)
+        .await?
+        .unwrap_or_else(|| Element::new(root));
     if body.name() != root {
         return Err(expected(root.1));
     }
@@ -82,7 +84,7 @@ fn exists() -> Failure {
 }
 
 pub(super) async fn proppatch(request: &Request, body: Body) -> Result<Response> {
-    let body = read_xml(body)
+    let body = read_xml(request, body)
         .await?
         .filter(|it| it.name() == (DAV, "propertyupdate"));
     let body = body.ok_or_else(|| expected("propertyupdate"))?;

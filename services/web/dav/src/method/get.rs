@@ -10,6 +10,7 @@ use postino_contacts::Version;
 use postino_dav::Refusal;
 use postino_dav::href::encode;
 use postino_proto::store::v1::{CollectionObject, ReadObjectsRequest};
+use postino_web_login::memory::Tenure;
 
 use crate::failure::Result;
 use crate::folder::Folder;
@@ -22,6 +23,7 @@ use crate::walk::{Visitor, blocking, walk};
 const END: &str = "END:VCALENDAR\r\n";
 
 pub(super) async fn get(request: &Request) -> Result<Response> {
+    request.reserve_page(Tenure::Short).await?;
     match request.resource().await? {
         Resource::Object(folder, name) => object(request, &folder, &name).await,
         Resource::Folder(folder) => export(request, folder).await,

@@ -7,7 +7,6 @@ use postino_dav::xml::{CALDAV, CARDDAV};
 use postino_groupware::{Conditions, Error, SubscriptionChange, Tags, is_read_only};
 use postino_proto::collections::MAX_OBJECT_SIZE;
 use postino_proto::sharing::Rights;
-use postino_web_login::read_body;
 
 use crate::failure::{Failure, Result};
 use crate::folder::Folder;
@@ -17,7 +16,7 @@ use crate::resource::{Path, Resource};
 use crate::response::quoted;
 
 pub(super) async fn put(request: &Request, body: Body) -> Result<Response> {
-    let data = read_body(body, MAX_OBJECT_SIZE).await;
+    let data = request.memory.read_body(body, MAX_OBJECT_SIZE).await;
     let (folder, name) = request.path.writable(&request.user).await?;
     let data = data.map_err(|problem| match problem.status() {
         StatusCode::PAYLOAD_TOO_LARGE => {

@@ -13,7 +13,7 @@ use crate::response::{long_multistatus, multistatus};
 use crate::walk::{blocking, walk};
 
 pub(super) async fn propfind(request: &Request, body: Body) -> Result<Response> {
-    let selection = match read_xml(body).await? {
+    let selection = match read_xml(request, body).await? {
         None => Selection::default(),
         Some(root) if root.name() == (DAV, "propfind") => Selection::parse(&root)?,
         Some(_) => return Err(expected("propfind")),
