@@ -21,7 +21,7 @@ pub use compose::{Defaults, Draft};
 pub use octets::Octets;
 pub use part::{find_part, is_raster_image, with_fallback_text};
 pub use selection::{
-    CONTENT_PROPERTIES, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
+    CONTENT_PROPERTIES, Footprint, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
     WEBMAIL_PROPERTIES,
 };
 pub use text::with_crlf;

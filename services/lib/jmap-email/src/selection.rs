@@ -56,6 +56,36 @@ const MAX_PROPERTIES: usize = 100;
 const MAX_NAME: usize = 200;
 /// The most bytes of one message's part headers, counted for each body property that returns fields.
 const MAX_PART_HEADERS: u64 = 4 << 20;
+/// Returned text is in memory as a JSON value, and then serialised.
+const RETURNED: u64 = 2;
+/// Copies of displayed text while it is sanitised: decoded, as HTML, balanced, and as a tree.
+const SANITISED: u64 = 8;
+
+/// An estimate of the memory that a [`Selection`] needs for one message, in bytes.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Footprint {
+    /// The ranges that are read, and the result.
+    pub held: u64,
+    /// In addition, while the message is rendered.
+    pub rendering: u64,
+}
+
+impl Footprint {
+    /// `values` and `shown` are the bytes of text for `bodyValues` and for the sanitiser.
+    fn new(read: u64, values: u64, shown: u64) -> Self {
+        let shown = shown.min(display::MAX_TEXT);
+        Self {
+            held: read + RETURNED * (values + shown),
+            rendering: SANITISED * shown,
+        }
+    }
+
+    /// Both together.
+    pub fn peak(self) -> u64 {
+        self.held + self.rendering
+    }
+}
 
 /// A message, as far as it has been read.
 #[derive(Debug, Clone)]
@@ -164,6 +194,40 @@ impl Selection {
             true => record.size,
             false => record.size.min(record.header_size + (128 << 10)),
         }
+    }
+
+    /// The memory for a message of which `octets` are already read. It counts every text part.
+    #[doc(hidden)]
+    pub fn footprint(&self, record: &Email, octets: &Octets) -> Footprint {
+        let (needs_values, needs_display) = (self.needs_values(), self.needs_display());
+        let (mut ranges, mut values, mut shown) = (self.outline(record), 0, 0);
+        for (_, part) in own_parts(record) {
+            let is_text = part.content_type.starts_with("text/");
+            if is_text && needs_values {
+                let range = text::value_range(part, self.max_value);
+                values += range.len();
+                ranges.push(range);
+            }
+            if is_text && needs_display {
+                let range = part.body.partial(0, display::MAX_TEXT);
+                shown += range.len();
+                ranges.push(range);
+            }
+        }
+        let read = octets.missing(ranges).into_iter().map(ByteRange::len).sum();
+        Footprint::new(read, values, shown)
+    }
+
+    /// The memory for a message of this size that is read whole, and may be all text.
+    #[doc(hidden)]
+    pub fn footprint_of_whole(&self, size: u64) -> Footprint {
+        let values = match (self.needs_values(), self.max_value) {
+            (false, _) => 0,
+            (true, 0) => size,
+            // For a text and an HTML version.
+            (true, max) => size.min(max.saturating_mul(2)),
+        };
+        Footprint::new(size, values, if self.needs_display() { size } else { 0 })
     }
 
     /// Checks, before it is rendered, that a message's part headers fit into a response.

@@ -8,7 +8,7 @@ use postino_jmap::{
     Arguments, CreatedIds, Invocation, MethodError, Object, References, Request, RequestError,
     capability, limits,
 };
-use postino_web_login::{Caller, Json, Problem, is_json, read_body};
+use postino_web_login::{Caller, Json, Problem, is_json};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -48,12 +48,13 @@ pub(crate) async fn serve(
     }
     let permit = server.requests.permit(caller.account().account);
     let permit = permit.ok_or_else(|| problem(&RequestError::Limit("maxConcurrentRequests")))?;
-    let body = read_body(body, limits::REQUEST_SIZE).await;
+    let body = caller.memory().read_body(body, limits::REQUEST_SIZE).await;
     let body = body.map_err(|refusal| match refusal.status() {
         StatusCode::PAYLOAD_TOO_LARGE => problem(&RequestError::Limit("maxSizeRequest")),
         _ => refusal,
     })?;
     let request = Request::parse(&body).map_err(|error| problem(&error))?;
+    drop(body);
     // In a task, so that a client that disconnects does not stop a method between two of its writes.
     let running = postino_task::spawn(postino_telemetry::in_current_role(async move {
         let responses = run(Call::new(server, caller), request).await;
@@ -79,9 +80,12 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
             Err(error) => Err(error),
         };
         let outcome = outcome.map_err(|error| crate::failure::of_method(&name, error));
-        if let Ok(Value::Object(result)) = &outcome {
-            budget.count(result);
-        }
+        let bytes = match &outcome {
+            Ok(Value::Object(result)) => budget.count(result),
+            _ => 0,
+        };
+        let outcome = keep_memory(&call, &name, bytes).await.and(outcome);
+        call.caller.memory().trim().await;
         responses.push(response(name, outcome, &call_id));
         for (name, outcome) in call.implicit.drain(..) {
             responses.push(response(name.to_owned(), outcome, &call_id));
@@ -93,6 +97,16 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
         session_state: session::state(&call.server, &call.caller, &owners),
         created_ids: wants_ids.then_some(call.created),
     }
+}
+
+/// Keeps the memory of a method's result. The result of a write is never withheld.
+async fn keep_memory(call: &Call, method: &str, bytes: u64) -> Result<(), MethodError> {
+    let held = match bytes > 0 && methods::only_reads(method) {
+        true => call.reserve(bytes).await?,
+        false => call.caller.memory().count(bytes),
+    };
+    held.keep();
+    Ok(())
 }
 
 async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcome {

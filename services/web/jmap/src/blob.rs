@@ -5,15 +5,19 @@ pub(crate) mod download;
 pub(crate) mod message;
 pub(crate) mod upload;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use postino_client::CallError;
 use postino_jmap::{MethodError, SetError, id};
+use postino_jmap_email::Selection;
 
 use crate::call::Call;
 use crate::contacts::{blobs, transfer};
 use crate::failure::{failed, of_object, refused};
+
+/// The bytes of one chunk of a blob that is in memory.
+const CHUNK: usize = 256 << 10;
 
 type Chunks = BoxStream<'static, Result<Bytes, CallError>>;
 
@@ -21,15 +25,34 @@ type Chunks = BoxStream<'static, Result<Bytes, CallError>>;
 pub(crate) struct Content {
     /// In bytes; `None` if it is known only after decoding.
     pub(crate) size: Option<u64>,
+    /// The most bytes that it can have.
+    most: u64,
     pub(crate) chunks: Chunks,
+}
+
+impl Content {
+    fn sized(size: u64, chunks: Chunks) -> Self {
+        Self {
+            size: Some(size),
+            most: size,
+            chunks,
+        }
+    }
+
+    /// Content of which only an upper bound is known.
+    pub(crate) fn up_to(most: u64, chunks: Chunks) -> Self {
+        Self {
+            size: None,
+            most,
+            chunks,
+        }
+    }
 }
 
 impl From<Bytes> for Content {
     fn from(bytes: Bytes) -> Self {
-        Self {
-            size: Some(bytes.len() as u64),
-            chunks: stream::iter([Ok(bytes)]).boxed(),
-        }
+        let chunks: Vec<Bytes> = bytes.chunks(CHUNK).map(|it| bytes.slice_ref(it)).collect();
+        Self::sized(bytes.len() as u64, stream::iter(chunks).map(Ok).boxed())
     }
 }
 
@@ -65,22 +88,60 @@ pub(crate) fn not_found(blobs: Vec<&str>) -> SetError {
     error.with("notFound", blobs)
 }
 
-/// The whole content of a blob of at most `limit` bytes.
+/// The memory that the use of a whole blob takes.
+#[derive(Clone, Copy)]
+pub(crate) enum Cost<'a> {
+    /// This multiple of its size.
+    Copies(u64),
+    /// It is a message, and is rendered.
+    Rendered(&'a Selection),
+}
+
+/// The whole content of a blob of at most `limit` bytes, with memory for parsing it.
 pub(crate) async fn read(call: &Call, blob: &str, limit: u64) -> Result<Bytes, SetError> {
-    let missing = || not_found(vec![blob]);
-    let too_large = || SetError::described("tooLarge", format!("The blob exceeds {limit} bytes."));
-    let content = open(call, blob).await.map_err(of_object)?;
-    let mut content = content.ok_or_else(missing)?;
-    let size = content.size.unwrap_or_default();
-    if size > limit {
-        return Err(too_large());
-    }
-    let mut whole = BytesMut::with_capacity(usize::try_from(size).unwrap_or_default());
+    read_for(call, blob, limit, Cost::Copies(4)).await
+}
+
+/// The same with a given cost, which counts for as long as the content exists.
+pub(crate) async fn read_for(
+    call: &Call,
+    blob: &str,
+    limit: u64,
+    cost: Cost<'_>,
+) -> Result<Bytes, SetError> {
+    let content = require(call, blob, limit).await?;
+    let most = content.most.min(limit);
+    // A large stream is closed while the request waits for memory.
+    let content = (most <= CHUNK as u64).then_some(content);
+    let bytes = match cost {
+        Cost::Copies(copies) => most.saturating_mul(copies),
+        Cost::Rendered(selection) => selection.footprint_of_whole(most).peak(),
+    };
+    let held = call.reserve(bytes).await.map_err(of_object)?;
+    let mut content = match content {
+        Some(content) => content,
+        None => require(call, blob, limit).await?,
+    };
+    let mut whole = Vec::with_capacity(usize::try_from(most).unwrap_or_default());
     while let Some(chunk) = content.chunks.try_next().await.map_err(refused)? {
         if (whole.len() + chunk.len()) as u64 > limit {
-            return Err(too_large());
+            return Err(too_large(limit));
         }
         whole.extend_from_slice(&chunk);
     }
-    Ok(whole.freeze())
+    Ok(held.attach(whole))
+}
+
+/// Opens a blob; an error if there is none, or if it is known to exceed `limit` bytes.
+pub(crate) async fn require(call: &Call, blob: &str, limit: u64) -> Result<Content, SetError> {
+    let content = open(call, blob).await.map_err(of_object)?;
+    let content = content.ok_or_else(|| not_found(vec![blob]))?;
+    match content.size.unwrap_or_default() > limit {
+        true => Err(too_large(limit)),
+        false => Ok(content),
+    }
+}
+
+fn too_large(limit: u64) -> SetError {
+    SetError::described("tooLarge", format!("The blob exceeds {limit} bytes."))
 }

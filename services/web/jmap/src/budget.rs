@@ -1,9 +1,27 @@
-//! Bounds the memory of responses.
+//! Bounds the memory of responses, and reserves a request's memory in the process's budget.
 
 use postino_jmap::{MethodError, Object};
+use postino_web_login::memory::{Held, Tenure};
 use serde_json::Value;
 
 use crate::call::Call;
+
+impl Call {
+    /// Waits until the request may use `bytes` more; `serverUnavailable` if that takes too long.
+    pub(crate) async fn reserve(&self, bytes: u64) -> Result<Held, MethodError> {
+        self.take_memory(bytes, Tenure::Short).await
+    }
+
+    /// The same for the buffers of a large stream, which must not delay small requests.
+    pub(crate) async fn reserve_stream(&self, bytes: u64) -> Result<Held, MethodError> {
+        self.take_memory(bytes, Tenure::Long).await
+    }
+
+    async fn take_memory(&self, bytes: u64, tenure: Tenure) -> Result<Held, MethodError> {
+        let taken = self.caller.memory().take(bytes, tenure).await;
+        taken.map_err(|busy| MethodError::described("serverUnavailable", busy.detail()))
+    }
+}
 
 /// The bytes that responses may still take; `None` once they have taken more.
 pub(crate) struct Budget(Option<u64>);
@@ -14,9 +32,11 @@ impl Budget {
         Self(Some(call.server.message_size.saturating_add(64 << 20)))
     }
 
-    /// Counts an object.
-    pub(crate) fn count(&mut self, object: &Object) {
-        self.0 = self.0.and_then(|left| left.checked_sub(members(object)));
+    /// Counts an object. Returns the bytes that it takes together with its serialised form.
+    pub(crate) fn count(&mut self, object: &Object) -> u64 {
+        let bytes = members(object);
+        self.0 = self.0.and_then(|left| left.checked_sub(bytes));
+        2 * bytes
     }
 
     /// `requestTooLarge` once the counted objects exceed the budget.
@@ -28,10 +48,10 @@ impl Budget {
         }
     }
 
-    /// Counts an object, and checks.
-    pub(crate) fn spend(&mut self, object: &Object) -> Result<(), MethodError> {
-        self.count(object);
-        self.check()
+    /// Counts an object as [`count`](Self::count) does, and checks.
+    pub(crate) fn spend(&mut self, object: &Object) -> Result<u64, MethodError> {
+        let bytes = self.count(object);
+        self.check().map(|()| bytes)
     }
 }
 

@@ -21,7 +21,7 @@ use crate::part::{Node, part_blob};
 use crate::{Message, is_raster_image, text};
 
 /// The most bytes of a message's text parts that are shown.
-const MAX_TEXT: u64 = 4 << 20;
+pub(crate) const MAX_TEXT: u64 = 4 << 20;
 
 const HEAD: &str = "<!doctype html><html><head><meta charset=\"utf-8\">\
     <meta name=\"viewport\" content=\"width=device-width\"><title>Message</title>\

@@ -11,7 +11,7 @@ use postino_jmap_email::{find_part, tnef, with_fallback_text};
 use postino_message::decode::{Encoding, TransferDecoder};
 use postino_message::{ByteRange, Email, Limits, Part, Scanner, keep};
 
-use super::{Chunks, Content, upload};
+use super::{CHUNK, Chunks, Content, upload};
 use crate::call::Call;
 use crate::email::query::stored::{self, Depth, Stored, unless_gone};
 use crate::failure::failed;
@@ -22,6 +22,8 @@ pub(crate) const ID: id::Kind = id::Kind('B');
 /// The most messages within each other that an id can name.
 const MAX_DEPTH: usize = 8;
 const TNEF: &str = "T";
+/// Converting TNEF holds the stream, its files, and the message in base64.
+const TNEF_COPIES: u64 = 4;
 
 enum Source {
     Upload(u64),
@@ -33,7 +35,7 @@ enum Source {
 pub(super) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, MethodError> {
     let mut words = blob.split('-');
     let (first, ids) = (words.next().unwrap_or_default(), words.collect::<Vec<_>>());
-    let source = match (upload::ID.parse(first), ID.parse(first)) {
+    let mut source = match (upload::ID.parse(first), ID.parse(first)) {
         _ if ids.len() > MAX_DEPTH => return Ok(None),
         (Some(number), _) => Source::Upload(number),
         (_, Some(number)) => match find(call, number, Depth::Record).await? {
@@ -43,26 +45,49 @@ pub(super) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, Met
         _ => return Ok(None),
     };
     let mut paths = ids.split(|id| *id == TNEF);
-    let mut content = source.part(call, paths.next().unwrap_or_default()).await?;
-    for path in paths {
-        let Some(source) = converted(content).await? else {
+    let mut path = paths.next().unwrap_or_default();
+    for next in paths {
+        let Some(message) = converted(call, &source, path).await? else {
             return Ok(None);
         };
-        content = source.part(call, path).await?;
+        (source, path) = (message, next);
     }
-    Ok(content)
+    source.part(call, path).await
 }
 
-async fn converted(content: Option<Content>) -> Result<Option<Source>, MethodError> {
+/// The TNEF stream in a part, as a message.
+async fn converted(
+    call: &Call,
+    source: &Source,
+    path: &[&str],
+) -> Result<Option<Source>, MethodError> {
+    let Some(content) = source.part(call, path).await? else {
+        return Ok(None);
+    };
+    let most = content.most;
+    // A large stream is closed while the request waits for memory.
+    let content = (most <= CHUNK as u64).then_some(content);
+    let held = call.reserve(most.saturating_mul(TNEF_COPIES)).await?;
+    let content = match content {
+        None => source.part(call, path).await?,
+        open => open,
+    };
     let Some(mut content) = content else {
         return Ok(None);
     };
-    let mut stream = Vec::new();
+    let mut stream = Vec::with_capacity(usize::try_from(most).unwrap_or_default());
     while let Some(chunk) = content.chunks.try_next().await.map_err(failed)? {
         stream.extend_from_slice(&chunk);
     }
-    let message = compute(stream.len(), move || tnef::to_message(&stream)).await?;
-    Ok(message.map(|message| Source::Converted(message.into())))
+    let message = compute(stream.len(), move || {
+        let _held = held;
+        tnef::to_message(&stream)
+    });
+    let Some(message) = message.await? else {
+        return Ok(None);
+    };
+    let held = call.reserve(message.len() as u64).await?;
+    Ok(Some(Source::Converted(held.attach(message))))
 }
 
 /// An email that the caller may read.
@@ -104,13 +129,7 @@ impl Source {
         let (mut content, rest) = match (self, path) {
             (Self::Upload(number), _) => {
                 let (size, chunks) = upload::open(call, *number).await?;
-                (
-                    Content {
-                        size: Some(size),
-                        chunks,
-                    },
-                    path,
-                )
+                (Content::sized(size, chunks), path)
             }
             (Self::Converted(message), _) => (message.clone().into(), path),
             (Self::Email(stored), []) => (
@@ -141,10 +160,8 @@ async fn range(call: &Call, stored: &Stored, range: ByteRange) -> Result<Content
         return Ok(Bytes::new().into());
     }
     let chunks = stored.stream(call, range).await?;
-    Ok(Content {
-        size: Some(range.len()),
-        chunks: chunks.map_ok(|chunk| chunk.data).boxed(),
-    })
+    let chunks = chunks.map_ok(|chunk| chunk.data);
+    Ok(Content::sized(range.len(), chunks.boxed()))
 }
 
 fn slice(chunks: Chunks, range: ByteRange) -> Content {
@@ -155,10 +172,7 @@ fn slice(chunks: Chunks, range: ByteRange) -> Content {
         let place = |at: u64| at.saturating_sub(start).min(length) as usize;
         chunk.slice(place(range.start)..place(range.end))
     });
-    Content {
-        size: Some(range.len()),
-        chunks: within.boxed(),
-    }
+    Content::sized(range.len(), within.boxed())
 }
 
 fn decoded(content: Content, part: &Part) -> Content {
@@ -166,11 +180,12 @@ fn decoded(content: Content, part: &Part) -> Content {
     if !matches!(encoding, Encoding::Base64 | Encoding::QuotedPrintable) {
         return content;
     }
+    let most = match encoding {
+        Encoding::Base64 => content.most.div_ceil(4) * 3,
+        _ => content.most,
+    };
     let start = Some((content.chunks, TransferDecoder::new(encoding)));
-    Content {
-        size: None,
-        chunks: stream::try_unfold(start, decode_next).boxed(),
-    }
+    Content::up_to(most, stream::try_unfold(start, decode_next).boxed())
 }
 
 /// `None` after the end.

@@ -94,14 +94,17 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
         None => books.list.iter().map(|it| reading(it.id, None)).collect(),
     };
     let (mut budget, mut order, mut found) = (Budget::new(call), Vec::new(), HashMap::new());
+    let mut held = Vec::new();
     for mut read in reads.into_iter().map(Some) {
         while let Some(page) = next_page(&books.home, &mut read).await.map_err(failed)? {
             let request = Arc::clone(&request);
+            let mut bytes = 0;
             for (id, object) in blocking(move || select(&request, &page)).await? {
-                budget.spend(&object)?;
+                bytes += budget.spend(&object)?;
                 order.push(id.clone());
                 found.insert(id, Value::Object(object));
             }
+            held.push(call.reserve(bytes).await?);
         }
     }
     let order = request.ids.as_ref().unwrap_or(&order);

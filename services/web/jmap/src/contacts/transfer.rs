@@ -110,10 +110,7 @@ pub(crate) async fn export(call: &Call, blob: &str) -> Result<Option<Content>, M
             }
         },
     );
-    Ok(Some(Content {
-        size: None,
-        chunks: chunks.boxed(),
-    }))
+    Ok(Some(Content::up_to(u64::MAX, chunks.boxed())))
 }
 
 /// Clients may have stored their cards in different encodings.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::filing::Filing;
 use super::{repeat, update};
-use crate::blob;
+use crate::blob::{self, Cost};
 use crate::call::{Call, Outcome};
 use crate::failure::{of_object, refused};
 use crate::index::{Email, Index, Transition, compute};
@@ -27,6 +27,9 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
     let left = limit
         .checked_sub(draft.text_size())
         .ok_or_else(|| too_large(limit))?;
+    // Text is copied with CRLF line ends, and quoted-printable can triple it.
+    let text = call.reserve(4 * draft.text_size()).await;
+    let _text = text.map_err(of_object)?;
     let ids = draft.blobs();
     let blobs = read_blobs(call, &ids, left).await?;
     let work = blobs.values().map(Bytes::len).sum::<usize>() + draft.text_size() as usize;
@@ -130,7 +133,9 @@ async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value,
     ));
     let mut filing = Filing::parse(call, index, email, &mut checks);
     let id: String = checks.required(email, "blobId").unwrap_or_default();
-    let message = blob::read(call, call.created.resolve(&id), call.server.message_size).await;
+    // The second copy has CRLF line ends.
+    let (limit, cost) = (call.server.message_size, Cost::Copies(2));
+    let message = blob::read_for(call, call.created.resolve(&id), limit, cost).await;
     let mut message = checks.finish_with(message.map_err(|error| match error.kind {
         "blobNotFound" => SetError::invalid("blobId", "There is no such blob."),
         _ => error,

@@ -10,14 +10,14 @@ use postino_jmap::get::{self, Get};
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::{Arguments, MethodError, Object, capability, date, limits};
 use postino_jmap_email::{
-    CONTENT_PROPERTIES, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
+    CONTENT_PROPERTIES, Footprint, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
     WEBMAIL_PROPERTIES, with_fallback_text,
 };
 use postino_message::{ByteRange, Limits, Scanner, keep};
 use serde_json::{Value, json};
 
 use super::query::stored::{self, Depth, Stored, is_lost, unless_gone};
-use crate::blob;
+use crate::blob::{self, Cost};
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
 use crate::failure::failed;
@@ -122,7 +122,9 @@ async fn contents(
     };
     let (mut contents, mut budget) = (HashMap::new(), Budget::new(call));
     let (mut incomplete, mut loss) = (0, None);
+    let mut results = Vec::new();
     for batch in emails.chunks(BATCH) {
+        let _records = call.reserve(stored::memory(batch, depth)).await?;
         let mut rest = fetch(call, batch, depth).await?;
         while !rest.is_empty() {
             let mut bytes = 0;
@@ -132,7 +134,8 @@ async fn contents(
             });
             let count = fitting.count().max(1);
             let group: Vec<Stored> = rest.drain(..count).collect();
-            let mut reads = Vec::new();
+            let work = call.reserve(memory(&group, selection)).await?;
+            let (mut reads, mut returned) = (Vec::new(), 0);
             for stored in &group {
                 selection.check_size(&stored.record)?;
                 reads.push(try_read(call, stored, selection));
@@ -154,15 +157,29 @@ async fn contents(
                 if selection.wants(SENT_BY) {
                     object.insert(SENT_BY.to_owned(), json!(stored.sent_by));
                 }
-                budget.spend(&object)?;
+                returned += budget.spend(&object)?;
                 contents.insert(stored.id, object);
             }
+            drop(work);
+            results.push(call.reserve(returned).await?);
         }
     }
     match loss {
         Some(error) if incomplete >= contents.len() => Err(failed(error)),
         _ => Ok(contents),
     }
+}
+
+/// The bytes that reading these emails together, and rendering them in turn, takes at its peak.
+pub(super) fn memory(group: &[Stored], selection: &Selection) -> u64 {
+    let (mut all, mut most) = (0, 0);
+    for stored in group {
+        let record = with_fallback_text(stored.record.clone());
+        let Footprint { held, rendering } =
+            selection.footprint(&record, &stored.start.clone().into());
+        (all, most) = (all + held, rendering.max(most));
+    }
+    all + most
 }
 
 /// Skips destroyed emails. An email that has moved since the index was read is fetched again.
@@ -249,10 +266,11 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
     )?);
     arguments.finish()?;
     let (mut parsed, mut not_parsable, mut not_found) = (Object::new(), Vec::new(), Vec::new());
-    let mut budget = Budget::new(call);
+    let (mut budget, mut results) = (Budget::new(call), Vec::new());
     for id in blobs {
         let blob = call.created.resolve(&id).to_owned();
-        let bytes = match blob::read(call, &blob, blob::largest(call)).await {
+        let cost = Cost::Rendered(&selection);
+        let bytes = match blob::read_for(call, &blob, blob::largest(call), cost).await {
             Ok(bytes) if postino_jmap_email::header::begins(&bytes) => bytes,
             Err(error) if error.kind == "blobNotFound" => {
                 not_found.push(id);
@@ -274,7 +292,8 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
             parse_blob(blob, bytes, &selection)
         })
         .await??;
-        budget.spend(&object)?;
+        let returned = budget.spend(&object)?;
+        results.push(call.reserve(returned).await?);
         parsed.insert(id, Value::Object(object));
     }
     let or_null = |ids: Vec<String>| (!ids.is_empty()).then_some(ids);

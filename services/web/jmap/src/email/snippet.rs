@@ -44,6 +44,8 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let mut found = HashMap::new();
     if let Some(depth) = marker.depth() {
         for batch in emails.chunks(BATCH) {
+            let bytes = stored::memory(batch, depth) + 3 * MAX_TEXT;
+            let _held = call.reserve(bytes).await?;
             for stored in stored::read(call, batch, depth).await.map_err(failed)? {
                 let snippet = match marker.snippet(call, &stored).await {
                     Err(error) if is_lost(&error) => None,

@@ -11,9 +11,9 @@ use postino_jmap_email::display::{self, RemoteImages};
 use postino_jmap_email::{Message, Selection};
 use postino_web_login::{Caller, Problem};
 
-use super::get::{read, scanned};
+use super::get::{memory, read, scanned};
 use super::query::stored::Depth;
-use crate::blob::{self, message::find};
+use crate::blob::{self, Cost, message::find};
 use crate::call::Call;
 use crate::index::compute;
 use crate::server::Server;
@@ -53,8 +53,9 @@ pub(crate) async fn serve(
     };
     let account = call.account().account;
     let message = load(&call, id).await?.ok_or_else(missing)?;
+    let reservation = call.caller.memory().clone();
     let document = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
+        let _held = (permit, reservation);
         let downloads = format!("/jmap/download/{}", id::ACCOUNT.format(account));
         display::document(&message, &downloads, images)
     });
@@ -83,12 +84,17 @@ async fn load(call: &Call, id: String) -> Result<Option<Message>, Problem> {
     let Some(stored) = stored.map_err(sharing::problem)? else {
         return Ok(None);
     };
-    let message = read(call, &stored, &Selection::for_display()).await;
+    let selection = Selection::for_display();
+    let bytes = memory(std::slice::from_ref(&stored), &selection);
+    call.reserve(bytes).await.map_err(sharing::problem)?.keep();
+    let message = read(call, &stored, &selection).await;
     message.map_err(Problem::unavailable)
 }
 
 async fn attached(call: &Call, id: String) -> Result<Option<Message>, Problem> {
-    let bytes = match blob::read(call, &id, blob::largest(call)).await {
+    let selection = Selection::for_display();
+    let cost = Cost::Rendered(&selection);
+    let bytes = match blob::read_for(call, &id, blob::largest(call), cost).await {
         Ok(bytes) => bytes,
         Err(error) if error.kind == "blobNotFound" || error.kind == "tooLarge" => return Ok(None),
         Err(error) => return Err(Problem::unavailable(error.description.unwrap_or_default())),

@@ -57,6 +57,19 @@ pub(crate) fn is_lost(error: &CallError) -> bool {
     error.code() == Some(tonic::Code::DataLoss)
 }
 
+/// About the bytes that [`read`] returns for these emails.
+pub(crate) fn memory(emails: &[&Email], depth: Depth) -> u64 {
+    const RECORD: u64 = 1 << 10;
+    const USUAL_HEADER: u64 = 8 << 10;
+    let start = |size: u64| match depth {
+        Depth::Record => 0,
+        Depth::Preview => size.min(START),
+        Depth::Body if size <= SHORT_MESSAGE => size,
+        Depth::Header | Depth::Body => size.min(USUAL_HEADER),
+    };
+    emails.iter().map(|email| RECORD + start(email.size)).sum()
+}
+
 /// Reads emails with one call for each mailbox, in no particular order. It skips those that have gone.
 pub(crate) async fn read(
     call: &Call,
@@ -159,7 +172,8 @@ impl Stored {
         if let Some(octets) = self.cached(range) {
             return Ok(octets);
         }
-        let (mut chunks, mut octets) = (self.stream(call, range).await?, BytesMut::new());
+        let mut chunks = self.stream(call, range).await?;
+        let mut octets = BytesMut::with_capacity(usize::try_from(range.len()).unwrap_or_default());
         while let Some(chunk) = chunks.try_next().await? {
             octets.extend_from_slice(&chunk.data);
         }
