@@ -17,7 +17,7 @@ mod text;
 pub mod tnef;
 mod unsubscribe;
 
-pub use compose::{Defaults, Draft};
+pub use compose::{Defaults, Draft, Gap, GapEncoder};
 pub use octets::Octets;
 pub use part::{find_part, is_raster_image, with_fallback_text};
 pub use selection::{

@@ -132,6 +132,22 @@ pub(crate) async fn read_for(
     Ok(held.attach(whole))
 }
 
+/// The bytes of a blob that has at most `limit`. An encoded part is decoded to count them.
+pub(crate) async fn size(call: &Call, blob: &str, limit: u64) -> Result<u64, SetError> {
+    let mut content = require(call, blob, limit).await?;
+    if let Some(size) = content.size {
+        return Ok(size);
+    }
+    let mut size = 0;
+    while let Some(chunk) = content.chunks.try_next().await.map_err(refused)? {
+        size += chunk.len() as u64;
+        if size > limit {
+            return Err(too_large(limit));
+        }
+    }
+    Ok(size)
+}
+
 /// Opens a blob; an error if there is none, or if it is known to exceed `limit` bytes.
 pub(crate) async fn require(call: &Call, blob: &str, limit: u64) -> Result<Content, SetError> {
     let content = open(call, blob).await.map_err(of_object)?;

@@ -1,5 +1,6 @@
 //! A new Email object as a message (RFC 8621 section 4.6).
 
+mod gap;
 mod header;
 mod part;
 #[cfg(test)]
@@ -14,9 +15,10 @@ use postino_jmap::{Object, SetError};
 use postino_message::{Limits, date_field};
 use serde_json::Value;
 
+pub use self::gap::{Gap, GapEncoder};
 use self::header::{Block, Refusal};
 use self::part::{Content, NewPart, Place};
-use self::write::Writer;
+use self::write::{Writer, is_enclosed};
 use crate::header::HeaderProperty;
 
 /// The properties that are not header fields. The caller reads the first three.
@@ -86,6 +88,16 @@ impl<'a> Draft<'a> {
         self.root.flatten().into_iter().filter_map(blob).collect()
     }
 
+    /// Those of its blobs that it encloses as messages.
+    #[doc(hidden)]
+    pub fn enclosed_blobs(&self) -> Vec<&'a str> {
+        let blob = |part: &NewPart<'a>| match part.content {
+            Content::Blob(id) if is_enclosed(&part.media_type) => Some(id),
+            _ => None,
+        };
+        self.root.flatten().into_iter().filter_map(blob).collect()
+    }
+
     /// The bytes of its text values, counted for each use.
     pub fn text_size(&self) -> u64 {
         let size = |part: &NewPart<'a>| match part.content {
@@ -97,6 +109,18 @@ impl<'a> Draft<'a> {
 
     /// The message. `blobs` has the content for each of [`blobs`](Self::blobs).
     pub fn write(&self, blobs: &HashMap<String, Bytes>, defaults: Defaults<'_>) -> Vec<u8> {
+        self.write_with_gaps(blobs, &HashMap::new(), defaults).0
+    }
+
+    /// The message, with a gap for each blob whose size is in `streamed`. `blobs` has the others, and
+    /// all [`enclosed_blobs`](Self::enclosed_blobs).
+    #[doc(hidden)]
+    pub fn write_with_gaps(
+        &self,
+        blobs: &HashMap<String, Bytes>,
+        streamed: &HashMap<String, u64>,
+        defaults: Defaults<'_>,
+    ) -> (Vec<u8>, Vec<Gap>) {
         let Defaults {
             now,
             unique,
@@ -112,12 +136,14 @@ impl<'a> Draft<'a> {
             .filter(|(name, _)| !self.root.header.has(name));
         let mut writer = Writer {
             out: missing.flat_map(|(_, field)| field.into_bytes()).collect(),
+            gaps: Vec::new(),
             blobs,
+            streamed,
             unique,
             multiparts: 0,
         };
         writer.part(&self.root);
-        writer.out
+        (writer.out, writer.gaps)
     }
 }
 

@@ -185,3 +185,30 @@ fn the_rules_of_rfc_8621_are_checked() {
         );
     }
 }
+
+#[test]
+fn a_streamed_blob_gives_the_same_message() {
+    let email = json!({"attachments": [{"blobId": "U", "type": "application/pdf"}]});
+    let draft = Draft::parse(email.as_object().unwrap()).unwrap();
+    let defaults = Defaults {
+        now: 0,
+        unique: "u",
+        domain: "x.test",
+    };
+    for size in [0, 1, 2, 3, 56, 57, 58, 114, 2964, 10_000] {
+        let content: Vec<u8> = (0..=250).cycle().take(size).collect();
+        let streamed = HashMap::from([("U".to_owned(), size as u64)]);
+        let (written, gaps) = draft.write_with_gaps(&HashMap::new(), &streamed, defaults);
+        assert_eq!(gaps.len(), 1);
+        let (mut encoder, mut lines) = (GapEncoder::default(), Vec::new());
+        for chunk in content.chunks(100) {
+            lines.extend(encoder.feed(chunk));
+        }
+        lines.extend(encoder.finish());
+        assert_eq!(lines.len() as u64, gaps[0].encoded_size());
+        let (before, after) = written.split_at(gaps[0].offset);
+        let blobs = HashMap::from([("U".to_owned(), Bytes::from(content))]);
+        let joined = [before, &lines[..], after].concat();
+        assert_eq!(joined, draft.write(&blobs, defaults));
+    }
+}

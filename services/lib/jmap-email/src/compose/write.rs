@@ -5,13 +5,17 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use mail_builder::encoders::{Base64Encoder, QuotedPrintableEncoder};
 
+use super::gap::Gap;
 use super::header::MAX_LINE;
 use super::part::{Content, NewPart};
 use crate::with_crlf;
 
 pub(super) struct Writer<'a> {
     pub(super) out: Vec<u8>,
+    pub(super) gaps: Vec<Gap>,
     pub(super) blobs: &'a HashMap<String, Bytes>,
+    /// The sizes of the blobs that get a gap.
+    pub(super) streamed: &'a HashMap<String, u64>,
     /// Random, so that no content has it.
     pub(super) unique: &'a str,
     pub(super) multiparts: usize,
@@ -23,11 +27,22 @@ impl Writer<'_> {
         match &part.content {
             Content::Parts(parts) => self.multipart(&part.media_type, parts),
             Content::Text(text) => self.content(&part.media_type, text.as_bytes(), Self::text),
-            Content::Blob(id) => {
-                let blob = self.blobs.get(*id).cloned().unwrap_or_default();
-                self.content(&part.media_type, &blob, Self::binary);
-            }
+            Content::Blob(id) => self.blob(&part.media_type, id),
         }
+    }
+
+    fn blob(&mut self, media_type: &str, id: &str) {
+        let streamed = self.streamed.get(id).copied();
+        let Some(size) = streamed.filter(|_| !is_enclosed(media_type)) else {
+            let blob = self.blobs.get(id).cloned().unwrap_or_default();
+            return self.content(media_type, &blob, Self::binary);
+        };
+        self.begin_body("base64");
+        self.gaps.push(Gap {
+            offset: self.out.len(),
+            blob: id.to_owned(),
+            size,
+        });
     }
 
     fn multipart(&mut self, media_type: &str, parts: &[NewPart<'_>]) {
@@ -50,7 +65,7 @@ impl Writer<'_> {
 
     /// An enclosed message is not encoded (RFC 2046 section 5.2.1), unless SMTP could not carry it.
     fn content(&mut self, media_type: &str, bytes: &[u8], encode: fn(&mut Self, &[u8])) {
-        if !media_type.starts_with("message/") || !is_lines(bytes) {
+        if !is_enclosed(media_type) || !is_lines(bytes) {
             return encode(self, bytes);
         }
         self.begin_body(if bytes.is_ascii() { "7bit" } else { "8bit" });
@@ -85,6 +100,10 @@ impl Writer<'_> {
     fn put(&mut self, text: &str) {
         self.out.extend_from_slice(text.as_bytes());
     }
+}
+
+pub(super) fn is_enclosed(media_type: &str) -> bool {
+    media_type.starts_with("message/")
 }
 
 fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {

@@ -1,6 +1,6 @@
 //! New emails: the creations of Email/set, and Email/import (RFC 8621 sections 4.6 and 4.8).
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use postino_proto::store::v1::{EmailUpdate, UpdateEmailsRequest};
 use serde_json::{Value, json};
 
 use super::filing::Filing;
+use super::new_message::{Attachments, NewMessage};
 use super::{repeat, update};
 use crate::blob::{self, Cost};
 use crate::call::{Call, Outcome};
@@ -30,9 +31,8 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
     // Text is copied with CRLF line ends, and quoted-printable can triple it.
     let text = call.reserve(4 * draft.text_size()).await;
     let _text = text.map_err(of_object)?;
-    let ids = draft.blobs();
-    let blobs = read_blobs(call, &ids, left).await?;
-    let work = blobs.values().map(Bytes::len).sum::<usize>() + draft.text_size() as usize;
+    let Attachments { whole, streamed } = Attachments::of(call, &draft, left).await?;
+    let work = whole.values().map(Bytes::len).sum::<usize>() + draft.text_size() as usize;
     drop(draft);
     let (unique, domain) = (
         unique()?,
@@ -44,36 +44,11 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
             unique: &unique,
             domain: &domain,
         };
-        Draft::parse(&email).map(|draft| draft.write(&blobs, defaults))
+        Draft::parse(&email).map(|draft| draft.write_with_gaps(&whole, &streamed, defaults))
     };
-    let message = compute(work / 128, write).await.map_err(of_object)??;
-    filing.file(call, message.into()).await
-}
-
-/// Reads blobs that have at most `left` bytes together.
-async fn read_blobs(
-    call: &Call,
-    ids: &[&str],
-    mut left: u64,
-) -> Result<HashMap<String, Bytes>, SetError> {
-    let (mut blobs, mut missing) = (HashMap::new(), Vec::new());
-    for id in ids {
-        match blob::read(call, call.created.resolve(id), left).await {
-            Ok(bytes) => {
-                left -= bytes.len() as u64;
-                blobs.insert((*id).to_owned(), bytes);
-            }
-            Err(error) if error.kind == "blobNotFound" => missing.push(*id),
-            Err(error) if error.kind == "tooLarge" => {
-                return Err(too_large(call.server.message_size));
-            }
-            Err(error) => return Err(error),
-        }
-    }
-    match missing.is_empty() {
-        true => Ok(blobs),
-        false => Err(blob::not_found(missing)),
-    }
+    let (written, gaps) = compute(work / 128, write).await.map_err(of_object)??;
+    let message = NewMessage::new(written.into(), gaps);
+    filing.file(call, message).await
 }
 
 pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome {
@@ -151,6 +126,7 @@ async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value,
         message = with_crlf(&message).into();
     }
     filing.received_ms = filing.received_ms.or_else(|| header::received_ms(&message));
+    let message = NewMessage::new(message, Vec::new());
     filing.file(call, message).await
 }
 

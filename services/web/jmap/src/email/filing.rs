@@ -1,6 +1,5 @@
 //! Stores a new email in its mailboxes.
 
-use bytes::Bytes;
 use postino_client::CallError;
 use postino_jmap::set::Checks;
 use postino_jmap::{Object, SetError, date};
@@ -13,6 +12,7 @@ use postino_proto::store::v1::{
 use serde_json::Value;
 
 use super::create::{apply, created, destroy, now_ms, too_large, unique};
+use super::new_message::NewMessage;
 use super::update;
 use crate::call::Call;
 use crate::failure::refused;
@@ -56,14 +56,11 @@ impl Filing {
         }
     }
 
-    pub(super) async fn file(self, call: &Call, message: Bytes) -> Result<Value, SetError> {
-        if message.len() as u64 > call.server.message_size {
+    pub(super) async fn file(self, call: &Call, message: NewMessage) -> Result<Value, SetError> {
+        if message.size > call.server.message_size {
             return Err(too_large(call.server.message_size));
         }
-        let appended = match self.append(call, message, unique()?).await {
-            Err(error) if error.is_not_found() => return Err(no_mailbox()),
-            outcome => outcome.map_err(refused)?,
-        };
+        let appended = self.append(call, message, unique()?).await?;
         self.complete(call, &appended).await
     }
 
@@ -130,22 +127,24 @@ impl Filing {
     async fn append(
         &self,
         call: &Call,
-        message: Bytes,
+        mut message: NewMessage,
         upload_id: String,
-    ) -> Result<AppendResponse, CallError> {
-        let mut upload = call
-            .store()
-            .append(self.begin(call, message.len() as u64, upload_id))?;
+    ) -> Result<AppendResponse, SetError> {
+        let begin = self.begin(call, message.size, upload_id);
+        let mut upload = call.store().append(begin).map_err(not_stored)?;
         let mut scanner = Scanner::new(Limits::default());
-        for chunk in message.chunks(CHUNK) {
-            scanner.feed(chunk);
-            upload.chunk(message.slice_ref(chunk)).await?;
+        while let Some(bytes) = message.read(call).await? {
+            for chunk in bytes.chunks(CHUNK) {
+                scanner.feed(chunk);
+                let sent = upload.chunk(bytes.slice_ref(chunk)).await;
+                sent.map_err(not_stored)?;
+            }
         }
         let finish = AppendFinish {
             email: Some(keep(scanner.finish()).into()),
             ..self.finish(now_ms())
         };
-        Ok(upload.finish(finish).await?)
+        upload.finish(finish).await.map_err(not_stored)
     }
 }
 
@@ -172,6 +171,10 @@ async fn add_to_mailboxes(
     })
 }
 
-fn no_mailbox() -> SetError {
-    SetError::invalid("mailboxIds", "there is no such mailbox")
+fn not_stored(error: impl Into<CallError>) -> SetError {
+    let error: CallError = error.into();
+    match error.is_not_found() {
+        true => SetError::invalid("mailboxIds", "there is no such mailbox"),
+        false => refused(error),
+    }
 }

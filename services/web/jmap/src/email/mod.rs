@@ -6,6 +6,7 @@ pub(crate) mod create;
 mod filing;
 pub(crate) mod get;
 mod highlight;
+mod new_message;
 pub(crate) mod query;
 pub(crate) mod repeat;
 pub(crate) mod set;

@@ -1,0 +1,55 @@
+//! Blobs that are left out of a written message, so that the caller can stream them.
+
+use mail_builder::encoders::Base64Encoder;
+
+/// The bytes that one line of base64 encodes.
+const LINE: usize = 57;
+
+/// The place of a blob in a written message.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Gap {
+    /// The offset in the written bytes.
+    pub offset: usize,
+    /// The blob's id.
+    pub blob: String,
+    /// The blob's bytes, before encoding.
+    pub size: u64,
+}
+
+impl Gap {
+    /// The bytes that [`GapEncoder`] makes of the blob.
+    pub fn encoded_size(&self) -> u64 {
+        self.size.div_ceil(3) * 4 + self.size.div_ceil(LINE as u64) * 2
+    }
+}
+
+/// Encodes a blob for its [`Gap`], a chunk at a time.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct GapEncoder {
+    /// Less than a line.
+    pending: Vec<u8>,
+}
+
+impl GapEncoder {
+    /// The lines that this chunk completes.
+    pub fn feed(&mut self, chunk: &[u8]) -> Vec<u8> {
+        self.pending.extend_from_slice(chunk);
+        let rest = self.pending.split_off(self.pending.len() / LINE * LINE);
+        encoded(&std::mem::replace(&mut self.pending, rest))
+    }
+
+    /// The last line.
+    pub fn finish(self) -> Vec<u8> {
+        encoded(&self.pending)
+    }
+}
+
+fn encoded(bytes: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    Base64Encoder::new()
+        .wrap_lines()
+        .encode_into(bytes, &mut out);
+    out
+}
