@@ -14,8 +14,9 @@ use crate::training::TrainingConfig;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccessConfig {
-    /// Memory for all messages that clients are appending. Messages of up to 32 KiB share half as
-    /// much in addition, at most 128 MiB. When memory runs out, APPEND fails temporarily. One
+    /// Memory for all messages that clients are appending, and for JMAP and DAV requests. Messages
+    /// of up to 32 KiB and small requests share half as much in addition, at most 128 MiB. When
+    /// memory runs out, APPEND fails temporarily, and requests wait for up to 30 s. For APPEND, one
     /// network may use half of what the others leave free; networks in `access.rates.exempt` may
     /// use all of it.
     #[serde(alias = "message_memory")]
