@@ -26,7 +26,7 @@ pub(crate) struct Content {
     /// In bytes; `None` if it is known only after decoding.
     pub(crate) size: Option<u64>,
     /// The most bytes that it can have.
-    most: u64,
+    pub(crate) most: u64,
     pub(crate) chunks: Chunks,
 }
 
@@ -110,18 +110,22 @@ pub(crate) async fn read_for(
     cost: Cost<'_>,
 ) -> Result<Bytes, SetError> {
     let content = require(call, blob, limit).await?;
+    collect(call, content, limit, cost).await
+}
+
+/// The same for a blob that is open.
+pub(crate) async fn collect(
+    call: &Call,
+    mut content: Content,
+    limit: u64,
+    cost: Cost<'_>,
+) -> Result<Bytes, SetError> {
     let most = content.most.min(limit);
-    // A large stream is closed while the request waits for memory.
-    let content = (most <= CHUNK as u64).then_some(content);
     let bytes = match cost {
         Cost::Copies(copies) => most.saturating_mul(copies),
         Cost::Rendered(selection) => selection.footprint_of_whole(most).peak(),
     };
     let held = call.reserve(bytes).await.map_err(of_object)?;
-    let mut content = match content {
-        Some(content) => content,
-        None => require(call, blob, limit).await?,
-    };
     let mut whole = Vec::with_capacity(usize::try_from(most).unwrap_or_default());
     while let Some(chunk) = content.chunks.try_next().await.map_err(refused)? {
         if (whole.len() + chunk.len()) as u64 > limit {
@@ -133,8 +137,7 @@ pub(crate) async fn read_for(
 }
 
 /// The bytes of a blob that has at most `limit`. An encoded part is decoded to count them.
-pub(crate) async fn size(call: &Call, blob: &str, limit: u64) -> Result<u64, SetError> {
-    let mut content = require(call, blob, limit).await?;
+pub(crate) async fn size(mut content: Content, limit: u64) -> Result<u64, SetError> {
     if let Some(size) = content.size {
         return Ok(size);
     }

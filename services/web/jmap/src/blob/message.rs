@@ -11,7 +11,7 @@ use postino_jmap_email::{find_part, tnef, with_fallback_text};
 use postino_message::decode::{Encoding, TransferDecoder};
 use postino_message::{ByteRange, Email, Limits, Part, Scanner, keep};
 
-use super::{CHUNK, Chunks, Content, upload};
+use super::{Chunks, Content, upload};
 use crate::call::Call;
 use crate::email::query::stored::{self, Depth, Stored, unless_gone};
 use crate::failure::failed;
@@ -61,20 +61,11 @@ async fn converted(
     source: &Source,
     path: &[&str],
 ) -> Result<Option<Source>, MethodError> {
-    let Some(content) = source.part(call, path).await? else {
+    let Some(mut content) = source.part(call, path).await? else {
         return Ok(None);
     };
     let most = content.most;
-    // A large stream is closed while the request waits for memory.
-    let content = (most <= CHUNK as u64).then_some(content);
     let held = call.reserve(most.saturating_mul(TNEF_COPIES)).await?;
-    let content = match content {
-        None => source.part(call, path).await?,
-        open => open,
-    };
-    let Some(mut content) = content else {
-        return Ok(None);
-    };
     let mut stream = Vec::with_capacity(usize::try_from(most).unwrap_or_default());
     while let Some(chunk) = content.chunks.try_next().await.map_err(failed)? {
         stream.extend_from_slice(&chunk);

@@ -39,8 +39,8 @@ impl Attachments {
         for id in draft.blobs() {
             // The encoding of an enclosed message depends on all its content.
             let most_whole = match enclosed.contains(&id) {
-                true => left,
-                false => whole_left.min(left),
+                true => u64::MAX,
+                false => whole_left,
             };
             match found.add(call, id, most_whole, left).await {
                 Ok(size) => (left, whole_left) = (left - size, whole_left.saturating_sub(size)),
@@ -57,7 +57,7 @@ impl Attachments {
         }
     }
 
-    /// Returns the blob's size.
+    /// Reads a blob that cannot exceed `most_whole`, and measures any other. Returns its size.
     async fn add(
         &mut self,
         call: &Call,
@@ -65,21 +65,18 @@ impl Attachments {
         most_whole: u64,
         limit: u64,
     ) -> Result<u64, SetError> {
-        let resolved = call.created.resolve(id);
-        match blob::read_for(call, resolved, most_whole, WRITTEN).await {
-            Ok(bytes) => {
-                let size = bytes.len() as u64;
-                self.whole.insert(id.to_owned(), bytes);
-                return Ok(size);
-            }
-            Err(error) if error.kind == "tooLarge" && most_whole < limit => {}
-            Err(error) => return Err(error),
+        let content = blob::require(call, call.created.resolve(id), limit).await?;
+        if content.most <= most_whole {
+            let bytes = blob::collect(call, content, limit, WRITTEN).await?;
+            let size = bytes.len() as u64;
+            self.whole.insert(id.to_owned(), bytes);
+            return Ok(size);
         }
+        let size = blob::size(content, limit).await?;
         if self.streamed.is_empty() {
             // The reservation stays at its peak until the method ends.
             call.reserve_stream(STREAMING).await.map_err(of_object)?;
         }
-        let size = blob::size(call, resolved, limit).await?;
         self.streamed.insert(id.to_owned(), size);
         Ok(size)
     }
