@@ -128,6 +128,8 @@ struct Taken {
     all: usize,
     networks: HashMap<IpAddr, usize>,
     line: Line,
+    /// Held by requests that wait for the other pool.
+    parked: usize,
 }
 
 impl Pool {

@@ -80,7 +80,7 @@ impl RequestMemory {
         if !self.0.has_timed_out.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 bytes,
-                "a web request timed out waiting for access.message_memory"
+                "refused a web request: access.message_memory is in use"
             );
         }
         Err(busy())

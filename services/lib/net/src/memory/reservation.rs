@@ -51,19 +51,22 @@ impl LetterMemory {
 }
 
 impl Reservation {
-    /// Waits until the request may use `bytes` in total. False if that takes longer than `wait`.
+    /// Waits until the request may use `bytes` in total. False if that takes longer than `wait`,
+    /// or if too many requests wait already.
     pub async fn grow_to(&mut self, bytes: usize, tenure: Tenure, wait: Duration) -> bool {
         if bytes <= UNCOUNTED {
             return true;
         }
         let is_small = tenure == Tenure::Short && self.is_small(bytes);
         let LetterMemory { small, common, .. } = &self.memory;
-        let (pool, held) = match is_small {
-            true => (small, &mut self.small),
-            false => (common, &mut self.common),
+        let (pool, held, left_behind) = match is_small {
+            true => (small, &mut self.small, 0),
+            false => (common, &mut self.common, self.small),
         };
         let wanted = bytes.min(largest(pool.size));
         if *held < wanted {
+            let parked = small.park(left_behind);
+            let wait = parked.as_ref().map_or(Duration::ZERO, |_| wait);
             pool.wait_for(self.account, held, wanted, wait).await;
         }
         let is_granted = *held >= wanted;
@@ -128,6 +131,16 @@ impl Pool {
         let _ = tokio::time::timeout(wait, grant).await;
     }
 
+    /// Lets a request keep `bytes` while it waits for the other pool. Such requests get half at most.
+    fn park(&self, bytes: usize) -> Option<Parked<'_>> {
+        let mut taken = self.taken();
+        if taken.parked + bytes > self.size / 2 {
+            return None;
+        }
+        taken.parked += bytes;
+        Some(Parked { pool: self, bytes })
+    }
+
     fn resize(&self, account: u64, held: &mut usize, new: usize) {
         let old = std::mem::replace(held, new);
         if old != new {
@@ -144,6 +157,17 @@ impl Taken {
         while let Some(bytes) = self.line.serve(size, size.saturating_sub(self.all)) {
             self.all += bytes;
         }
+    }
+}
+
+struct Parked<'a> {
+    pool: &'a Pool,
+    bytes: usize,
+}
+
+impl Drop for Parked<'_> {
+    fn drop(&mut self) {
+        self.pool.taken().parked -= self.bytes;
     }
 }
 
@@ -209,6 +233,7 @@ mod tests {
     fn assert_unused(memory: &LetterMemory) {
         assert_eq!(memory.waiting(), 0);
         assert_eq!(memory.small.taken().all, 0);
+        assert_eq!(memory.small.taken().parked, 0);
         assert_eq!(memory.common.taken().all, 0);
     }
 
@@ -247,6 +272,20 @@ mod tests {
         assert!(memory.share([192, 0, 2, 1].into()).grow_to(2 * MIB));
         let mut stream = memory.reservation(4);
         assert!(!stream.grow_to(MIB, Tenure::Long, Duration::ZERO).await);
+    }
+
+    #[tokio::test]
+    async fn requests_that_outgrow_the_small_pool_cannot_fill_it() {
+        let memory = memory();
+        let running = [1, 2].map(|account| granted(&memory, account, 14));
+        let grown = Vec::from_iter((3..11).map(|it| waiting(granted(&memory, it, 1), 2)));
+        assert_eq!(memory.waiting(), 8);
+        let mut refused = granted(&memory, 11, 1);
+        assert!(!refused.grow_to(2 * MIB, Tenure::Short, FOREVER).await);
+        drop((grown, running));
+        assert!(refused.grow_to(2 * MIB, Tenure::Short, FOREVER).await);
+        drop(refused);
+        assert_unused(&memory);
     }
 
     #[tokio::test]
