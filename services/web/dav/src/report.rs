@@ -12,6 +12,7 @@ use axum::response::Response;
 use postino_dav::Selection;
 use postino_dav::xml::{CALDAV, CARDDAV, DAV, Element, Name};
 use postino_proto::store::v1::CollectionKind;
+use postino_web_login::memory::Tenure;
 
 use crate::failure::{Failure, Result};
 use crate::folder::View;
@@ -49,6 +50,7 @@ pub(crate) async fn report(request: &Request, body: Body) -> Result<Response> {
     let body = read_xml(request, body)
         .await?
         .ok_or_else(|| expected("report"))?;
+    request.reserve_page(Tenure::Short).await?;
     let resource = request.resource().await?;
     let name = supported(&resource)
         .into_iter()

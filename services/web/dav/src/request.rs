@@ -113,10 +113,9 @@ impl Request {
     }
 }
 
-/// The root of an XML body; `None` if the body is empty. Also reserves a page for the answer.
+/// The root of an XML body; `None` if the body is empty.
 pub(crate) async fn read_xml(request: &Request, body: Body) -> Result<Option<Element>> {
     let body = request.memory.read_body(body, MAX_XML).await?;
-    request.reserve_page(Tenure::Short).await?;
     let size = body.trim_ascii().len();
     let parse = move || Ok(Some(Element::parse(&body).map_err(Refusal::from)?));
     match size {

@@ -4,6 +4,7 @@ use axum::body::Body;
 use axum::response::Response;
 use postino_dav::Selection;
 use postino_dav::xml::DAV;
+use postino_web_login::memory::Tenure;
 
 use crate::failure::{Failure, Result};
 use crate::property::{self, ObjectWriter};
@@ -23,12 +24,14 @@ pub(super) async fn propfind(request: &Request, body: Body) -> Result<Response> 
     let response = |resource: &Resource| property::response(&request.user, resource, &selection);
     match &resource {
         Resource::Object(folder, name) => {
+            request.reserve_page(Tenure::Short).await?;
             let (href, object) = (resource.href(), folder.object(name).await?);
             let writer = ObjectWriter::new(request, folder, selection)?;
             blocking(move || Ok(multistatus(vec![writer.response(&href, &object)]))).await
         }
         _ if !with_members => Ok(multistatus(vec![response(&resource)])),
         Resource::Folder(folder) => {
+            request.reserve_page(Tenure::Short).await?;
             let own = response(&resource);
             let writer = ObjectWriter::new(request, folder, selection)?;
             let objects = walk(folder.clone(), vec![writer.read(None)], Box::new(writer));
