@@ -1,12 +1,13 @@
 //! Large JMAP requests share `access.message_memory`.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use futures::future::try_join_all;
 use postino_tests::jmap::{Jmap, open, text};
 use postino_tests::load::cost::{get, metric};
-use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Postino};
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, BufReader};
+use tokio::net::TcpStream;
 
 const MIB: usize = 1 << 20;
 const LINE: &str = "2024-01-02 03:04:05 the nightly job has processed one more row\r\n";
@@ -64,15 +65,18 @@ impl User {
         })
     }
 
-    /// The result of a method; `None` for the temporary error.
-    async fn try_call(&self, method: &str, arguments: Value) -> Result<Option<Value>> {
-        let mut responses = self.jmap.request(json!([[method, arguments, "0"]])).await?;
-        let mut response = responses.remove(0);
-        if response[0] == method {
-            return Ok(Some(response[1].take()));
+    /// The result of a method, which is repeated after the temporary error.
+    async fn call(&self, method: &str, arguments: Value) -> Result<Value> {
+        for _ in 0..10 {
+            let mut responses = self.jmap.request(json!([[method, arguments, "0"]])).await?;
+            let mut response = responses.remove(0);
+            if response[0] != method {
+                ensure!(response[1]["type"] == "serverUnavailable", "{response}");
+            } else if response[1]["notCreated"]["a"]["type"] != "serverUnavailable" {
+                return Ok(response[1].take());
+            }
         }
-        ensure!(response[1]["type"] == "serverUnavailable", "{response}");
-        Ok(None)
+        bail!("{method} gets no memory")
     }
 
     fn check_text(&self, email: &Value) -> Result<()> {
@@ -84,45 +88,51 @@ impl User {
         Ok(())
     }
 
-    /// Whether the call succeeded.
-    async fn read(&self) -> Result<bool> {
-        let Some(result) = self.try_call("Email/get", self.get_arguments()).await? else {
-            return Ok(false);
-        };
-        self.check_text(&result["list"][0]).map(|()| true)
+    async fn read(&self) -> Result<()> {
+        let result = self.call("Email/get", self.get_arguments()).await?;
+        self.check_text(&result["list"][0])
     }
 
-    /// Whether the call succeeded.
-    async fn parse(&self) -> Result<bool> {
+    /// Requests the text, and reads only the header. Returns the body's length and its stream.
+    async fn stall(&self) -> Result<(usize, BufReader<TcpStream>)> {
+        let request = json!({
+            "using": ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:mail"],
+            "methodCalls": [["Email/get", self.get_arguments(), "0"]],
+        });
+        let headers = [
+            ("Authorization", self.jmap.authorization.as_str()),
+            ("Content-Type", "application/json"),
+        ];
+        let (server, body) = (self.jmap.server, request.to_string());
+        let (reply, stream) = open(server, "POST", "/jmap/api", &headers, body.as_bytes()).await?;
+        let length: usize = reply.header("content-length").parse()?;
+        ensure!(length > self.lines * (LINE.len() - 1), "{length} bytes");
+        Ok((length, stream))
+    }
+
+    async fn parse(&self) -> Result<()> {
         let arguments = json!({
             "blobIds": [self.blob],
             "properties": ["bodyValues"],
             "fetchTextBodyValues": true,
         });
-        let Some(result) = self.try_call("Email/parse", arguments).await? else {
-            return Ok(false);
-        };
-        let parsed = &result["parsed"][self.blob.as_str()];
-        self.check_text(parsed).map(|()| true)
+        let result = self.call("Email/parse", arguments).await?;
+        self.check_text(&result["parsed"][self.blob.as_str()])
     }
 
-    /// Saves a draft with these attachments. Returns its id; `None` for the temporary error.
-    async fn save(&self, blobs: &[&str]) -> Result<Option<String>> {
+    /// Saves a draft with these attachments, and returns its id.
+    async fn save(&self, blobs: &[&str]) -> Result<String> {
         let part = |blob: &&str| json!({"blobId": blob, "type": "application/octet-stream"});
         let attachments: Vec<Value> = blobs.iter().map(part).collect();
         let draft = json!({"mailboxIds": {&self.mailbox: true}, "attachments": attachments});
         let create = json!({"create": {"a": draft}});
-        let set = self.jmap.call("Email/set", create).await?;
-        if set["notCreated"]["a"]["type"] == "serverUnavailable" {
-            return Ok(None);
-        }
-        let id = text(&set["created"]["a"]["id"]).with_context(|| set.to_string())?;
-        Ok(Some(id))
+        let set = self.call("Email/set", create).await?;
+        text(&set["created"]["a"]["id"]).with_context(|| set.to_string())
     }
 
     /// The blob ids of an email's attachments.
-    async fn attachments(&self, id: Option<String>) -> Result<Vec<String>> {
-        let arguments = json!({"ids": [id.context("a draft")?], "properties": ["attachments"]});
+    async fn attachments(&self, id: &str) -> Result<Vec<String>> {
+        let arguments = json!({"ids": [id], "properties": ["attachments"]});
         let found = self.jmap.call("Email/get", arguments).await?;
         let parts = found["list"][0]["attachments"].as_array();
         let parts = parts.context("attachments")?;
@@ -130,8 +140,15 @@ impl User {
     }
 }
 
+/// The bytes that arrive until the connection ends, also by an error.
+async fn drain(mut stream: BufReader<TcpStream>) -> usize {
+    let mut body = Vec::new();
+    let _ = stream.read_to_end(&mut body).await;
+    body.len()
+}
+
 #[tokio::test]
-async fn concurrent_large_requests_succeed_or_fail_temporarily() -> Result<()> {
+async fn concurrent_large_requests_all_finish() -> Result<()> {
     let postino = start().await?;
     let alice = User::with_log(&postino, ALICE, 3 * MIB).await?;
     let bob = User::with_log(&postino, BOB, 3 * MIB).await?;
@@ -139,49 +156,36 @@ async fn concurrent_large_requests_succeed_or_fail_temporarily() -> Result<()> {
     let users = [&alice, &bob, &alice, &bob, &alice, &bob];
     let (alices, bobs) = ([alice.blob.as_str()], [bob.blob.as_str()]);
     let saves = (0..3).flat_map(|_| [alice.save(&alices), bob.save(&bobs)]);
-    let (read, parsed, saved) = tokio::try_join!(
+    tokio::try_join!(
         try_join_all(users.map(User::read)),
         try_join_all(users.map(User::parse)),
         try_join_all(saves),
     )?;
-    assert!(read.contains(&true) && parsed.contains(&true));
-    assert!(saved.iter().any(Option::is_some));
     assert_eq!(waiting(&postino).await, Some(0));
     Ok(())
 }
 
 #[tokio::test]
-async fn an_account_at_its_share_of_memory_delays_only_itself() -> Result<()> {
+async fn a_stalled_response_is_aborted_only_for_a_request_that_needs_its_memory() -> Result<()> {
     let postino = start().await?;
     // The response is larger than the sockets' buffers.
     let alice = User::with_log(&postino, ALICE, 10 * MIB).await?;
     let bob = User::with_log(&postino, BOB, MIB).await?;
-    let request = json!({
-        "using": ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:mail"],
-        "methodCalls": [["Email/get", alice.get_arguments(), "0"]],
-    });
-    let headers = [
-        ("Authorization", alice.jmap.authorization.as_str()),
-        ("Content-Type", "application/json"),
-    ];
-    let (server, body) = (alice.jmap.server, request.to_string());
-    let (reply, stalled) = open(server, "POST", "/jmap/api", &headers, body.as_bytes()).await?;
-    assert!(reply.header("content-length").parse::<usize>()? > 9 * MIB);
-    let meanwhile = async {
-        let waits = async || (waiting(&postino).await? == 1).then_some(());
-        until("the second request waits", seconds(15), waits).await?;
-        for user in [&bob, &alice] {
-            let small = json!({"ids": [user.email], "properties": ["subject", "preview"]});
-            let found = user.jmap.call("Email/get", small).await?;
-            assert_eq!(found["list"][0]["subject"], "log");
-        }
-        assert!(bob.read().await?);
-        assert_eq!(waiting(&postino).await, Some(1));
-        drop(stalled);
-        anyhow::Ok(())
-    };
-    let (has_read, ()) = tokio::try_join!(alice.read(), meanwhile)?;
-    assert!(has_read);
+
+    // A request that had to wait would succeed only after the abort.
+    let (length, stalled) = alice.stall().await?;
+    for user in [&bob, &alice] {
+        let small = json!({"ids": [user.email], "properties": ["subject", "preview"]});
+        let found = user.jmap.call("Email/get", small).await?;
+        assert_eq!(found["list"][0]["subject"], "log");
+    }
+    bob.read().await?;
+    assert_eq!(drain(stalled).await, length);
+
+    // Two large requests exceed the account's share.
+    let (length, stalled) = alice.stall().await?;
+    alice.read().await?;
+    assert!(drain(stalled).await < length);
     Ok(())
 }
 
@@ -198,7 +202,7 @@ async fn streamed_attachments_survive_repeated_saves() -> Result<()> {
     for _ in 0..2 {
         let ids: Vec<&str> = blobs.iter().map(String::as_str).collect();
         let saved = alice.save(&ids).await?;
-        blobs = alice.attachments(saved).await?;
+        blobs = alice.attachments(&saved).await?;
         assert_eq!(blobs.len(), files.len());
         for (blob, file) in blobs.iter().zip(&files) {
             let is_intact = alice.jmap.download(blob).await?.body == *file;
