@@ -69,7 +69,7 @@ class Memory(unittest.TestCase):
     def fits(self, objects: Objects, **limits: int) -> None:
         """A fifth of each limit, in MiB, and 32 MiB are left for the process and its sessions."""
         for role, limit in limits.items():
-            readers = min(limit // 8, 128) if role in ("access", "queue") else 0
+            readers = min(limit // 8, 32) if role in ("access", "queue") else 0
             self.assertLessEqual(budgets(objects, role) / MIB + readers, limit - limit // 5 - 32, role)
 
     def test_the_defaults_fit(self) -> None:
@@ -108,8 +108,8 @@ class Memory(unittest.TestCase):
             ("ingress", "ingress.message_memory", 256 * MIB),
             ("access", "auth.concurrency", 8),
             ("access", "access.message_memory", 192 * MIB),
-            ("access", "access.imap.cache", 110 * MIB),
-            ("access", "jmap.index_memory", 110 * MIB),
+            ("access", "access.imap.cache", 158 * MIB),
+            ("access", "jmap.index_memory", 158 * MIB),
         ):
             self.assertEqual(setting(objects, role, name), value, name)
 
@@ -149,7 +149,7 @@ class Memory(unittest.TestCase):
             ("routing", "routing.cached_domains", 0),
         ):
             self.assertEqual(setting(objects, role, name), value, name)
-        self.fits(chart.rendered(WEB | {"config": {"jmap": {"index_memory": "200 MiB"}}}), access=1024)
+        self.fits(chart.rendered(WEB | {"config": {"jmap": {"index_memory": "300 MiB"}}}), access=1024)
 
     def test_without_a_limit_postino_s_defaults_apply(self) -> None:
         objects = limited(None, WEB | BUCKET)

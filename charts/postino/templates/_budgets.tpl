@@ -55,8 +55,8 @@ resolved aliases. The caller lets them win, and the caches of access take the me
 {{- $messages := printf $mib (div (mul 3 $limit) 16 | max 32) -}}
 {{- $budgets = set $budgets "access" (dict "letter_memory" $messages) -}}
 {{- $taken := include "postino.mebibytes" (dig "access" "letter_memory" $messages $chosen) | int64 -}}
-{{- /* Small messages take half as much again. Downloads take an eighth of the limit, up to 128. */ -}}
-{{- $free = sub $free (add $taken (div $taken 2 | min 128) (div $limit 8 | min 128)) -}}
+{{- /* Small messages take half as much again. Downloads take 32, or an eighth of a small limit. */ -}}
+{{- $free = sub $free (add $taken (div $taken 2 | min 128) (div $limit 8 | min 32)) -}}
 {{- $caches := list (dig "access" "imap" "cache" "" $chosen) -}}
 {{- if include "postino.web.mail" $ }}{{- $caches = append $caches (dig "jmap" "index_memory" "" $chosen) }}{{- end -}}
 {{- range compact $caches }}{{- $free = sub $free (include "postino.mebibytes" .) }}{{- end -}}

@@ -1560,7 +1560,7 @@ data:
     letter_memory = "192 MiB"
     
     [access.imap]
-    cache = "174 MiB"
+    cache = "158 MiB"
     
     [access.rates]
     exempt = []
@@ -1608,7 +1608,7 @@ data:
     endpoints = ["http://mail-postino-submit.post.svc.cluster.example:2090"]
     
     [jmap]
-    index_memory = "174 MiB"
+    index_memory = "158 MiB"
     
     [listen]
     account = "[::]:2443"
@@ -3394,7 +3394,7 @@ spec:
         app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
-        checksum/config: 9f9b9040ad0f52a60a34b41114e3763e4c218c7c4e1a968d2242496f4789247f
+        checksum/config: a00dd2087d203debb42e487d3c5941653a2f4612479c70dad07ee8b21ea24e02
         example.org/team: mail
     spec:
       serviceAccountName: postman
