@@ -12,6 +12,8 @@ import { createVersion, destroyVersions, findVersions } from "./versions";
 /** A save follows this long after the last change, and at most `MAX_DELAY_MS` after the first. */
 const IDLE_MS = 2000;
 const MAX_DELAY_MS = 20_000;
+/** Each save writes the attachments again, so automatic saves are 10 seconds apart for each megabyte. */
+const SAVED_BYTES_PER_MS = 100;
 export const RETRY_MS = 3000;
 
 export interface Problem {
@@ -29,7 +31,7 @@ export class Draft {
   readonly conflict = signal<Conflict | null>(null);
   readonly content;
   readonly uploads = new Uploads((file) => this.edit({ attachments: [...this.content.value.attachments, file] }));
-  /** "local": the server cannot be reached, and the browser has the changes. */
+  /** "local": the server cannot be reached or the save is postponed, and the browser has the changes. */
   readonly saving = signal<"idle" | "saving" | "saved" | "local" | "failed">("idle");
   /** "unsure": a request to send has no answer yet, so the message may have been sent. */
   readonly sending = signal<"no" | "sending" | "unsure">("no");
@@ -48,6 +50,10 @@ export class Draft {
   private hasCopy = false;
   private isEnded = false;
   private firstChangeAt: number | undefined;
+  /** When the last save began, unless it failed. */
+  private savedAt = 0;
+  /** Whether the next automatic save comes later than `MAX_DELAY_MS`. */
+  private isPostponed = false;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private queue: Promise<unknown> = Promise.resolve();
 
@@ -72,7 +78,7 @@ export class Draft {
   /** Whether closing the tab now would lose or delay something. */
   get isAtRisk(): boolean {
     const isUploading = this.uploads.list.value.some(({ file }) => file);
-    return (this.isDirty && !this.hasCopy) || isUploading || this.sending.value !== "no";
+    return (this.isDirty && (!this.hasCopy || this.isPostponed)) || isUploading || this.sending.value !== "no";
   }
 
   private get attachedBytes(): number {
@@ -85,8 +91,16 @@ export class Draft {
     if (this.saving.value === "saved") this.saving.value = "idle";
     this.remember();
     this.firstChangeAt ??= Date.now();
-    // Each save writes the attachments again, so it waits a second longer for each megabyte.
-    this.saveIn(Math.min(IDLE_MS + this.attachedBytes / 1000, this.firstChangeAt + MAX_DELAY_MS - Date.now()));
+    const due = Math.min(IDLE_MS + this.attachedBytes / 1000, this.firstChangeAt + MAX_DELAY_MS - Date.now());
+    // Without a copy in the browser, only the server can keep the text.
+    const pause = this.hasCopy ? this.savedAt + this.attachedBytes / SAVED_BYTES_PER_MS - Date.now() : 0;
+    if (pause > MAX_DELAY_MS) {
+      this.isPostponed = true;
+      this.saving.value = "local";
+    } else if (this.isPostponed && !this.hasCopy) {
+      this.saving.value = "idle";
+    }
+    this.saveIn(Math.max(due, pause));
   }
 
   attach(files: File[]): void {
@@ -140,11 +154,12 @@ export class Draft {
       clearTimeout(this.timer);
       this.firstChangeAt = undefined;
       if (!this.isDirty && !this.hasStrays && date === undefined) return;
-      if (this.saving.value !== "local") this.saving.value = "saving";
+      if (this.saving.value !== "local" || this.isPostponed) this.saving.value = "saving";
+      [this.savedAt, this.isPostponed] = [Date.now(), false];
       try {
         await this.write(date);
         if (this.problem.value === this.saveProblem) this.problem.value = null;
-        this.saving.value = this.isDirty ? "idle" : "saved";
+        this.saving.value = !this.isDirty ? "saved" : this.isPostponed ? "local" : "idle";
       } catch (error) {
         this.failed(error);
         throw error;
@@ -226,6 +241,7 @@ export class Draft {
   }
 
   private failed(error: unknown): void {
+    this.savedAt = 0;
     this.saving.value = isTemporary(error) && this.hasCopy ? "local" : "failed";
     if (isTemporary(error)) {
       this.saveIn(RETRY_MS);
