@@ -1,7 +1,7 @@
 import { computed, signal } from "@preact/signals";
 import { sharedId } from "../jmap/accounts";
-import { call, inOwn, JmapError, set } from "../jmap/client";
-import type { GetResponse, Mailbox } from "../jmap/types";
+import { batch, call, inOwn, isTemporary, JmapError, ref, set } from "../jmap/client";
+import type { ChangesResponse, GetResponse, Mailbox } from "../jmap/types";
 import { compareNames, compareRoughly } from "../shared/format";
 import { messages } from "../shared/i18n";
 import { t as sharing } from "../sharing/messages";
@@ -71,8 +71,36 @@ export function adoptMailboxes(list: Mailbox[]): void {
   mailboxes.value = under(null);
 }
 
-export async function loadMailboxes(): Promise<void> {
-  adoptMailboxes((await call<GetResponse<Mailbox>>("Mailbox/get")).list);
+/** The JMAP state of `mailboxes`. */
+let knownState = "";
+/** With more changes than this, all mailboxes are loaded. */
+const MAX_CHANGES = 500;
+
+/** Returns the state. */
+export async function loadMailboxes(): Promise<string> {
+  const { list, state } = await call<GetResponse<Mailbox>>("Mailbox/get");
+  adoptMailboxes(list);
+  knownState = state;
+  return state;
+}
+
+/** Loads only the counts that have changed, unless the tree has changed too. Returns the state. */
+export async function updateMailboxes(): Promise<string> {
+  const changed = (path: string): object => ref(0, "Mailbox/changes", path);
+  const results = await batch<[ChangesResponse & { updatedProperties: string[] | null }, GetResponse<Mailbox>]>(
+    ["Mailbox/changes", { sinceState: knownState, maxChanges: MAX_CHANGES }],
+    ["Mailbox/get", { "#ids": changed("/updated"), "#properties": changed("/updatedProperties") }],
+  ).catch((error) => {
+    if (isTemporary(error) || !(error instanceof JmapError)) throw error;
+  });
+  if (!results) return loadMailboxes();
+  const [{ created, updated, destroyed, updatedProperties, hasMoreChanges, newState }, { list }] = results;
+  const isEdited = updated.length > 0 && !updatedProperties;
+  if (hasMoreChanges || isEdited || created.length + destroyed.length > 0) return loadMailboxes();
+  const counts = new Map(list.map((mailbox) => [mailbox.id, mailbox]));
+  if (counts.size > 0) mailboxes.value = mailboxes.value.map((mailbox) => ({ ...mailbox, ...counts.get(mailbox.id) }));
+  knownState = newState;
+  return newState;
 }
 
 /** The arguments of the Mailbox/set that assigns a missing role. */

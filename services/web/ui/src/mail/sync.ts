@@ -4,19 +4,17 @@ import { effect, untracked } from "@preact/signals";
 import { isRevoked } from "../jmap/accounts";
 import { call } from "../jmap/client";
 import { onChange, startPush } from "../jmap/push";
-import type { GetResponse, Mailbox } from "../jmap/types";
+import type { GetResponse } from "../jmap/types";
 import { isExpired, isOffline } from "../shared/http";
 import { Feed } from "./feed";
 import { listing } from "./listing";
-import { adoptMailboxes } from "./mailboxes";
+import { updateMailboxes } from "./mailboxes";
 import { refreshScheduled } from "./scheduled";
 import { openThread } from "./thread";
 
 class Folders extends Feed<null> {
   protected async load(): Promise<{ data: null; state: string }> {
-    const { list, state } = await call<GetResponse<Mailbox>>("Mailbox/get");
-    adoptMailboxes(list);
-    return { data: null, state };
+    return { data: null, state: await updateMailboxes() };
   }
 }
 
