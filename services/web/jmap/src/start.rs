@@ -4,7 +4,7 @@
 //! its script loads. The script uses a response only if it would have made the same calls.
 
 use axum::extract::State;
-use postino_jmap::{Invocation, Request, RequestError, capability, id};
+use postino_jmap::{Invocation, Request, RequestError, capability, id, limits};
 use postino_web_login::{Caller, Json, Origin, Problem};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -14,6 +14,9 @@ use crate::server::Server;
 use crate::{api, session};
 
 const ROWS: usize = 50;
+/// The most emails of one conversation. Those of all rows fit in one Email/get.
+const SAMPLE_SIZE: usize = 20;
+const _: () = assert!(ROWS * SAMPLE_SIZE <= limits::OBJECTS_IN_GET);
 
 #[derive(Serialize)]
 pub(crate) struct Start {
@@ -90,7 +93,11 @@ fn conversations(mailbox: &str) -> Vec<(&'static str, Value)> {
         "limit": ROWS,
     });
     let newest = json!({"#ids": result("0", "Email/query", "/ids"), "properties": ["threadId"]});
-    let threads = json!({"#ids": result("1", "Email/get", "/list/*/threadId")});
+    let threads = json!({
+        "#ids": result("1", "Email/get", "/list/*/threadId"),
+        "sampleSize": SAMPLE_SIZE,
+        "#sampleIncludes": result("0", "Email/query", "/ids"),
+    });
     let summaries = json!({
         "#ids": result("2", "Thread/get", "/list/*/emailIds"),
         "properties": [

@@ -1,20 +1,32 @@
 //! Thread (RFC 8621 section 3).
 
+mod sample;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use postino_jmap::capability::WEBMAIL;
 use postino_jmap::changes::Changes;
 use postino_jmap::get::{self, Get};
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::{Arguments, MethodError, limits};
-use serde_json::json;
+use serde_json::{Value, json};
 
+use self::sample::Sampling;
 use crate::call::{Call, Outcome};
-use crate::index::{Index, Life};
+use crate::index::{Email, Index, Life};
+
+const UNSEEN: &str = "unseenEmailIds";
+/// The standard properties, then that of web mail.
+const PROPERTIES: [&str; 3] = ["id", "emailIds", UNSEEN];
 
 pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let mut request = Get::take(&mut arguments, &call.created)?;
+    let (sampling, known) = match call.uses(WEBMAIL) {
+        true => (Sampling::take(&mut arguments)?, &PROPERTIES[..]),
+        false => (None, &PROPERTIES[..2]),
+    };
     arguments.finish()?;
-    request.check_properties(&["id", "emailIds"])?;
+    request.check_properties(known)?;
     let index = call.index().await?;
     let ids = match request.ids.take() {
         Some(ids) => ids,
@@ -22,20 +34,34 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     };
     let (mut list, mut not_found) = (Vec::new(), Vec::new());
     for id in ids {
-        let emails = THREAD
-            .parse(&id)
-            .into_iter()
-            .flat_map(|is| index.thread(is));
-        let emails: Vec<String> = emails.map(|email| EMAIL.format(email)).collect();
+        let thread = THREAD.parse(&id).into_iter();
+        let emails: Vec<&Email> = thread.flat_map(|is| index.thread_emails(is)).collect();
         if emails.is_empty() {
             not_found.push(id);
-        } else if request.wants("emailIds") {
-            list.push(json!({"id": id, "emailIds": emails}));
-        } else {
-            list.push(json!({ "id": id }));
+            continue;
         }
+        let mut object = json!({ "id": id });
+        if request.wants("emailIds") {
+            match sampling.as_ref().and_then(|it| it.sample(&emails)) {
+                Some(sample) => {
+                    object["emailIds"] = json!(sample.email_ids);
+                    object["omitted"] = json!(sample.omitted);
+                }
+                None => object["emailIds"] = email_ids(emails.iter().copied()),
+            }
+        }
+        // It is not a default property.
+        if request.properties.is_some() && request.wants(UNSEEN) {
+            let unseen = emails.iter().copied().filter(|it| !it.keywords.is_seen());
+            object[UNSEEN] = email_ids(unseen);
+        }
+        list.push(object);
     }
     Ok(get::response(&index.state(), list, not_found))
+}
+
+fn email_ids<'a>(emails: impl Iterator<Item = &'a Email>) -> Value {
+    emails.map(|email| EMAIL.format(email.id)).collect()
 }
 
 fn all(index: &Index) -> Result<Vec<String>, MethodError> {

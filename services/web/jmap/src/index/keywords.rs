@@ -9,13 +9,14 @@ use postino_types::Flag;
 use serde_json::Value;
 
 const SEEN: u32 = 1;
+const FLAGGED: u32 = 4;
 const DRAFT: u32 = 16;
 
 /// The keywords that are system flags, with their bits.
 const SYSTEM: [(&str, u32); 4] = [
     ("$seen", SEEN),
     ("$answered", 2),
-    ("$flagged", 4),
+    ("$flagged", FLAGGED),
     ("$draft", DRAFT),
 ];
 
@@ -83,6 +84,15 @@ impl Keywords {
     /// Whether the email counts as unread (RFC 8621 section 2).
     pub(super) fn is_unread(&self) -> bool {
         self.system & (SEEN | DRAFT) == 0
+    }
+
+    pub(crate) fn is_seen(&self) -> bool {
+        self.system & SEEN != 0
+    }
+
+    /// The bits of the flags that a list of conversations shows: seen, flagged and draft.
+    pub(crate) fn listed_flags(&self) -> u32 {
+        self.system & (SEEN | FLAGGED | DRAFT)
     }
 
     /// An upper bound of the memory of its list.

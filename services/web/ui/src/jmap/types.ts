@@ -37,6 +37,8 @@ export interface Mailbox {
 export interface Thread {
   id: string;
   emailIds: string[];
+  /** Only in a sample: the number of omitted emails, by the id of the email that represents them. */
+  omitted?: Record<string, number>;
 }
 
 export interface BodyPart {

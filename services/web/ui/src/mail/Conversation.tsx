@@ -18,10 +18,8 @@ import { Button, IconButton } from "../shared/Button";
 import { common } from "../shared/messages";
 import { toastError } from "../shared/overlays";
 import { Empty, Spinner } from "../shared/Status";
-import { mayChange } from "../sharing/rights";
 import { ActionButtons } from "./ActionButtons";
-import { openTarget } from "./actions";
-import { change } from "./changes";
+import { markOpened, openTarget } from "./actions";
 import { isDraft } from "./emails";
 import { Message } from "./Message";
 import { t } from "./messages";
@@ -40,8 +38,7 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
 
   useLayoutEffect(() => {
     // A tab in the background has not shown the message to the user.
-    const unread = isVisible.value ? thread.admit().filter((email) => mayChange(email, "maySetSeen")) : [];
-    change(unread, () => ({ keywords: { $seen: true } })).catch(toastError);
+    if (isVisible.value) markOpened(thread).catch(toastError);
     void thread.confirmCopies();
   }, [emails, isVisible.value]);
   useLayoutEffect(() => {
@@ -57,6 +54,8 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
   const firstExpanded = all.findIndex(({ id }, at) => at > 0 && expanded.has(id));
   const hidden = showsAll ? 0 : (firstExpanded < 0 ? all.length : firstExpanded) - 2;
   const shown = hidden >= MIN_HIDDEN ? all.toSpliced(1, hidden) : all;
+  const omitted = thread.omitted.value;
+  const earlier = all.length - shown.length + omitted;
   const areExpanded = all.slice(-MAX_EXPANDED).every(({ id }) => expanded.has(id));
   const toggleAll = {
     label: areExpanded ? t.collapseAll : t.expandAll,
@@ -93,17 +92,18 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
             {all[0]?.subject?.trim() || t.noSubject}
           </Heading>
           {shown.flatMap((email, at) => [
-            at === 1 && shown !== all && (
+            at === Math.min(1, shown.length - 1) && earlier > 0 && (
               <button
                 key="earlier"
                 type="button"
                 class="earlier"
                 onClick={() => {
                   setShowsAll(true);
+                  if (omitted > 0) thread.loadMore().catch(toastError);
                   scroller.current?.focus();
                 }}
               >
-                {t.earlier(hidden)}
+                {t.earlier(earlier)}
               </button>
             ),
             <Message

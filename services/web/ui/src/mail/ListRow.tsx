@@ -11,7 +11,7 @@ import { likelyCopies } from "./copies";
 import { densityChoice } from "./density";
 import { endDrag, startDrag } from "./drag";
 import { ExternalMark } from "./External";
-import { isDraft, isStarred, isUnread, mailboxesOf, shortName, withPending } from "./emails";
+import { countOmitted, isDraft, isStarred, isUnread, mailboxesOf, shortName, withPending } from "./emails";
 import type { Listing, Row } from "./listing";
 import { Marked } from "./Marked";
 import { nameOf } from "./mailboxes";
@@ -58,7 +58,7 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
   const tabIndex = isTabStop ? 0 : -1;
   const [isHovered, setHovered] = useState(false);
   const [swipe, swiping] = useSwipe((side) => triage(rowsTarget([row]))[side === "right" ? "archive" : "remove"]);
-  const messages = emails.length - likelyCopies(emails).size;
+  const messages = emails.length + countOmitted(emails) - likelyCopies(emails).size;
   const isCompact = densityChoice.value === "compact";
   const states = {
     "is-swiped": swipe,

@@ -6,18 +6,18 @@ import { ask, toast, toastError } from "../shared/overlays";
 import { navigate } from "../shared/router";
 import { t as sharing } from "../sharing/messages";
 import { may, mayAddTo, mayChange } from "../sharing/rights";
-import { change, destroy, findAgain, findAll, working } from "./changes";
-import { type Filed, isStarred, mailboxesOf, withPending } from "./emails";
+import { change, destroy, findAgain, findAll, type Members, unsampled, working } from "./changes";
+import { countOmitted, type Filed, isStarred, isUnread, mailboxesOf, withPending } from "./emails";
 import { type Listing, listing, type Row } from "./listing";
 import { findRole, mailboxOf, nameOf, type Role, withRole } from "./mailboxes";
 import { t } from "./messages";
 import type { Filter } from "./search";
-import { openThread } from "./thread";
+import { type OpenThread, openThread } from "./thread";
 import { closeConversation, currentMailbox, isDiscarded, listHref, openThreadId } from "./view";
 
 /** What an action applies to. */
 export interface Target {
-  /** The emails of each conversation, or the filter of a whole list. */
+  /** The emails of each conversation or a sample of them, or the filter of a whole list. */
   threads: Filed[][] | { all: Filter };
   /** The mailbox in which the user chose them. Undefined in a search. */
   source: Mailbox | undefined;
@@ -65,9 +65,29 @@ function permit(isAllowed: boolean): boolean {
   return isAllowed;
 }
 
-async function resolve({ threads, selectedIn }: Target): Promise<Filed[][]> {
+/** The emails of each conversation, also those outside its sample, with the pending changes. */
+export async function wholeThreads(
+  threads: Filed[][],
+  source: Mailbox | undefined,
+  members?: Members,
+): Promise<Filed[][]> {
+  const dismiss = threads.some(([first]) => first?.sample) ? working() : undefined;
+  try {
+    const found: Filed[][] = [];
+    for (const emails of threads) found.push(await unsampled(emails, source, members));
+    return found.map((emails) => emails.map(withPending));
+  } finally {
+    dismiss?.();
+  }
+}
+
+/** With "sample", the loaded emails of each conversation are enough. */
+async function resolve({ threads, source, selectedIn }: Target, members?: Members | "sample"): Promise<Filed[][]> {
   selectedIn?.clearSelection();
-  if (Array.isArray(threads)) return threads.map((emails) => emails.map(withPending));
+  if (Array.isArray(threads)) {
+    const isLoaded = members === "sample" || !threads.some(([first]) => first?.sample);
+    return isLoaded ? threads.map((emails) => emails.map(withPending)) : wholeThreads(threads, source, members);
+  }
   const dismiss = working();
   return (await findAll(threads.all).finally(dismiss)).map((email) => [email]);
 }
@@ -126,14 +146,19 @@ export function remove(target: Target): void {
     findAll(threads.all).then((emails) => remove({ ...target, threads: [emails] }), toastError);
     return;
   }
+  const loaded = loadedEmails(target);
   ask({
     title: source.role === "trash" ? t.deleteFromTrash : t.delete,
     submit: t.delete,
     isDestructive: true,
-    body: <DeleteWarning messages={Array.isArray(threads) ? threads.flat().length : source.totalEmails} />,
+    body: (
+      <DeleteWarning messages={Array.isArray(threads) ? loaded.length + countOmitted(loaded) : source.totalEmails} />
+    ),
     onSubmit: async () => {
       // A selected email may have been restored elsewhere since.
-      const now = await (Array.isArray(threads) ? findAgain(threads.flat()) : findAll(threads.all));
+      const now = Array.isArray(threads)
+        ? await findAgain((await wholeThreads(threads, source)).flat())
+        : await findAll(threads.all);
       await destroy(
         now.filter(({ mailboxIds }) => mailboxIds[source.id]),
         source.id,
@@ -152,11 +177,30 @@ export function mark(target: Target, state: "read" | "unread"): void {
   if (!permit(allows(target, "maySetSeen"))) return;
   if (state === "unread" && target.isOpen) closeConversation();
   const done = state === "read" ? t.markedRead : t.markedUnread;
-  resolve(target)
+  resolve(target, state === "read" ? "unseenEmailIds" : "emailIds")
     .then((found) =>
       change(found.flat(), () => ({ keywords: { $seen: state === "read" } }), done(subject(target, found))),
     )
     .catch(toastError);
+}
+
+/** Marks the emails of the open conversation as read, each only once. */
+export async function markOpened(thread: OpenThread): Promise<void> {
+  const markRead = (emails: Filed[]): Promise<void> => {
+    const allowed = emails.filter((email) => mayChange(email, "maySetSeen"));
+    return change(allowed, () => ({ keywords: { $seen: true } }));
+  };
+  const unread = thread.admit();
+  const represented = countOmitted(unread.filter((email) => mayChange(email, "maySetSeen")));
+  if (represented === 0 || thread.isMarkingOmitted) return markRead(unread);
+  thread.isMarkingOmitted = true;
+  try {
+    const unseen = await unsampled(unread, currentMailbox.value, "unseenEmailIds");
+    // The sample's emails come last. Otherwise older unread ones would join it, and be expanded.
+    await markRead([...unseen.filter((email) => isUnread(email) && !thread.knows(email.id)), ...unread]);
+  } finally {
+    thread.isMarkingOmitted = false;
+  }
 }
 
 /** Whether every conversation has a star. */
@@ -169,7 +213,7 @@ export function toggleStar(target: Target): void {
   if (!permit(allows(target, "maySetKeywords"))) return;
   const $flagged = !hasStars(target);
   const run = async (): Promise<void> => {
-    const found = await resolve(target);
+    const found = await resolve(target, $flagged ? "sample" : "emailIds");
     const emails = $flagged
       ? found.flatMap((thread) => (thread.some(isStarred) ? [] : thread.slice(-1)))
       : found.flat();
@@ -185,7 +229,7 @@ export async function moveOne(email: Filed, role: Role): Promise<void> {
   const thread = openThread.value;
   const copies = (role === "trash" && thread?.copiesOf(email.id).filter((it) => mayChange(it, "mayRemoveItems"))) || [];
   const moved = [email, ...copies];
-  const isLast = thread?.emails.value?.every(({ id }) => moved.some((it) => it.id === id));
+  const isLast = !thread?.omitted.value && thread?.emails.value?.every(({ id }) => moved.some((it) => it.id === id));
   if (isLast && currentMailbox.value?.id !== to.id) closeConversation();
   const changeOf = ({ mailboxIds }: Filed) => {
     // A message that returns to the inbox keeps its copies in ordinary folders.

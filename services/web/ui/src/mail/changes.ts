@@ -1,9 +1,9 @@
 // Writes changes of emails: shown at once, sent in order, and undoable.
-import { batch, call, JmapError, ref, session, set } from "../jmap/client";
-import type { GetResponse, QueryResponse, SetResponse } from "../jmap/types";
+import { batch, call, ifUnknown, JmapError, ref, session, set } from "../jmap/client";
+import type { GetResponse, Mailbox, QueryResponse, SetResponse } from "../jmap/types";
 import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
-import { type Change, chunks, FILED, type Filed, pending } from "./emails";
+import { type Change, chunks, FILED, type Filed, pending, shownIn } from "./emails";
 import { findRole, withRole } from "./mailboxes";
 import { t } from "./messages";
 import { NEWEST_FIRST } from "./order";
@@ -153,10 +153,39 @@ export async function findAll(filter: Filter): Promise<Filed[]> {
 /** The server's present state of these emails. */
 export async function findAgain(emails: Filed[]): Promise<Filed[]> {
   await queue;
-  const found: Filed[] = [];
-  for (const chunk of chunks(emails, session().maxObjectsInGet)) {
-    const ids = chunk.map(({ id }) => id);
-    found.push(...(await call<GetResponse<Filed>>("Email/get", { ids, properties: FILED })).list);
+  return getAll(
+    emails.map(({ id }) => id),
+    FILED,
+  );
+}
+
+async function getAll<T>(all: string[], properties: readonly string[]): Promise<T[]> {
+  const found: T[] = [];
+  for (const ids of chunks(all, session().maxObjectsInGet)) {
+    found.push(...(await call<GetResponse<T>>("Email/get", { ids, properties })).list);
   }
   return found;
+}
+
+/** The property of Thread that lists the emails which an action needs. */
+export type Members = "emailIds" | "unseenEmailIds";
+
+/** The conversation as the mailbox shows it. If `emails` are a sample, this loads the members from the server. */
+export async function unsampled(
+  emails: Filed[],
+  mailbox: Mailbox | undefined,
+  members: Members = "emailIds",
+): Promise<Filed[]> {
+  const sample = emails[0]?.sample;
+  if (!sample) return emails;
+  const read = async (property: Members): Promise<string[]> => {
+    const given = { ids: [sample.threadId], properties: [property] };
+    return (await call<GetResponse<Record<Members, string[]>>>("Thread/get", given)).list[0]?.[property] ?? [];
+  };
+  await queue;
+  const ids = await read(members).catch(ifUnknown("property", () => read("emailIds")));
+  const found = await getAll<Filed & { receivedAt: string }>(ids, [...FILED, "receivedAt"]);
+  // The user has not seen mail that arrived after the sample.
+  const seen = found.filter(({ receivedAt }) => Date.parse(receivedAt) <= sample.until);
+  return shownIn(mailbox, seen);
 }

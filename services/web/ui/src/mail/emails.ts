@@ -1,6 +1,5 @@
 import { signal } from "@preact/signals";
-import { type Call, call, JmapError, batch as jmapBatch, ref, session } from "../jmap/client";
-import type { Address, Email, GetResponse, IdSet, Mailbox, Thread } from "../jmap/types";
+import type { Address, Email, IdSet, Mailbox } from "../jmap/types";
 import { me } from "../shared/session";
 import { mailboxOf } from "./mailboxes";
 import { t } from "./messages";
@@ -9,7 +8,7 @@ import { isDiscarded } from "./view";
 
 /** The properties of an email that can change. */
 export const FILED = ["id", "mailboxIds", "keywords"] as const;
-const SUMMARY = [
+export const SUMMARY = [
   ...FILED,
   "threadId",
   "receivedAt",
@@ -20,10 +19,18 @@ const SUMMARY = [
   "hasAttachment",
   "messageId",
 ] as const;
-export type Filed = Pick<Email, (typeof FILED)[number]>;
+/** Marks each email of a thread of which only a sample is loaded. */
+export interface Sample {
+  threadId: string;
+  /** When the thread's newest email arrived. */
+  until: number;
+  /** The number of emails with the same mailboxes and state that this one represents. */
+  omitted: number;
+}
+export type Filed = Pick<Email, (typeof FILED)[number]> & { sample?: Sample };
 /** Loaded only where they are shown. */
 export type Extra = Partial<Pick<Email, "cc" | "bcc" | "size">> & { sentBy?: string | null };
-export type Summary = Pick<Email, (typeof SUMMARY)[number]> & Extra;
+export type Summary = Pick<Email, (typeof SUMMARY)[number]> & Filed & Extra;
 
 /** The members to add (true) and to remove (false). */
 export interface Change {
@@ -51,6 +58,10 @@ export const isDraft = (email: Filed): boolean => "$draft" in email.keywords;
 export const isUnread = (email: Filed): boolean => !email.keywords.$seen && !isDraft(email);
 export const isStarred = (email: Filed): boolean => "$flagged" in email.keywords;
 
+/** The number of emails that these represent, and that are not loaded. */
+export const countOmitted = (emails: Filed[]): number =>
+  emails.reduce((sum, { sample }) => sum + (sample?.omitted ?? 0), 0);
+
 export const mailboxesOf = (email: Filed): Mailbox[] =>
   Object.keys(email.mailboxIds).flatMap((id) => mailboxOf(id) ?? []);
 
@@ -73,34 +84,4 @@ export function shortName(address: Address): string {
 
 export function chunks<T>(all: T[], size: number): T[][] {
   return Array.from({ length: Math.ceil(all.length / size) }, (_, at) => all.slice(at * size, (at + 1) * size));
-}
-
-/**
- * Runs calls of which the last is a Thread/get. Returns their results, and the emails of each thread, oldest
- * first. This is one request, unless the threads have more emails than one Email/get may return.
- */
-export async function withThreads<T extends unknown[]>(
-  extra: (keyof Extra)[],
-  ...calls: Call[]
-): Promise<{ results: T; threads: Map<string, Summary[]>; state: string }> {
-  let results: unknown[];
-  let emails: Summary[] = [];
-  const last = calls.length - 1;
-  const properties = [...SUMMARY, ...extra];
-  try {
-    const ids = ref(last, "Thread/get", "/list/*/emailIds");
-    results = await jmapBatch<unknown[]>(...calls, ["Email/get", { "#ids": ids, properties }]);
-    emails = (results.pop() as GetResponse<Summary>).list;
-  } catch (error) {
-    if (!(error instanceof JmapError && error.failure.type === "requestTooLarge")) throw error;
-    results = await jmapBatch<unknown[]>(...calls);
-    const all = (results[last] as GetResponse<Thread>).list.flatMap(({ emailIds }) => emailIds);
-    for (const ids of chunks(all, session().maxObjectsInGet)) {
-      emails.push(...(await call<GetResponse<Summary>>("Email/get", { ids, properties })).list);
-    }
-  }
-  const byId = new Map(emails.map((email) => [email.id, email]));
-  const { list, state } = results[last] as GetResponse<Thread>;
-  const threads = new Map(list.map(({ id, emailIds }) => [id, emailIds.flatMap((email) => byId.get(email) ?? [])]));
-  return { results: results as T, threads, state };
 }

@@ -1,11 +1,12 @@
 import { computed, signal } from "@preact/signals";
 import { type Call, ref } from "../jmap/client";
 import type { QueryResponse } from "../jmap/types";
-import { type Extra, isUnread, type Summary, shownIn, withThreads } from "./emails";
+import { type Extra, isUnread, type Summary, shownIn } from "./emails";
 import { Feed } from "./feed";
 import { mailboxOf } from "./mailboxes";
 import { ORDERS, type Order } from "./order";
 import type { Filter } from "./search";
+import { Summaries } from "./summaries";
 import { isUnreadOnly, order, query, searchText } from "./view";
 
 export interface Snippet {
@@ -19,7 +20,7 @@ export interface Row {
   threadId: string;
   /** The first email that matches, in the order of the list. */
   email: Summary;
-  /** The thread, oldest first. */
+  /** The thread or a sample of it, oldest first. */
   emails: Summary[];
   snippet: Snippet | undefined;
 }
@@ -34,6 +35,8 @@ export interface Slice {
 }
 
 const FIRST_ROWS = 50;
+/** The most emails that are loaded for a row. Those of the first rows fit in one Email/get. */
+const SAMPLE_SIZE = 20;
 /** Rows that are loaded on each side of the visible ones. */
 const AHEAD = 40;
 /** The next load starts when fewer loaded rows than this are left on one side. */
@@ -48,6 +51,7 @@ export class Listing extends Feed<Slice> {
   private wanted = { position: 0, limit: FIRST_ROWS };
   /** The emails that the unread filter has listed. They stay when they are read. */
   private readonly listed = new Set<string>();
+  private readonly summaries = new Summaries();
 
   constructor(
     private readonly scope: Filter,
@@ -139,13 +143,17 @@ export class Listing extends Feed<Slice> {
     const calculateTotal = this.mailboxId !== undefined;
     const ids = ref(0, "Email/query", "/ids");
     const snippets: Call[] = calculateTotal ? [] : [["SearchSnippet/get", { filter, "#emailIds": ids }]];
-    const { results, threads } = await withThreads<[QueryResponse, unknown, { list: Snippet[] }]>(
-      this.extraProperties(),
-      ["Email/query", { filter, sort: ORDERS[this.order], collapseThreads: true, calculateTotal, ...wanted }],
-      ["Email/get", { "#ids": ids, properties: ["threadId"] }],
-      ...snippets,
-      ["Thread/get", { "#ids": ref(1, "Email/get", "/list/*/threadId") }],
-    );
+    if (wanted.position !== this.data.peek()?.position) this.summaries.clear();
+    const { results, threads } = await this.summaries.load<[QueryResponse, unknown, { list: Snippet[] }]>({
+      before: [
+        ["Email/query", { filter, sort: ORDERS[this.order], collapseThreads: true, calculateTotal, ...wanted }],
+        ["Email/get", { "#ids": ids, properties: ["threadId"] }],
+        ...snippets,
+      ],
+      threads: { "#ids": ref(1, "Email/get", "/list/*/threadId") },
+      sample: { sampleSize: SAMPLE_SIZE, "#sampleIncludes": ids },
+      extra: this.extraProperties(),
+    });
     const [found, , marked] = results;
     const byId = new Map([...threads.values()].flat().map((email) => [email.id, email]));
     const rows = found.ids.flatMap((id) => {

@@ -1,12 +1,17 @@
 import { computed, signal, untracked } from "@preact/signals";
 import { ifUnknown } from "../jmap/client";
 import { likelyCopies } from "./copies";
-import { type Extra, isDraft, isUnread, type Summary, shownIn, withThreads } from "./emails";
+import { countOmitted, type Extra, isDraft, isUnread, type Summary, shownIn } from "./emails";
 import { Feed } from "./feed";
 import { listing, type Row } from "./listing";
+import { Summaries } from "./summaries";
 import { currentMailbox, openThreadId } from "./view";
 
-/** The open conversation. */
+/** The number of emails that are loaded at first, and that each request for earlier ones adds. */
+const FIRST_EMAILS = 100;
+const MORE_EMAILS = 500;
+
+/** The open conversation. Of a long one, only a sample is loaded. */
 export class OpenThread extends Feed<Summary[]> {
   /** The ids of the expanded emails. */
   readonly expanded = signal<ReadonlySet<string>>(new Set());
@@ -22,7 +27,15 @@ export class OpenThread extends Feed<Summary[]> {
   readonly messages = computed(() => this.emails.value?.filter(({ id }) => !this.copies.value.has(id)));
   /** The email that a reply answers. */
   readonly latest = computed(() => this.messages.value?.findLast((email) => !isDraft(email)));
+  /** The number of emails that are not loaded. */
+  readonly omitted = computed(() => countOmitted(this.emails.value ?? []));
+  /** Whether the unread emails outside the sample are being marked as read. */
+  isMarkingOmitted = false;
   private readonly known = new Set<string>();
+  private readonly summaries = new Summaries();
+  private sampleSize = FIRST_EMAILS;
+  /** The row's emails, if they are a sample. */
+  private readonly rowSample: Summary[] | undefined;
   /** The email that a search found. */
   private readonly hit: string | undefined;
 
@@ -33,10 +46,27 @@ export class OpenThread extends Feed<Summary[]> {
   ) {
     super(row?.emails);
     this.hit = row?.snippet?.emailId;
+    this.rowSample = row?.emails[0]?.sample && row.emails;
+  }
+
+  /** Whether `admit` has seen this email. */
+  knows(id: string): boolean {
+    return this.known.has(id);
+  }
+
+  loadAll(): Promise<void> {
+    return this.loadMore(2 ** 32);
+  }
+
+  async loadMore(count = MORE_EMAILS): Promise<void> {
+    this.sampleSize += count;
+    await this.refresh();
+    if (this.error.value) throw new Error(this.error.value);
   }
 
   /** Expands the unread emails and the newest one, each only once. Returns the unread ones among them. */
   admit(): Summary[] {
+    if (this.data.value === this.rowSample) return [];
     const emails = this.emails.value ?? [];
     const fresh = emails.filter(({ id }) => !this.known.has(id));
     for (const { id } of fresh) this.known.add(id);
@@ -71,7 +101,11 @@ export class OpenThread extends Feed<Summary[]> {
   }
 
   protected async load(): Promise<{ data: Summary[]; state: string }> {
-    const read = (...extra: (keyof Extra)[]) => withThreads(extra, ["Thread/get", { ids: [this.id] }]);
+    // An email that the user is reading must not leave the sample.
+    const sampleIncludes = [...this.expanded.peek()].slice(-MAX_EXPANDED).concat(this.hit ?? []);
+    const sample = { sampleSize: this.sampleSize, sampleIncludes };
+    const read = (...extra: (keyof Extra)[]) =>
+      this.summaries.load({ before: [], threads: { ids: [this.id] }, sample, extra });
     const { threads, state } = await read("sentBy").catch(ifUnknown("property", read));
     return { data: threads.get(this.id) ?? [], state };
   }

@@ -4,7 +4,7 @@ import { openThread } from "../mail/thread";
 import { toastError } from "../shared/overlays";
 import { route } from "../shared/router";
 import { Printout } from "./Printout";
-import { loadSheets, loadSheetsNow, type Sheet } from "./sheets";
+import { loadSheets, loadSheetsNow, loadThreadNow, type Sheet } from "./sheets";
 
 let root: HTMLElement | undefined;
 
@@ -26,6 +26,7 @@ function show(sheets: Sheet[]): HTMLElement {
 /** Unlike the browser's own command, this waits for the images of collapsed messages. */
 export async function printConversation(): Promise<void> {
   const thread = openThread.value;
+  if (thread?.omitted.value) await thread.loadAll();
   const sheets = await loadSheets(thread?.messages.value ?? []);
   if (thread !== openThread.value) return;
   const hosts = [...show(sheets).querySelectorAll(".printout-html")];
@@ -35,9 +36,11 @@ export async function printConversation(): Promise<void> {
 }
 
 addEventListener("beforeprint", () => {
-  const emails = openThread.value?.messages.value;
+  const thread = openThread.value;
+  const emails = thread?.messages.value;
   try {
-    if (!root && emails?.length) show(loadSheetsNow(emails));
+    if (!root && thread && emails?.length)
+      show(loadSheetsNow(thread.omitted.value ? loadThreadNow(thread.id) : emails));
   } catch (error) {
     // The browser prints what the screen shows.
     toastError(error);

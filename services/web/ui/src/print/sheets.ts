@@ -1,10 +1,11 @@
 // Loads what a printout needs: every message of the conversation, also the collapsed ones.
 import { callNow, requestTextNow } from "../jmap/blocking";
-import { call } from "../jmap/client";
-import type { GetResponse } from "../jmap/types";
+import { call, session } from "../jmap/client";
+import type { GetResponse, Thread } from "../jmap/types";
 import { CONTENT_ARGUMENTS, type Content, plainText } from "../mail/content";
-import { chunks, type Summary } from "../mail/emails";
+import { chunks, SUMMARY, type Summary, shownIn } from "../mail/emails";
 import { viewUrl } from "../mail/HtmlBody";
+import { currentMailbox } from "../mail/view";
 import { requestText } from "../shared/http";
 
 /** A message to print. */
@@ -36,7 +37,16 @@ export async function loadSheets(emails: Summary[]): Promise<Sheet[]> {
   return sheets;
 }
 
-/** The same for the browser's own print command, which does not wait. */
+/** All emails of a conversation of which only a sample is loaded, for the browser's own print command. */
+export function loadThreadNow(threadId: string): Summary[] {
+  const [thread] = callNow<GetResponse<Thread>>("Thread/get", { ids: [threadId] }).list;
+  const emails = chunks(thread?.emailIds ?? [], session().maxObjectsInGet).flatMap(
+    (ids) => callNow<GetResponse<Summary>>("Email/get", { ids, properties: SUMMARY }).list,
+  );
+  return shownIn(currentMailbox.value, emails);
+}
+
+/** `loadSheets` for the browser's own print command, which does not wait. */
 export function loadSheetsNow(emails: Summary[]): Sheet[] {
   return chunks(emails, PER_REQUEST)
     .flatMap((some) => paired(some, callNow<Found>("Email/get", argumentsFor(some))))

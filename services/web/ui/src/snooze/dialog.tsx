@@ -5,9 +5,9 @@ import { useState } from "preact/hooks";
 import { fieldsToInput, fromLocalInput, utcDate } from "../compose/localTime";
 import { session, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
-import type { Target } from "../mail/actions";
+import { type Target, wholeThreads } from "../mail/actions";
 import { change } from "../mail/changes";
-import { chunks, withPending } from "../mail/emails";
+import { chunks } from "../mail/emails";
 import { isSnoozed, loadMailboxes, mailboxes, SNOOZED } from "../mail/mailboxes";
 import { closeConversation } from "../mail/view";
 import { Field } from "../shared/Field";
@@ -36,10 +36,7 @@ async function snoozedMailbox(): Promise<Mailbox> {
 async function snooze({ threads, source, isOpen, selectedIn }: Target, until: number): Promise<void> {
   if (!Array.isArray(threads) || !source) return;
   const to = await snoozedMailbox();
-  const emails = threads
-    .flat()
-    .map(withPending)
-    .filter(({ mailboxIds }) => mailboxIds[source.id]);
+  const emails = (await wholeThreads(threads, source)).flat().filter(({ mailboxIds }) => mailboxIds[source.id]);
   const transmit = async (): Promise<void> => {
     for (const chunk of chunks(emails, session().maxObjectsInSet)) {
       const objects = chunk.map(({ id }) => [id, { emailId: id, mailboxId: to.id, until: utcDate(until) }]);
