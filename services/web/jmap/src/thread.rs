@@ -42,7 +42,7 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
         }
         let mut object = json!({ "id": id });
         if request.wants("emailIds") {
-            match sampling.as_ref().and_then(|it| it.sample(&emails)) {
+            match sampling.as_ref().and_then(|it| it.sample(&index, &emails)) {
                 Some(sample) => {
                     object["emailIds"] = json!(sample.email_ids);
                     object["omitted"] = json!(sample.omitted);

@@ -84,6 +84,40 @@ async fn a_long_thread_is_listed_by_a_sample() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_thread_in_many_folders_keeps_its_marks_and_counts() -> Result<()> {
+    let (_postino, jmap) = start().await?;
+    let inbox = mailbox(&jmap, "inbox").await?;
+    let trash = mailbox(&jmap, "trash").await?;
+    let seen = json!({"$seen": true});
+    let starred = json!({"$seen": true, "$flagged": true});
+    let mut ids = vec![
+        alert(&jmap, 0, &inbox, seen.clone()).await?,
+        alert(&jmap, 1, &inbox, json!({})).await?,
+        alert(&jmap, 2, &inbox, starred).await?,
+        alert(&jmap, 3, &trash, json!({})).await?,
+        alert(&jmap, 4, &trash, seen.clone()).await?,
+    ];
+    for minute in 5..30 {
+        let create = json!({"create": {"m": {"name": format!("Case {minute}")}}});
+        let folder = text(&jmap.call("Mailbox/set", create).await?["created"]["m"]["id"])?;
+        ids.push(alert(&jmap, minute, &folder, seen.clone()).await?);
+    }
+    ids.push(alert(&jmap, 30, &trash, seen).await?);
+    let first = json!({"ids": [ids[0]], "properties": ["threadId"]});
+    let thread = text(&jmap.call("Email/get", first).await?["list"][0]["threadId"])?;
+
+    let sampled = json!({"ids": [thread], "sampleSize": 20});
+    let found = jmap.call("Thread/get", sampled).await?;
+    let chosen: Vec<&String> = ids[..4].iter().chain(&ids[15..]).collect();
+    assert_eq!(found["list"][0]["emailIds"], json!(chosen));
+    // The folders that do not fit are not counted with the newest email, which is in Trash.
+    let omitted = &found["list"][0]["omitted"];
+    assert_eq!(omitted[&ids[29]], 10);
+    assert_eq!(omitted[&ids[30]], 1);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_new_email_changes_only_the_counts_of_its_mailbox() -> Result<()> {
     let (_postino, jmap) = start().await?;
     let inbox = mailbox(&jmap, "inbox").await?;

@@ -82,12 +82,20 @@ impl Keywords {
     }
 
     /// Whether the email counts as unread (RFC 8621 section 2).
-    pub(super) fn is_unread(&self) -> bool {
+    pub(crate) fn is_unread(&self) -> bool {
         self.system & (SEEN | DRAFT) == 0
     }
 
     pub(crate) fn is_seen(&self) -> bool {
         self.system & SEEN != 0
+    }
+
+    pub(crate) fn is_flagged(&self) -> bool {
+        self.system & FLAGGED != 0
+    }
+
+    pub(crate) fn is_draft(&self) -> bool {
+        self.system & DRAFT != 0
     }
 
     /// The bits of the flags that a list of conversations shows: seen, flagged and draft.
