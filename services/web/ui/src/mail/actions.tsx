@@ -65,13 +65,15 @@ function permit(isAllowed: boolean): boolean {
   return isAllowed;
 }
 
+const isSample = ([first]: Filed[]): boolean => first?.sample !== undefined;
+
 /** The emails of each conversation, also those outside its sample, with the pending changes. */
 export async function wholeThreads(
   threads: Filed[][],
   source: Mailbox | undefined,
   members?: Members,
 ): Promise<Filed[][]> {
-  const dismiss = threads.some(([first]) => first?.sample) ? working() : undefined;
+  const dismiss = threads.some(isSample) ? working() : undefined;
   try {
     const found: Filed[][] = [];
     for (const emails of threads) found.push(await unsampled(emails, source, members));
@@ -85,7 +87,7 @@ export async function wholeThreads(
 async function resolve({ threads, source, selectedIn }: Target, members?: Members | "sample"): Promise<Filed[][]> {
   selectedIn?.clearSelection();
   if (Array.isArray(threads)) {
-    const isLoaded = members === "sample" || !threads.some(([first]) => first?.sample);
+    const isLoaded = members === "sample" || !threads.some(isSample);
     return isLoaded ? threads.map((emails) => emails.map(withPending)) : wholeThreads(threads, source, members);
   }
   const dismiss = working();
@@ -146,19 +148,19 @@ export function remove(target: Target): void {
     findAll(threads.all).then((emails) => remove({ ...target, threads: [emails] }), toastError);
     return;
   }
-  const loaded = loadedEmails(target);
+  // The answer must not delete emails that join the conversation while the question is open.
+  if (Array.isArray(threads) && threads.some(isSample)) {
+    wholeThreads(threads, source).then((whole) => remove({ ...target, threads: whole }), toastError);
+    return;
+  }
   ask({
     title: source.role === "trash" ? t.deleteFromTrash : t.delete,
     submit: t.delete,
     isDestructive: true,
-    body: (
-      <DeleteWarning messages={Array.isArray(threads) ? loaded.length + countOmitted(loaded) : source.totalEmails} />
-    ),
+    body: <DeleteWarning messages={Array.isArray(threads) ? threads.flat().length : source.totalEmails} />,
     onSubmit: async () => {
       // A selected email may have been restored elsewhere since.
-      const now = Array.isArray(threads)
-        ? await findAgain((await wholeThreads(threads, source)).flat())
-        : await findAll(threads.all);
+      const now = await (Array.isArray(threads) ? findAgain(threads.flat()) : findAll(threads.all));
       await destroy(
         now.filter(({ mailboxIds }) => mailboxIds[source.id]),
         source.id,
