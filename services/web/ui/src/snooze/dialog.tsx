@@ -36,6 +36,8 @@ async function snoozedMailbox(): Promise<Mailbox> {
 async function snooze({ threads, source, isOpen, selectedIn }: Target, until: number): Promise<void> {
   if (!Array.isArray(threads) || !source) return;
   const to = await snoozedMailbox();
+  selectedIn?.clearSelection();
+  if (isOpen && source.id !== to.id) closeConversation();
   const emails = (await wholeThreads(threads, source)).flat().filter(({ mailboxIds }) => mailboxIds[source.id]);
   const transmit = async (): Promise<void> => {
     for (const chunk of chunks(emails, session().maxObjectsInSet)) {
@@ -43,10 +45,8 @@ async function snooze({ threads, source, isOpen, selectedIn }: Target, until: nu
       await set("Snooze", { create: Object.fromEntries(objects) });
     }
   };
-  selectedIn?.clearSelection();
   const text = t.snoozed(dateTime(until));
   if (source.id === to.id) return transmit().then(() => void toast({ text }));
-  if (isOpen) closeConversation();
   await change(emails, () => ({ mailboxIds: { [source.id]: false, [to.id]: true } }), text, transmit);
 }
 
