@@ -15,11 +15,9 @@ test("typing rarely stores a large attachment again, and loses no text", async (
   const file = { name: "large.bin", mimeType: "application/octet-stream", buffer: Buffer.alloc(5_000_000) };
   await composer(page).locator("input[type=file]").first().setInputFiles(file);
   await expect(composer(page).getByRole("link", { name: "large.bin" })).toBeVisible();
-  const attachedAt = await page.evaluate(() => Date.now());
-  await page.clock.fastForward(60_000);
+  // A new attachment does not wait that long.
+  await page.clock.fastForward(7000);
   await expect(status(page)).toHaveText("Saved");
-  // The time that the save took does not count.
-  await page.clock.setSystemTime(attachedAt);
 
   const before = saves;
   await field(page, "Message").focus();

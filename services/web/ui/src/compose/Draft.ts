@@ -50,8 +50,8 @@ export class Draft {
   private hasCopy = false;
   private isEnded = false;
   private firstChangeAt: number | undefined;
-  /** When the last save began, unless it failed. */
-  private savedAt = 0;
+  /** The earliest time of the next automatic save, by `performance.now()`. */
+  private nextSaveAt = 0;
   /** Whether the next automatic save comes later than `MAX_DELAY_MS`. */
   private isPostponed = false;
   private timer: ReturnType<typeof setTimeout> | undefined;
@@ -93,7 +93,7 @@ export class Draft {
     this.firstChangeAt ??= Date.now();
     const due = Math.min(IDLE_MS + this.attachedBytes / 1000, this.firstChangeAt + MAX_DELAY_MS - Date.now());
     // Without a copy in the browser, only the server can keep the text.
-    const pause = this.hasCopy ? this.savedAt + this.attachedBytes / SAVED_BYTES_PER_MS - Date.now() : 0;
+    const pause = this.hasCopy ? this.nextSaveAt - performance.now() : 0;
     if (pause > MAX_DELAY_MS) {
       this.isPostponed = true;
       this.saving.value = "local";
@@ -155,7 +155,8 @@ export class Draft {
       this.firstChangeAt = undefined;
       if (!this.isDirty && !this.hasStrays && date === undefined) return;
       if (this.saving.value !== "local" || this.isPostponed) this.saving.value = "saving";
-      [this.savedAt, this.isPostponed] = [Date.now(), false];
+      this.nextSaveAt = performance.now() + this.attachedBytes / SAVED_BYTES_PER_MS;
+      this.isPostponed = false;
       try {
         await this.write(date);
         if (this.problem.value === this.saveProblem) this.problem.value = null;
@@ -241,7 +242,7 @@ export class Draft {
   }
 
   private failed(error: unknown): void {
-    this.savedAt = 0;
+    this.nextSaveAt = 0;
     this.saving.value = isTemporary(error) && this.hasCopy ? "local" : "failed";
     if (isTemporary(error)) {
       this.saveIn(RETRY_MS);
