@@ -15,6 +15,7 @@
 #   processes  kill terminate stop frozen clock
 #   network    deaf mute slow stall cut reset port clients client link
 #   disks      full slow-sync hung eio corrupt old-volume old-volume-cut
+#   peers      readers receivers uploaders (slow or stopped, with a large message)
 # Half an hour needs 5 GiB of free memory and 6 GiB below $TMPDIR (/tmp). An hour with --no-limits needs
 # 12 and 19 GiB. The limits need an otherwise idle machine: each violation names the runner's own stalls.
 # With --bucket, bodies move to SeaweedFS, which has faults too. Mail is deleted and backups are taken

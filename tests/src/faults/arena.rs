@@ -19,6 +19,7 @@ use super::drive::Drives;
 use super::firewall::Firewall;
 use super::kubelet::Kubelet;
 use super::network::Network;
+use super::peers::Peers;
 use super::proxy::Proxy;
 use super::roam::REPLICAS;
 use super::schedule::{Kind, STATELESS, store_name};
@@ -47,6 +48,7 @@ pub struct Arena {
     pub(super) cluster: Cluster,
     pub(super) storage: Option<Storage>,
     pub(super) archive: Option<Archive>,
+    pub(super) peers: Option<Peers>,
     pub(super) disk: Disk,
     pub(super) proxy: Proxy,
     pub(super) clocks: Clocks,
@@ -99,6 +101,14 @@ impl Arena {
             Some(archive) => archive.configure(plan, builder),
             None => builder,
         };
+        let peers = match plan.kinds.iter().copied().any(Kind::needs_peers) {
+            true => Some(Peers::start().await?),
+            false => None,
+        };
+        let builder = match &peers {
+            Some(peers) => builder.set("routing.routes", &peers.routes),
+            None => builder,
+        };
         let cluster = storage
             .iter()
             .fold(builder, |builder, it| it.configure(builder))
@@ -132,6 +142,7 @@ impl Arena {
             cluster,
             storage,
             archive,
+            peers,
             disk,
             proxy,
             clocks,

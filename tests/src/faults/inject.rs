@@ -77,6 +77,11 @@ impl Arena {
                     let cut = self.begin(fault)?;
                     match fault {
                         Fault::Reset(ways) => self.reset(&mut random, ways, lasting).await,
+                        _ if fault.kind().needs_peers() => {
+                            let peers = self.peers.as_ref().context("no peers were started")?;
+                            let outcome = Box::pin(peers.disturb(&self.cluster, fault, end)).await;
+                            self.recorder.say(format!("  {outcome}"));
+                        }
                         _ => sleep_until(end.into()).await,
                     }
                     cut.heal()?;
@@ -154,6 +159,7 @@ impl Arena {
             Fault::Stall(ways) => self.proxy.set(ways, Weather::Still),
             Fault::Cut(ways) => self.proxy.set(ways, Weather::Lost),
             Fault::Reset(_) | Fault::Corrupt(_) | Fault::OldVolume(..) => {}
+            Fault::Readers(_) | Fault::Receivers(_) | Fault::Uploaders(_) => {}
             Fault::Clock(victim, seconds) => self.set_clocks(victim, seconds)?,
             Fault::Full(left) => self.disk.fill(match left {
                 Left::Half => RESERVE / 2,
@@ -201,6 +207,7 @@ impl Arena {
             }
             Fault::Reset(_) | Fault::Corrupt(_) | Fault::OldVolume(..) => Ok(()),
             Fault::Port(_) | Fault::Clients(_) | Fault::Client(..) | Fault::Link(..) => Ok(()),
+            Fault::Readers(_) | Fault::Receivers(_) | Fault::Uploaders(_) => Ok(()),
         }
     }
 

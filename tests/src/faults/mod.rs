@@ -20,6 +20,7 @@
 //! - with a [`bucket`], no object that a replica or a backup needs is deleted, and all others are;
 //! - with an [`archive`], a restore to a random time has the mail of that time, and the replicas' checksums;
 //! - JMAP, DAV and POP3 clients find their acknowledged changes ([`protocols`], [`ledger`]);
+//! - mail for slow and stopped servers arrives intact, and an abandoned upload stores no message (`peers`);
 //! - while a quorum is healthy, no probed account is without service for over 10 s, and
 //!   `cluster status` shows a store's fault within 20 s ([`timeline`], [`outage`]).
 //!
@@ -50,6 +51,7 @@ mod mutants;
 pub mod network;
 pub mod observe;
 pub mod outage;
+mod peers;
 mod people;
 mod probe;
 pub mod protocols;
@@ -220,6 +222,9 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     }
     let probes = Probes::prepare(cluster, plan.accounts, &arena.recorder).await?;
     let mut clients = Clients::prepare(cluster).await?;
+    if let Some(peers) = &arena.peers {
+        Box::pin(peers.prepare(cluster)).await?;
+    }
     if plan.kinds.iter().copied().any(Kind::needs_tables) {
         arena.write_tables().await?;
     }
@@ -283,6 +288,9 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         let recovery = over.elapsed();
         look_around(cluster, &sessions, &mut observers, history).await?;
         clients.list().await?;
+        if let Some(peers) = &arena.peers {
+            peers.check(cluster).await?;
+        }
         anyhow::Ok((faults, recovery))
     };
     let checked = checked.await;

@@ -72,6 +72,21 @@ pub enum Kind {
     Link,
     /// SIGSTOP of a routing, a queue, an ingress and an access process, one after the other.
     Frozen,
+    /// IMAP and HTTP clients read a large message slowly, or stop reading.
+    Readers,
+    /// Remote SMTP servers read a large message slowly, or stop reading.
+    Receivers,
+    /// IMAP, SMTP and HTTP clients send a part of a large message, slowly or at once, and then nothing.
+    Uploaders,
+}
+
+/// How fast peers move a large message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Speed {
+    /// About 160 kB a second each.
+    Slow,
+    /// Not at all.
+    Stopped,
 }
 
 /// Who it happens to.
@@ -166,6 +181,12 @@ pub enum Fault {
     Link(usize, usize),
     /// See [`Kind::Frozen`].
     Frozen(&'static str),
+    /// See [`Kind::Readers`].
+    Readers(Speed),
+    /// See [`Kind::Receivers`].
+    Receivers(Speed),
+    /// See [`Kind::Uploaders`].
+    Uploaders(Speed),
 }
 
 impl Fault {
@@ -194,6 +215,9 @@ impl Fault {
             Self::Client(..) => Kind::Client,
             Self::Link(..) => Kind::Link,
             Self::Frozen(_) => Kind::Frozen,
+            Self::Readers(_) => Kind::Readers,
+            Self::Receivers(_) => Kind::Receivers,
+            Self::Uploaders(_) => Kind::Uploaders,
         }
     }
 }
@@ -245,6 +269,8 @@ fn lasting(kind: Kind) -> Range<u64> {
         Kind::Clock => 1500..6000,
         // Mail must flow after the snapshot.
         Kind::OldVolume | Kind::OldVolumeCut => 3000..6000,
+        // The peers must log in, and fill their buffers.
+        Kind::Readers | Kind::Receivers | Kind::Uploaders => 3000..6000,
         _ => 200..5500,
     }
 }
@@ -322,6 +348,9 @@ fn step(random: &mut Rng, kind: Kind, stores: usize) -> Step {
             Fault::Link(one, other)
         }
         Kind::Frozen => Fault::Frozen(stateless(random)),
+        Kind::Readers => Fault::Readers(speed(random)),
+        Kind::Receivers => Fault::Receivers(speed(random)),
+        Kind::Uploaders => Fault::Uploaders(speed(random)),
     };
     Step {
         after: millis(random, QUIET),
@@ -340,6 +369,13 @@ fn two(random: &mut Rng, stores: usize) -> (usize, usize) {
 fn stateless(random: &mut Rng) -> &'static str {
     let names = STATELESS.as_flattened();
     names[random.usize(..names.len())]
+}
+
+fn speed(random: &mut Rng) -> Speed {
+    match random.bool() {
+        true => Speed::Slow,
+        false => Speed::Stopped,
+    }
 }
 
 fn millis(random: &mut Rng, range: Range<u64>) -> Duration {

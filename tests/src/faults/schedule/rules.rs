@@ -17,6 +17,11 @@ impl Kind {
         matches!(self, Self::Eio | Self::Corrupt)
     }
 
+    /// Whether it needs slow or stopped peers.
+    pub fn needs_peers(self) -> bool {
+        matches!(self, Self::Readers | Self::Receivers | Self::Uploaders)
+    }
+
     /// The least number of stores that it needs. With fewer than three, a shard has one replica.
     pub fn stores(self) -> usize {
         match self {
@@ -58,7 +63,7 @@ impl Fault {
             Self::Corrupt(store) | Self::OldVolume(store, _) => Some(Victim::Store(store)),
             Self::Deaf(_) | Self::Mute(_) | Self::Slow(..) | Self::Stall(_) | Self::Cut(_) => None,
             Self::Reset(_) | Self::Port(_) | Self::Clients(_) | Self::Client(..) => None,
-            Self::Link(..) => None,
+            Self::Link(..) | Self::Readers(_) | Self::Receivers(_) | Self::Uploaders(_) => None,
         }
     }
 
@@ -105,9 +110,10 @@ impl Fault {
     pub fn may_overlap(self, other: Self, stores: usize) -> bool {
         let both = [self, other];
         let are = |kinds: &[Kind]| both.iter().all(|fault| kinds.contains(&fault.kind()));
-        // These share routes, or the proxy's state, so that one would undo the other.
+        // These share routes, the proxy's state or the remote servers, so that one would undo the other.
         let share_a_mechanism = are(&[Kind::Deaf, Kind::Mute])
-            || are(&[Kind::Slow, Kind::Stall, Kind::Cut, Kind::Reset]);
+            || are(&[Kind::Slow, Kind::Stall, Kind::Cut, Kind::Reset])
+            || are(&[Kind::Receivers]);
         let risk_a_copy = both.iter().any(|fault| fault.kind().destroys())
             && both.iter().all(|fault| !fault.impaired(stores).is_empty());
         let [ours, theirs] = both.map(|fault| fault.processes(stores));

@@ -182,6 +182,8 @@ fn faults_that_would_undo_each_other_do_not_overlap() {
         (Hung(3), Full(Left::Half), false),
         (Hung(1), Kill(Victim::Stores), false),
         (Deaf(1), Mute(2), false),
+        (Readers(Speed::Stopped), Corrupt(1), true),
+        (Receivers(Speed::Slow), Receivers(Speed::Stopped), false),
         (Cut(Ways::From(1)), Stall(Ways::To(2)), false),
         (Corrupt(1), OldVolume(2, None), false),
         (OldVolume(1, None), Port(2), false),
