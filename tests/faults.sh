@@ -5,7 +5,7 @@
 # Needs root: each store gets a network namespace of its own, one of them a disk in memory.
 # usage: faults.sh [--seed N] [--seconds N] [--kinds KIND,…] [--fault-seconds N] [--pairs] [--no-limits]
 #                  [--stores 3] [--accounts 30] [--senders 8] [--rate MESSAGES-A-SECOND] [--bucket]
-#                  [--archive] [--keep FOLDER]
+#                  [--archive] [--peers] [--keep FOLDER]
 #        faults.sh --judge FOLDER/history.json
 #   faults.sh                                  a short fault of each kind, in six minutes
 #   faults.sh --kinds hung --fault-seconds 25  one fault
@@ -15,7 +15,7 @@
 #   processes  kill terminate stop frozen clock
 #   network    deaf mute slow stall cut reset port clients client link
 #   disks      full slow-sync hung eio corrupt old-volume old-volume-cut
-#   peers      readers receivers uploaders (slow or stopped, with a large message)
+#   peers      readers receivers uploaders (slow or stopped; only with --peers or --kinds)
 # Half an hour needs 5 GiB of free memory and 6 GiB below $TMPDIR (/tmp). An hour with --no-limits needs
 # 12 and 19 GiB. The limits need an otherwise idle machine: each violation names the runner's own stalls.
 # With --bucket, bodies move to SeaweedFS, which has faults too. Mail is deleted and backups are taken

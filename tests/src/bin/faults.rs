@@ -41,9 +41,12 @@ struct Cli {
     /// replicas also move during the faults of stores.
     #[arg(long)]
     no_limits: bool,
-    /// What may happen, separated by commas; left out, everything.
+    /// What may happen, separated by commas; left out, everything but slow and stopped peers.
     #[arg(long, value_delimiter = ',')]
     kinds: Vec<Kind>,
+    /// All kinds, including slow and stopped peers.
+    #[arg(long, conflicts_with = "kinds")]
+    peers: bool,
     /// Store nodes. Shards have three replicas, which move if there are more.
     #[arg(long, default_value_t = 3)]
     stores: usize,
@@ -79,6 +82,8 @@ impl Cli {
         if kinds.is_empty() {
             kinds = Kind::value_variants().to_vec();
             kinds.retain(|kind| kind.stores() <= self.stores);
+            // They would change the schedule of every recorded seed.
+            kinds.retain(|kind| self.peers || !kind.needs_peers());
         }
         let folder = format!("postino-faults-{seed}");
         let keep = || std::env::temp_dir().join(folder);
