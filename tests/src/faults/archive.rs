@@ -175,6 +175,11 @@ impl Archive {
             Some(storage) => storage.configure_restored(Cluster::builder()),
             None => Cluster::builder(),
         };
+        // Its queue may have mail for the remote servers.
+        let builder = match &arena.peers {
+            Some(peers) => builder.set("routing.routes", &peers.routes),
+            None => builder,
+        };
         let cluster = builder
             .stores(1)
             .set("encryption.key_file", &key)
