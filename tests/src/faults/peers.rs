@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, sleep_until, timeout_at};
+use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 
 use super::probe::import;
 use super::schedule::{Fault, Speed};
@@ -107,7 +107,7 @@ impl Peers {
         })
     }
 
-    /// Creates the accounts, and delivers the large message to them.
+    /// Creates the accounts, delivers the large message to them, and tries each kind of transfer.
     pub(super) async fn prepare(&self, cluster: &Cluster) -> Result<()> {
         let accounts: Vec<String> = (0..ACCOUNTS).map(account).collect();
         import(cluster, &accounts).await?;
@@ -118,7 +118,17 @@ impl Peers {
             let has_it = async || (imap.count("INBOX").await.ok()? > 0).then_some(());
             until("the large message is delivered", RECOVERY, has_it).await?;
         }
-        Ok(())
+        // During a fault a transfer may fail. Here it must not, or the faults would do nothing.
+        for number in [0, ACCOUNTS] {
+            let begun = begin_download(cluster, number).await;
+            begun.context("a download before any fault")?;
+        }
+        for number in 0..3 {
+            let begun = begin_upload(cluster, number, self.message.len()).await;
+            begun.context("an upload before any fault")?;
+        }
+        let submitted = self.submit_to_all(cluster, PIECE).await;
+        submitted.context("a submission before any fault")
     }
 
     /// Runs the peers of a fault until `end`, and says what they achieved. Another fault may stop them early.
@@ -162,23 +172,26 @@ impl Peers {
     /// Submits a large message for all remote servers, which have this speed until `end`.
     async fn relay(&self, cluster: &Cluster, speed: Speed, end: Instant) -> String {
         self.speed.send_replace(Some(speed));
+        let submitted = self.submit_to_all(cluster, SIZE).await;
+        sleep_until(end.into()).await;
+        self.speed.send_replace(None);
+        match submitted {
+            Ok(()) => format!("a message for {RECEIVERS} servers was accepted"),
+            Err(error) => format!("the submission failed: {error:#}"),
+        }
+    }
+
+    /// Submits one message for all remote servers, and notes that it must arrive.
+    async fn submit_to_all(&self, cluster: &Cluster, size: usize) -> Result<()> {
         // In turn, because a user's remote recipients are limited.
         let sender = account(lock(&self.relayed).accepted.len());
         let to: Vec<String> = (1..=RECEIVERS).map(|n| format!("x@slow{n}.test")).collect();
         let to: Vec<&str> = to.iter().map(String::as_str).collect();
-        let (id, message) = named_letter(&sender, to[0], SIZE);
-        let submitted = async {
-            let server = cluster.address("ingress-1", "submission")?;
-            submit(server, &sender, PASSWORD, &to, &message).await
-        };
-        let submitted = submitted.await;
-        sleep_until(end.into()).await;
-        self.speed.send_replace(None);
-        if let Err(error) = submitted {
-            return format!("the submission failed: {error:#}");
-        }
+        let (id, message) = named_letter(&sender, to[0], size);
+        let server = cluster.address("ingress-1", "submission")?;
+        submit(server, &sender, PASSWORD, &to, &message).await?;
         lock(&self.relayed).accepted.push(id);
-        format!("a message for {RECEIVERS} servers was accepted")
+        Ok(())
     }
 
     /// Checks a cluster that has recovered, and whose queue is empty.
@@ -208,14 +221,16 @@ impl Peers {
     }
 }
 
-/// Connects. For each step, it waits for a line with that prefix, and then sends the text.
+/// Connects. For each step, it waits for a line with that prefix, and then sends the text. After a
+/// refusal that line never comes, so the wait has a limit.
 async fn converse(server: SocketAddr, steps: &[(&str, &str)]) -> Result<Stream> {
     let mut stream = BufReader::new(TcpStream::connect(server).await?);
     for &(prefix, command) in steps {
         let mut line = String::new();
         while !line.starts_with(prefix) {
             line.clear();
-            let length = stream.read_line(&mut line).await?;
+            let read = timeout(RECOVERY, stream.read_line(&mut line)).await;
+            let length = read.with_context(|| format!("no line began with {prefix:?}"))??;
             ensure!(length > 0, "the server closed the connection");
         }
         stream.write_all(command.as_bytes()).await?;
