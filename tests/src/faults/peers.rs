@@ -18,8 +18,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 
 use super::probe::import;
-use super::schedule::{Fault, Speed};
-use super::{PASSWORD, RECOVERY};
+use super::schedule::{self, Fault, Kind, Speed, Step};
+use super::{PASSWORD, Plan, RECOVERY};
 use crate::Cluster;
 use crate::imap::Imap;
 use crate::jmap::{Jmap, basic, open, text};
@@ -67,6 +67,21 @@ pub(super) struct Peers {
     speed: watch::Sender<Option<Speed>>,
     relayed: Arc<Mutex<Relayed>>,
     _servers: JoinSet<()>,
+}
+
+/// The most bytes that the peers of a run write to a store.
+pub(super) fn written(plan: &Plan) -> u64 {
+    if !plan.kinds.iter().copied().any(Kind::needs_peers) {
+        return 0;
+    }
+    let steps = schedule::plan(plan.seed, plan.length, plan.stores, &plan.kinds, plan.pace);
+    let bytes = |fault: Fault| match fault {
+        Fault::Receivers(_) => SIZE,
+        Fault::Uploaders(_) => UPLOADERS * 2 * UPLOADED,
+        _ => 0,
+    };
+    let by_faults: usize = steps.iter().flat_map(Step::faults).map(bytes).sum();
+    (ACCOUNTS * SIZE + by_faults) as u64
 }
 
 fn account(number: usize) -> String {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::fs::statvfs;
 
-use super::Plan;
+use super::{Plan, peers};
 
 /// Letters of a long run.
 const LETTERS: u64 = 200_000;
@@ -34,7 +34,8 @@ pub(super) fn disk(plan: &Plan) -> u64 {
     // Each probed account gets a message every other second.
     let rate = u64::from(plan.rate) + plan.accounts as u64 / 2;
     let letters = plan.length.as_secs().saturating_mul(rate);
-    letters.saturating_mul(LETTER).saturating_add(BESIDES)
+    let besides = BESIDES + peers::written(plan);
+    letters.saturating_mul(LETTER).saturating_add(besides)
 }
 
 /// Fails unless this machine can carry a run. One of the stores has its disk in memory.
