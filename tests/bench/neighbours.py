@@ -21,6 +21,9 @@ busy: the p99 is at most twice that of Postfix and Dovecot for the last three, a
 In every row, the quiet users see no error, no lease is lost and no process is killed. With ten times the clients,
 drafts, uploads, append and smtp each write over 20 GB. BIN=DIR measures the postino in that directory.
 Peak memory is the resident set, which includes the shared pages of the program.
+
+Postino runs with recovery.period=0s, and only the first round of a soak has the uploads, which stay for a day.
+Unlike Postino, Dovecot has a static password, and Postfix takes submissions without a login.
 """
 
 import argparse
@@ -272,8 +275,9 @@ class Bench:
             runs = [Run(LOADS["read-slow"], site, users, self.options.scale) for site in (ours.site, theirs.site)]
             for protocol in ("IMAP", "HTTP"):
                 new, old = ([download(each, user, protocol, None) for user in users] for each in runs)
-                # The first round fills the caches.
-                ratios = [seconds(old) / seconds(new) for _ in range(8)][1:]
+                # The first round fills the caches. The sides take turns at going first.
+                rounds = [[seconds(jobs) for jobs in (old, new)[::order]][::order] for order in [1, -1] * 4][1:]
+                ratios = [before / now for before, now in rounds]
                 text = f"{protocol} {spread(ratios, 2, ' x')} as fast as the baseline"
                 self.say("downloads", text, statistics.median(ratios) >= LEAST_DOWNLOAD_RATIO)
 
