@@ -10,6 +10,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::{client, server};
 
+/// The unsent bytes that the kernel accepts for a connection. By default, a peer that stops reading holds up to 4 MiB
+/// of the pod's memory. Bytes in flight do not count, so a long, fast link stays full.
+#[cfg(target_os = "linux")]
+const UNSENT: u32 = 256 << 10;
+
 /// What TLS agreed on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsInfo {
@@ -65,6 +70,9 @@ impl Connection {
 
     /// A connection whose addresses a proxy has told.
     pub(crate) fn with_addresses(stream: TcpStream, peer: SocketAddr, local: SocketAddr) -> Self {
+        // Without the option, the connection only takes more memory.
+        #[cfg(target_os = "linux")]
+        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
         Self {
             stream: Stream::Plain(stream),
             peer: canonical(peer),
