@@ -143,6 +143,10 @@ impl Download {
     async fn next(&mut self) -> Result<Option<Bytes>, CallError> {
         let credit = (self.credit + PIECE_TIME).saturating_sub(self.idle_since.elapsed());
         self.credit = credit.min(MAX_CREDIT);
+        // The reader may decode each piece. Other tasks must not wait until it has done so for a whole range.
+        if !self.held.chunks.is_empty() {
+            tokio::task::yield_now().await;
+        }
         let piece = self.piece().await;
         self.idle_since = Instant::now();
         piece
