@@ -11,7 +11,7 @@ const MAX_KEYWORD: usize = 100;
 
 /// A text that is no flag that can be stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a flag that can be set")]
+#[error("not a flag that can be set: a keyword is an atom of at most {MAX_KEYWORD} octets")]
 pub struct FlagError;
 
 /// A flag of a message. `\Recent` is not one of them: it belongs to a session, not to a message.

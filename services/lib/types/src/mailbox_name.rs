@@ -18,7 +18,7 @@ pub enum MailboxNameError {
     #[error("a mailbox name has an empty level")]
     Empty,
     /// Longer or deeper than the limit.
-    #[error("the mailbox name is too long")]
+    #[error("the mailbox name is too long: the limit is {MAX_NAME} octets in {MAX_DEPTH} levels")]
     TooLong,
     /// A control character.
     #[error("the mailbox name has a character that is not allowed")]

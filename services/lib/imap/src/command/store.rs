@@ -53,7 +53,7 @@ fn parse_flag(cursor: &mut Cursor<'_>) -> Parsed<Option<Flag>> {
     }
     name.parse()
         .map(Some)
-        .map_err(|_| SyntaxError("the flag cannot be set"))
+        .map_err(|_| SyntaxError("the flag cannot be set: a keyword has at most 100 octets"))
 }
 
 /// A flag list in parentheses.

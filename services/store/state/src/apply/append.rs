@@ -91,7 +91,7 @@ pub(super) fn answer(commit: &Commit<'_>, mark: &AppendMarkRow) -> Answer {
 }
 
 pub(super) fn too_many_keywords(limit: usize) -> super::Rejection {
-    let why = format!("too many keywords: the limit is {limit} per mailbox");
+    let why = format!("too many keywords: the limit is {limit} in this mailbox");
     refuse(RefusalKind::Limit, why)
 }
 
