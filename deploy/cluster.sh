@@ -109,7 +109,7 @@ launch() {
     # A process that was there before keeps its addresses: the others know them.
     if [ -s "$dir/$name/addresses.json" ]; then
         while read -r listener; do
-            arguments+=("--$listener" "$(address "$name" "$listener")")
+            grep -qE -- "^--$listener(=|$)" "$dir/flags" || arguments+=("--$listener" "$(address "$name" "$listener")")
         done < <(sed -n 's/^ *"\([a-z0-9]*\)":.*/\1/p' "$dir/$name/addresses.json")
     else
         for listener in $(listeners "$role"); do
