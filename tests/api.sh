@@ -69,9 +69,8 @@ document() {
     sources "$1" | tar --extract --directory "$tree"
     # With a version of their own, cargo cannot mistake these crates for those of another tree.
     sed -i -e "s/^version = \".*\"\$/version = \"0.0.0-x$id\"/" -e '/^\[profile/,$d' "$tree/Cargo.toml"
-    # With the same versions and profile, all trees share the compiled dependencies.
+    # With the same profile, the trees share the dependencies that they have in common.
     sed -n '/^\[profile/,$p' "$top/Cargo.toml" >>"$tree/Cargo.toml"
-    cp "$top/Cargo.lock" "$tree/"
     # The front end has no Rust API. With an empty lock file, the build script does not bundle it.
     truncate --no-create --size 0 "$tree/services/web/ui/package-lock.json"
     touch --no-create --date @1 "$tree/services/web/ui/package-lock.json"
