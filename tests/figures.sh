@@ -24,6 +24,7 @@ usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
 settings=$("$top/deploy/cargo-env.sh")
 eval "$settings"
 "$top/deploy/packages.sh" build
+[ -z "${POSTINO_BIN:-}" ] || "$top/deploy/refuse-quick.sh" "$POSTINO_BIN"
 
 TMPDIR=$(mktemp -d)
 export TMPDIR
