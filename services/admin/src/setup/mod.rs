@@ -251,6 +251,10 @@ fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clie
     output::rows(false, &["protocol", "host", "port", "security"], clients);
     if let Some(url) = zone::web_mail_url(site) {
         output::line(&format_args!("\nWeb mail: {}", output::harmless(&url)));
+        let port = site.web.as_ref().map_or(0, |web| web.mail_port());
+        if !matches!(port, 0 | 443) {
+            output::line(&"Behind a Service or a port mapping, use the public port instead.");
+        }
     }
 }
 
