@@ -25,7 +25,7 @@ not_run=(
     "docker compose -f deploy/compose.yaml exec node-1 postino admin grant you@example.org --global"
 )
 stand_in() {
-    printf '%s\n' "${not_run[@]}" | grep -qxF -- "$*" || fail "no stand-in for: $*"
+    grep -qxF -- "$*" < <(printf '%s\n' "${not_run[@]}") || fail "no stand-in for: $*"
 }
 apt() { stand_in apt "$@"; }
 cargo() { stand_in cargo "$@"; }
