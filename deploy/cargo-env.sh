@@ -14,17 +14,6 @@ case ${1:-} in
     *) echo "usage: cargo-env.sh [--tests | --quick]" >&2; exit 2 ;;
 esac
 
-wanted=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' "$top/Cargo.toml")
-found=$(cargo --version >/dev/null 2>&1 && rustc --version 2>/dev/null | cut -d ' ' -f 2) || found=
-if ! printf '%s\n' "$wanted" "$found" | sort --check=quiet --version-sort; then
-    cat >&2 <<EOF
-Rust $wanted or newer is needed; found: ${found:-none}. Debian's own packages are older. To get it:
-    curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh      and then, in a new shell,
-    rustup update stable && rustup default stable
-EOF
-    exit 1
-fi
-
 # One compiler per core, but at most one per 2 GiB of available memory, also within a container's limit.
 # $CARGO_BUILD_JOBS overrides it.
 memory=$(($(sed -n 's/^MemAvailable: *\([0-9]*\) kB$/\1/p' /proc/meminfo) * 1024))

@@ -12,5 +12,6 @@ for flag; do
 done
 
 "$top/deploy/packages.sh" build
+"$top/deploy/check-rust.sh"
 POSTINO_BIN=${POSTINO_BIN:-$("$top/deploy/build.sh" "${build[@]}")}
 exec "$POSTINO_BIN" dev "${flags[@]}"

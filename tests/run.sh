@@ -45,8 +45,9 @@ estimate() {
 
 # Fails unless the machine has what no script here installs.
 prerequisites() {
+    deploy/check-rust.sh || return
     if ! { cargo clippy --version && cargo fmt --version; } >/dev/null 2>&1; then
-        echo "error: the tests need Rust from rustup, with clippy and rustfmt: rustup component add clippy rustfmt"
+        echo "error: the tests need clippy and rustfmt: rustup component add clippy rustfmt"
     elif ! command -v apt-get >/dev/null; then
         echo "error: the tests install packages of Debian 12, and there is no apt-get"
     else

@@ -37,7 +37,7 @@ class Build(unittest.TestCase):
         script(self.clone / "deploy/packages.sh", "#!/bin/sh\n")
         script(self.clone / "deploy/rocksdb.sh",
                '#!/bin/sh\nmkdir -p "$HOME/1.0-$1" && touch "$HOME/1.0-$1/librocksdb.a" && echo "$HOME/1.0-$1"\n')
-        for name in ["run", "build", "cargo-env", "refuse-quick", "deb", "image"]:
+        for name in ["run", "check-rust", "build", "cargo-env", "refuse-quick", "deb", "image"]:
             shutil.copy(TOP / f"deploy/{name}.sh", self.clone / "deploy")
         (self.clone / "charts").symlink_to(TOP / "charts")
         for name in ["Cargo.toml", "Cargo.lock"]:
