@@ -17,7 +17,7 @@ case ${1:-} in
 esac
 
 # CPU seconds on slow cores, from empty caches and in a later run; more for compiling RocksDB and nextest; less for --quick.
-COLD=8000 WARM=4000 WITHOUT_MICROMAMBA=800 QUICK_SAVES=2400
+COLD=8500 WARM=4200 WITHOUT_MICROMAMBA=1100 QUICK_SAVES=2400
 # Tests wait for servers and browsers, so further cores save little time.
 USEFUL_CORES=4
 
