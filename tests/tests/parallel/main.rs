@@ -27,6 +27,7 @@ mod mail_flow;
 mod migration;
 mod names;
 mod outbound;
+mod pods;
 mod queue_control;
 mod releases;
 mod remote;
