@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use postino_store_db::{Db, DbError};
+use postino_store_raft::shares::Shares;
 use postino_telemetry::metric::Exposition;
 use tokio_util::sync::CancellationToken;
 
 use super::files::{Files, Source};
 use super::plan::Plan;
-use super::workers::AccountLocks;
 use super::{build, pool};
 
 /// How long no job starts after one has failed.
@@ -35,7 +35,7 @@ pub(super) struct Indexer {
     /// Held while files are written or swept.
     turn: tokio::sync::Mutex<()>,
     /// Held by a job while it awaits or has the turn.
-    accounts: AccountLocks,
+    accounts: Shares,
     jobs: Mutex<Jobs>,
 }
 
@@ -59,7 +59,7 @@ impl Indexer {
             db,
             stop: CancellationToken::new(),
             turn: tokio::sync::Mutex::default(),
-            accounts: AccountLocks::default(),
+            accounts: Shares::new(1),
             jobs: Mutex::default(),
         }
     }
@@ -103,7 +103,7 @@ impl Indexer {
         for range in ranges {
             let (mut first, last) = range.into_inner();
             while first <= last {
-                let _place = self.accounts.lock(source.account).await;
+                let _place = self.accounts.take(source.account, 1).await;
                 let step = self.in_turn(move |indexer| indexer.write_segment(source, first..=last));
                 let Some(Some(next)) = step.await? else {
                     return Ok(());

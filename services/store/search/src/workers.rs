@@ -3,46 +3,25 @@
 //! An account has at most one place in the line for a shared resource. Its other work waits behind
 //! its own lock, so another account waits for at most one step of it.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::Arc;
 
-use tokio::sync::{OwnedMutexGuard, Semaphore};
+use postino_store_raft::shares::Shares;
+use tokio::sync::Semaphore;
 use tonic::Status;
 
 /// Lookups that run at the same time on a node.
 const LOOKUPS: usize = 4;
 
-/// A first-in, first-out lock for each account that holds or awaits one.
-#[derive(Default)]
-pub(super) struct AccountLocks(Mutex<HashMap<u64, Weak<tokio::sync::Mutex<()>>>>);
-
-impl AccountLocks {
-    pub(super) async fn lock(&self, account: u64) -> OwnedMutexGuard<()> {
-        self.of(account).lock_owned().await
-    }
-
-    fn of(&self, account: u64) -> Arc<tokio::sync::Mutex<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(lock) = locks.get(&account).and_then(Weak::upgrade) {
-            return lock;
-        }
-        locks.retain(|_, lock| lock.strong_count() > 0);
-        let lock = Arc::new(tokio::sync::Mutex::new(()));
-        locks.insert(account, Arc::downgrade(&lock));
-        lock
-    }
-}
-
 /// Runs lookups on blocking threads.
 pub(super) struct Workers {
-    accounts: AccountLocks,
+    accounts: Shares,
     free: Arc<Semaphore>,
 }
 
 impl Workers {
     pub(super) fn new() -> Self {
         Self {
-            accounts: AccountLocks::default(),
+            accounts: Shares::new(1),
             free: Arc::new(Semaphore::new(LOOKUPS)),
         }
     }
@@ -52,7 +31,7 @@ impl Workers {
         account: u64,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Status> {
-        let turn = self.accounts.lock(account).await;
+        let turn = self.accounts.take(account, 1).await;
         let worker = Arc::clone(&self.free).acquire_owned().await;
         let done = postino_task::blocking(move || {
             // The thread holds both, because it goes on when the call is cancelled.
