@@ -14,7 +14,7 @@ use postino_proto::store::v1::{
 };
 use tonic::{Response, Streaming};
 
-use super::{BodyStream, Place, StoreClient, shard_of};
+use super::{BodyStream, Place, StoreClient, leader_call, shard_of, untimed};
 use crate::download::{self, Open, Opened, Range, end_of};
 use crate::{CallError, Items};
 
@@ -28,24 +28,9 @@ macro_rules! ranges {
             $(
                 #[postino_boxed::boxed]
                 async fn $open(&self, request: $request, range: Range) -> Result<Opened, CallError> {
-                    let max = self.max_message();
                     let ranged: fn($request, Range) -> $request = $ranged;
-                    let request = ranged(request, range);
-                    self.placed(request, $place, |request, shard| async move {
-                        self.call(shard, $stub::CALLS.$name.repeat, self.quick(), |channel, _| {
-                            // No deadline of its own: that would be one for the whole stream.
-                            let request = request.clone();
-                            async move {
-                                let mut stub = $stub::new(channel)
-                                    .max_decoding_message_size(max)
-                                    .max_encoding_message_size(max);
-                                stub.$name(request).await
-                            }
-                        })
-                        .await
-                    })
-                    .await
-                    .map(|response| self.opened(response))
+                    leader_call!(self, $stub::$name, quick, untimed, ranged(request, range), $place)
+                        .map(|response| self.opened(response))
                 }
             )*
         }

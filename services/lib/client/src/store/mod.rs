@@ -458,6 +458,29 @@ impl StoreClient {
     }
 }
 
+/// Awaits one call on the leader of its shard. `$prepare` is [`timed`] or [`untimed`].
+macro_rules! leader_call {
+    ($client:expr, $stub:ident::$name:ident, $limits:ident, $prepare:expr, $request:expr, $place:expr) => {{
+        let client: &StoreClient = $client;
+        let (max, repeat) = (client.max_message(), $stub::CALLS.$name.repeat);
+        client
+            .placed($request, $place, |request, shard| async move {
+                client
+                    .call(shard, repeat, client.$limits(), |channel, limit| {
+                        let request = $prepare(request.clone(), limit);
+                        async move {
+                            let mut stub = $stub::new(channel)
+                                .max_decoding_message_size(max)
+                                .max_encoding_message_size(max);
+                            stub.$name(request).await
+                        }
+                    })
+                    .await
+            })
+            .await
+    }};
+}
+
 /// Unary calls of one service: each is made on the leader of its shard, within these limits.
 macro_rules! unary {
     ($stub:ident, $limits:ident: $($(#[$doc:meta])* $name:ident($request:ty) -> $response:ty,
@@ -467,20 +490,8 @@ macro_rules! unary {
                 $(#[$doc])*
                 #[postino_boxed::boxed]
                 pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
-                    let max = self.max_message();
-                    self.placed(request, $place, |request, shard| async move {
-                        self.call(shard, $stub::CALLS.$name.repeat, self.$limits(), |channel, limit| {
-                            let request = timed(request.clone(), limit);
-                            async move {
-                                let mut stub = $stub::new(channel)
-                                    .max_decoding_message_size(max)
-                                    .max_encoding_message_size(max);
-                                stub.$name(request).await.map(tonic::Response::into_inner)
-                            }
-                        })
-                        .await
-                    })
-                    .await
+                    crate::store::leader_call!(self, $stub::$name, $limits, timed, request, $place)
+                        .map(tonic::Response::into_inner)
                 }
             )*
         }
@@ -496,35 +507,27 @@ macro_rules! streaming {
                 $(#[$doc])*
                 #[postino_boxed::boxed]
                 pub async fn $name(&self, request: $request) -> Result<Items<$item>, CallError> {
-                    let max = self.max_message();
                     let patience = self.config().$patience.get();
-                    self.placed(request, $place, |request, shard| async move {
-                        self.call(shard, $stub::CALLS.$name.repeat, self.quick(), |channel, _| {
-                            // No deadline of its own: that would be one for the whole stream.
-                            let request = request.clone();
-                            async move {
-                                let mut stub = $stub::new(channel)
-                                    .max_decoding_message_size(max)
-                                    .max_encoding_message_size(max);
-                                let stream = stub.$name(request).await?.into_inner();
-                                Ok(Items::new(stream, patience))
-                            }
-                        })
-                        .await
-                    })
-                    .await
+                    crate::store::leader_call!(self, $stub::$name, quick, crate::store::untimed, request, $place)
+                        .map(tonic::Response::into_inner)
+                        .map(|stream| Items::new(stream, patience))
                 }
             )*
         }
     };
 }
-use {streaming, unary};
+use {leader_call, streaming, unary};
 
 /// A request that tells the server how long it will be waited for.
 fn timed<T>(message: T, limit: Duration) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     request.set_timeout(limit);
     request
+}
+
+/// A request that opens a stream. It has no deadline, which would apply to the whole stream.
+fn untimed<T>(message: T, _: Duration) -> tonic::Request<T> {
+    tonic::Request::new(message)
 }
 
 /// The shard that a queue-id names.
