@@ -3,6 +3,7 @@
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::set::Checks;
 use postino_jmap::{Object, SetError, date, patch};
+use postino_proto::keywords::{LIMIT, TRASH_LIMIT};
 use postino_proto::store::v1::{EmailOutcome, EmailUpdate};
 use serde_json::Value;
 
@@ -122,7 +123,9 @@ pub(super) fn result(outcome: EmailOutcome) -> Result<(), SetError> {
         EmailOutcome::UnknownMailbox => unknown_mailbox(),
         EmailOutcome::TooManyKeywords => SetError::described(
             "tooManyKeywords",
-            "too many keywords: the limit is 256 per mailbox, and 480 in Trash",
+            format!(
+                "too many keywords: the limit is {LIMIT} per mailbox, and {TRASH_LIMIT} in Trash"
+            ),
         ),
         EmailOutcome::OverQuota => SetError::described("overQuota", "the account is over quota"),
         EmailOutcome::TooManyMessages => SetError::described(
