@@ -1,22 +1,17 @@
 //! JSON bodies.
 
-use std::time::Duration;
-
-use axum::body::{Body, Bytes, HttpBody as _};
+use axum::body::{Body, Bytes};
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::Problem;
+use crate::memory::RequestMemory;
 
 /// The largest body that the extractor [`Json`] reads, in bytes.
 pub const JSON_LIMIT: usize = 64 << 10;
-/// The time to receive a body, plus one second per [`SLOWEST`] bytes of its limit.
-const TIMEOUT: Duration = Duration::from_secs(30);
-const SLOWEST: usize = 16 << 10;
 
 /// As an extractor, an `application/json` body of at most [`JSON_LIMIT`] bytes: 415, 413 or 400
 /// otherwise. As a response, the value with the status 200.
@@ -56,32 +51,5 @@ pub fn is_json(headers: &HeaderMap) -> bool {
 
 /// Reads a body of at most `limit` bytes. A larger one is a 413, at once if it has a Content-Length.
 pub async fn read_body(body: Body, limit: usize) -> Result<Bytes, Problem> {
-    if body.size_hint().lower() > limit as u64 {
-        return Err(too_large(limit));
-    }
-    let timeout = time_to_receive(limit);
-    match tokio::time::timeout(timeout, Limited::new(body, limit).collect()).await {
-        Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large(limit)),
-        Ok(Err(_)) => Err(incomplete()),
-        Err(_) => Err(late()),
-    }
-}
-
-pub(crate) fn time_to_receive(limit: usize) -> Duration {
-    TIMEOUT + Duration::from_secs((limit / SLOWEST) as u64)
-}
-
-pub(crate) fn too_large(limit: usize) -> Problem {
-    let detail = format!("The body must not exceed {limit} bytes.");
-    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail)
-}
-
-pub(crate) fn incomplete() -> Problem {
-    Problem::bad_request("The body is incomplete.")
-}
-
-pub(crate) fn late() -> Problem {
-    let detail = "The body did not arrive in time.";
-    Problem::new(StatusCode::REQUEST_TIMEOUT, detail)
+    RequestMemory::default().read_body(body, limit).await
 }

@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody as _};
-use axum::http::{HeaderValue, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use futures::{StreamExt as _, stream};
 use tokio::sync::mpsc;
@@ -15,8 +15,10 @@ use tokio::time::{Instant, timeout};
 
 use super::{RequestMemory, Tenure, busy};
 use crate::Problem;
-use crate::json::{incomplete, late, time_to_receive, too_large};
 
+/// The time to receive a body, plus one second per [`SLOWEST`] bytes of its limit.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const SLOWEST: usize = 16 << 10;
 /// The minimum rate, in bytes per second.
 const RATE: usize = 64 << 10;
 /// How far a client may fall behind that rate. It is shorter than a request's wait for memory.
@@ -31,14 +33,21 @@ fn parsed_size(length: usize) -> u64 {
     (2 * length + (8 * length).min(20 << 20)) as u64
 }
 
+fn too_large(limit: usize) -> Problem {
+    let detail = format!("The body must not exceed {limit} bytes.");
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail)
+}
+
 impl RequestMemory {
     /// Like [`read_body`](crate::read_body). Keeps memory for the body and its parsed form.
     pub async fn read_body(&self, body: Body, limit: usize) -> Result<Bytes, Problem> {
         if body.size_hint().lower() > limit as u64 {
             return Err(too_large(limit));
         }
-        let received = timeout(time_to_receive(limit), self.receive(body, limit)).await;
-        received.map_err(|_| late())?
+        let time = TIMEOUT + Duration::from_secs((limit / SLOWEST) as u64);
+        let received = timeout(time, self.receive(body, limit)).await;
+        let late = "The body did not arrive in time.";
+        received.map_err(|_| Problem::new(StatusCode::REQUEST_TIMEOUT, late))?
     }
 
     async fn receive(&self, body: Body, limit: usize) -> Result<Bytes, Problem> {
@@ -46,7 +55,7 @@ impl RequestMemory {
         let (mut frames, mut pace) = (body.into_data_stream(), self.pace(GRACE));
         let (mut whole, mut covered) = (Vec::<u8>::new(), 0);
         while let Some(frame) = pace.wait(frames.next()).await.ok_or_else(busy)? {
-            let frame = frame.map_err(|_| incomplete())?;
+            let frame = frame.map_err(|_| Problem::bad_request("The body is incomplete."))?;
             let length = whole.len() + frame.len();
             if length > limit {
                 return Err(too_large(limit));
@@ -166,7 +175,6 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use axum::body::to_bytes;
-    use axum::http::StatusCode;
     use postino_net::LetterMemory;
 
     use super::*;
