@@ -134,11 +134,12 @@ async fn contents(
             });
             let count = fitting.count().max(1);
             let group: Vec<Stored> = rest.drain(..count).collect();
-            let work = call.reserve(memory(&group, selection)).await?;
+            let messages: Vec<Message> = group.iter().map(unread).collect();
+            let work = call.reserve(memory(&messages, selection)).await?;
             let (mut reads, mut returned) = (Vec::new(), 0);
-            for stored in &group {
+            for (stored, message) in group.iter().zip(messages) {
                 selection.check_size(&stored.record)?;
-                reads.push(try_read(call, stored, selection));
+                reads.push(read(call, stored, message, selection));
             }
             let messages = join_all(reads).await;
             for (stored, message) in group.iter().zip(messages) {
@@ -171,12 +172,10 @@ async fn contents(
 }
 
 /// The bytes that reading these emails together, and rendering them in turn, takes at its peak.
-pub(super) fn memory(group: &[Stored], selection: &Selection) -> u64 {
+pub(super) fn memory(messages: &[Message], selection: &Selection) -> u64 {
     let (mut all, mut most) = (0, 0);
-    for stored in group {
-        let record = with_fallback_text(stored.record.clone());
-        let Footprint { held, rendering } =
-            selection.footprint(&record, &stored.start.clone().into());
+    for message in messages {
+        let Footprint { held, rendering } = selection.footprint(&message.record, &message.octets);
         (all, most) = (all + held, rendering.max(most));
     }
     all + most
@@ -196,26 +195,23 @@ async fn fetch(call: &Call, emails: &[&Email], depth: Depth) -> Result<Vec<Store
     Ok(found)
 }
 
-/// As much of an email as the selection needs; `None` if it has gone.
-pub(super) async fn read(
-    call: &Call,
-    stored: &Stored,
-    selection: &Selection,
-) -> Result<Option<Message>, MethodError> {
-    try_read(call, stored, selection).await.map_err(failed)
-}
-
-async fn try_read(
-    call: &Call,
-    stored: &Stored,
-    selection: &Selection,
-) -> Result<Option<Message>, CallError> {
-    let mut message = Message {
+/// An email with only the bytes that came with its record.
+pub(super) fn unread(stored: &Stored) -> Message {
+    Message {
         blob: blob::message::ID.format(stored.id),
         record: with_fallback_text(stored.record.clone()),
         is_delivered: stored.is_delivered,
         octets: stored.start.clone().into(),
-    };
+    }
+}
+
+/// Completes an [`unread`] message as far as the selection needs; `None` if the email has gone.
+pub(super) async fn read(
+    call: &Call,
+    stored: &Stored,
+    mut message: Message,
+    selection: &Selection,
+) -> Result<Option<Message>, CallError> {
     let outline = selection.outline(&message.record);
     if !load(call, stored, &mut message, outline).await? {
         return Ok(None);

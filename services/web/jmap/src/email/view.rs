@@ -11,10 +11,11 @@ use postino_jmap_email::display::{self, RemoteImages};
 use postino_jmap_email::{Message, Selection};
 use postino_web_login::{Caller, Problem};
 
-use super::get::{memory, read, scanned};
+use super::get::{memory, read, scanned, unread};
 use super::query::stored::Depth;
 use crate::blob::{self, Cost, message::find};
 use crate::call::Call;
+use crate::failure::failed;
 use crate::index::compute;
 use crate::server::Server;
 use crate::sharing;
@@ -85,10 +86,11 @@ async fn load(call: &Call, id: String) -> Result<Option<Message>, Problem> {
         return Ok(None);
     };
     let selection = Selection::for_display();
-    let bytes = memory(std::slice::from_ref(&stored), &selection);
+    let message = unread(&stored);
+    let bytes = memory(std::slice::from_ref(&message), &selection);
     call.reserve(bytes).await.map_err(sharing::problem)?.keep();
-    let message = read(call, &stored, &selection).await;
-    message.map_err(Problem::unavailable)
+    let message = read(call, &stored, message, &selection).await;
+    message.map_err(failed).map_err(Problem::unavailable)
 }
 
 async fn attached(call: &Call, id: String) -> Result<Option<Message>, Problem> {
