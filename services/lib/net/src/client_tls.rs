@@ -1,10 +1,11 @@
 //! TLS towards other mail servers.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use postino_proto::routing::v1::Tlsa;
+use postino_tls::files::system_cas;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
@@ -136,22 +137,6 @@ impl ClientTls {
             Err(_) => Err(ClientTlsError::Timeout),
         }
     }
-}
-
-/// The system's CAs. Parsing them is slow and several clients start together, so the result is kept briefly.
-fn system_cas() -> Vec<CertificateDer<'static>> {
-    const KEPT: Duration = Duration::from_secs(10);
-    static LAST: Mutex<Option<(Instant, Vec<CertificateDer<'static>>)>> = Mutex::new(None);
-    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((_, cas)) = last.as_ref().filter(|(read, _)| read.elapsed() < KEPT) {
-        return cas.clone();
-    }
-    let found = rustls_native_certs::load_native_certs();
-    for error in &found.errors {
-        tracing::warn!(%error, "a trusted certificate of the system is not readable");
-    }
-    *last = Some((Instant::now(), found.certs.clone()));
-    found.certs
 }
 
 fn read_cas(file: &Path) -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {

@@ -4,6 +4,8 @@ use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -114,6 +116,23 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), FileError> {
         std::fs::rename(&partial, path)
     };
     replace().map_err(|error| access(path, error))
+}
+
+/// The system's CAs. Parsing them is slow and several clients start together, so the result is kept briefly.
+#[doc(hidden)]
+pub fn system_cas() -> Vec<CertificateDer<'static>> {
+    const KEPT: Duration = Duration::from_secs(10);
+    static LAST: Mutex<Option<(Instant, Vec<CertificateDer<'static>>)>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, cas)) = last.as_ref().filter(|(read, _)| read.elapsed() < KEPT) {
+        return cas.clone();
+    }
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "a trusted certificate of the system is not readable");
+    }
+    *last = Some((Instant::now(), found.certs.clone()));
+    found.certs
 }
 
 #[cfg(test)]

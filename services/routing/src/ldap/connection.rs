@@ -33,7 +33,7 @@ const BINDS: usize = 32;
 
 static SYSTEM_CAS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots.add_parsable_certificates(postino_tls::files::system_cas());
     Arc::new(roots)
 });
 
