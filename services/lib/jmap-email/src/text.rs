@@ -16,15 +16,23 @@ const EXPANSION: u64 = 8;
 /// The text in a range at the start of a part's body, with LF line ends.
 pub(crate) fn decode(part: &Part, range: ByteRange, octets: &Octets) -> String {
     let mut decoder = TextDecoder::new(part.transfer_encoding(), &part.charset);
+    let encoded = octets.get(range);
     let (mut text, mut piece) = (String::new(), String::new());
     let mut append = |piece: &mut String| {
         if piece.starts_with('\n') && text.ends_with('\r') {
             text.pop();
         }
-        text.push_str(&piece.replace("\r\n", "\n"));
+        for line in piece.split_inclusive('\n') {
+            if let [.., b'\r', b'\n'] = line.as_bytes() {
+                text.push_str(&line[..line.len() - 2]);
+                text.push('\n');
+            } else {
+                text.push_str(line);
+            }
+        }
         piece.clear();
     };
-    for chunk in octets.get(range).chunks(64 << 10) {
+    for chunk in encoded.chunks(64 << 10) {
         decoder.feed(chunk, &mut piece);
         append(&mut piece);
     }
@@ -71,12 +79,15 @@ fn has_problem(part: &Part, text: &str) -> bool {
         part.encoding.as_str(),
         "" | "7bit" | "8bit" | "binary" | "base64" | "quoted-printable"
     );
+    let is_ascii = text.is_ascii();
     let suits_charset = match part.charset.as_str() {
-        "" | "us-ascii" | "ascii" | "ansi_x3.4-1968" => text.is_ascii(),
+        "" | "us-ascii" | "ascii" | "ansi_x3.4-1968" => is_ascii,
         "utf-8" | "utf8" => true,
         label => is_known_charset(label),
     };
-    !is_known_encoding || !suits_charset || text.contains(char::REPLACEMENT_CHARACTER)
+    !is_known_encoding
+        || !suits_charset
+        || (!is_ascii && text.contains(char::REPLACEMENT_CHARACTER))
 }
 
 /// For an unknown label, the decoder reads UTF-8 and falls back to Windows-1252. No charset does both.

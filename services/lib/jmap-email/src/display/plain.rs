@@ -23,15 +23,14 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-pub(super) fn to_html(text: &str, purpose: Purpose) -> String {
-    let mut html = String::new();
+fn push_linked(text: &str, html: &mut String) {
     for word in words(text) {
         let start = ["https://", "http://"]
             .iter()
             .filter_map(|scheme| word.find(scheme))
             .min();
         let (before, rest) = word.split_at(start.unwrap_or(word.len()));
-        push_escaped(before, &mut html);
+        push_escaped(before, html);
         let is_balanced = rest.matches('(').count() >= rest.matches(')').count();
         let url = rest.trim_end_matches(|c: char| {
             ends_url(c) || ".,;:!?']".contains(c) || (c == ')' && !is_balanced)
@@ -39,9 +38,19 @@ pub(super) fn to_html(text: &str, purpose: Purpose) -> String {
         if !url.is_empty() {
             let mut escaped = String::new();
             push_escaped(url, &mut escaped);
-            html += &format!("<a href=\"{escaped}\">{escaped}</a>");
+            html.push_str(&format!("<a href=\"{escaped}\">{escaped}</a>"));
         }
-        push_escaped(&rest[url.len()..], &mut html);
+        push_escaped(&rest[url.len()..], html);
+    }
+}
+
+pub(super) fn to_html(text: &str, purpose: Purpose) -> String {
+    let mut html = String::new();
+    for line in text.split_inclusive('\n') {
+        match line.contains("://") {
+            true => push_linked(line, &mut html),
+            false => push_escaped(line, &mut html),
+        }
     }
     match purpose {
         Purpose::Frame => {

@@ -90,23 +90,31 @@ impl TransferDecoder {
     }
 }
 
+const NO_DIGIT: u8 = u8::MAX;
+
+/// The value of each base64 digit. A `match` would be mispredicted for most digits of a binary file.
+static BASE64_VALUES: [u8; 256] = {
+    let alphabet = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let (mut values, mut value) = ([NO_DIGIT; 256], 0_u8);
+    while value < 64 {
+        values[alphabet[value as usize] as usize] = value;
+        value += 1;
+    }
+    values
+};
+
 /// Octets outside the alphabet are passed over (RFC 2045 section 6.8); padding ends a group, so
 /// that encodings put one after another are read, too.
 fn feed_base64(bits: &mut u32, digits: &mut u8, octets: &[u8], out: &mut Vec<u8>) {
     for &octet in octets {
-        let value = match octet {
-            b'A'..=b'Z' => octet - b'A',
-            b'a'..=b'z' => octet - b'a' + 26,
-            b'0'..=b'9' => octet - b'0' + 52,
-            b'+' => 62,
-            b'/' => 63,
-            b'=' => {
+        let value = BASE64_VALUES[usize::from(octet)];
+        if value == NO_DIGIT {
+            if octet == b'=' {
                 flush_base64(*bits, *digits, out);
                 (*bits, *digits) = (0, 0);
-                continue;
             }
-            _ => continue,
-        };
+            continue;
+        }
         *bits = (*bits << 6) | u32::from(value);
         *digits += 1;
         if *digits == 4 {
