@@ -199,6 +199,8 @@ impl<K: Kind> Upload<K> {
             }
             return Ok(());
         }
+        // The sender scans each chunk, and a fast client always has the next one ready.
+        tokio::task::yield_now().await;
         self.send(step).await
     }
 

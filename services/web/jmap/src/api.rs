@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
 use crate::email::repeat::Repeats;
+use crate::index::{ITEM, compute};
 use crate::server::Server;
 use crate::{methods, session};
 
@@ -25,6 +26,9 @@ pub(crate) struct Responses {
     #[serde(skip_serializing_if = "Option::is_none")]
     created_ids: Option<CreatedIds>,
     session_state: String,
+    /// About the bytes of the results in memory.
+    #[serde(skip)]
+    size: usize,
 }
 
 /// The response for a request-level error.
@@ -53,15 +57,23 @@ pub(crate) async fn serve(
         StatusCode::PAYLOAD_TOO_LARGE => problem(&RequestError::Limit("maxSizeRequest")),
         _ => refusal,
     })?;
-    let request = Request::parse(&body).map_err(|error| problem(&error))?;
-    drop(body);
+    let parsed = compute(body.len() / ITEM, move || Request::parse(&body)).await;
+    let request = parsed
+        .map_err(Problem::unavailable)?
+        .map_err(|error| problem(&error))?;
     // In a task, so that a client that disconnects does not stop a method between two of its writes.
     let running = postino_task::spawn(postino_telemetry::in_current_role(async move {
-        let responses = run(Call::new(server, caller), request).await;
+        // The results count until they are serialised, even if the client has left.
+        let _memory = caller.memory().clone();
+        let responses = run(Call::new(server.clone(), caller), request).await;
         drop(permit);
-        Json(responses).into_response()
+        // Serialising costs less per byte than parsing a message.
+        let work = responses.size / 4;
+        let _turn = server.cpu.turn(work).await;
+        compute(work / ITEM, move || Json(responses).into_response()).await
     }));
-    running.await.map_err(Problem::unavailable)
+    let response = running.await.map_err(Problem::unavailable)?;
+    response.map_err(Problem::unavailable)
 }
 
 pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
@@ -70,7 +82,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
     call.created = request.created_ids.unwrap_or_default();
     call.repeats = Repeats::of(&request.method_calls);
     let (mut responses, mut references) = (Vec::new(), References::default());
-    let mut budget = Budget::new(&call);
+    let (mut budget, mut size) = (Budget::new(&call), 0);
     for Invocation(name, mut arguments, call_id) in request.method_calls {
         // Checked before a call, so that the result of a write is never withheld.
         let ready = budget.check();
@@ -84,6 +96,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
             Ok(Value::Object(result)) => budget.count(result),
             _ => 0,
         };
+        size += bytes / 2;
         let outcome = keep_memory(&call, &name, bytes).await.and(outcome);
         call.caller.memory().trim().await;
         responses.push(response(name, outcome, &call_id));
@@ -96,6 +109,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
         method_responses: responses,
         session_state: session::state(&call.server, &call.caller, &owners),
         created_ids: wants_ids.then_some(call.created),
+        size: usize::try_from(size).unwrap_or(usize::MAX),
     }
 }
 

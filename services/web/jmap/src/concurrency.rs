@@ -1,7 +1,12 @@
-//! Limits on what one account does at once in this process.
+//! Limits on what one account, and all accounts together, do at once in this process.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Work on more bytes than this waits for a turn.
+const LARGE: usize = 2 << 20;
 
 type Counts = Arc<Mutex<HashMap<u64, usize>>>;
 
@@ -43,9 +48,39 @@ impl Drop for Permit {
     }
 }
 
+/// Limits the blocking threads that work on large messages, so that they leave cores for small requests.
+pub(crate) struct Cpu(Arc<Semaphore>);
+
+impl Cpu {
+    /// Large work gets half of the cores.
+    pub(crate) fn new(cores: usize) -> Self {
+        Self(Arc::new(Semaphore::new((cores / 2).max(1))))
+    }
+
+    /// Waits, in order of arrival, until work on `bytes` may start. The holder must not wait for memory.
+    pub(crate) async fn turn(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        match bytes > LARGE {
+            true => Arc::clone(&self.0).acquire_owned().await.ok(),
+            false => None,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+
     use super::*;
+
+    #[test]
+    fn only_large_work_waits_for_a_turn() {
+        let cpu = Cpu::new(1);
+        let first = cpu.turn(LARGE + 1).now_or_never().expect("a free turn");
+        assert!(cpu.turn(LARGE + 1).now_or_never().is_none());
+        assert!(cpu.turn(LARGE).now_or_never().is_some());
+        drop(first);
+        assert!(cpu.turn(LARGE + 1).now_or_never().is_some());
+    }
 
     #[test]
     fn each_account_has_its_own_limit() {

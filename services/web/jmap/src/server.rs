@@ -13,7 +13,7 @@ use postino_web_login::Logins;
 use tokio::sync::mpsc;
 
 use crate::addresses::AddressBooks;
-use crate::concurrency::Concurrency;
+use crate::concurrency::{Concurrency, Cpu};
 use crate::contacts::index::CardIndexes;
 use crate::index::Indexes;
 use crate::{JmapConfig, Outside, api, blob, email, push, session, start};
@@ -52,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) requests: Concurrency,
     pub(crate) uploads: Concurrency,
     pub(crate) streams: Concurrency,
+    pub(crate) cpu: Cpu,
 }
 
 impl Deref for Server {
@@ -98,6 +99,7 @@ pub fn router_with(
         requests: Concurrency::new(limits::CONCURRENT_REQUESTS),
         uploads: Concurrency::new(limits::CONCURRENT_UPLOADS),
         streams: Concurrency::new(push::STREAMS),
+        cpu: Cpu::new(std::thread::available_parallelism().map_or(1, usize::from)),
     };
     Router::new()
         .route("/.well-known/jmap", get(session::serve))

@@ -70,8 +70,9 @@ async fn converted(
     while let Some(chunk) = content.chunks.try_next().await.map_err(failed)? {
         stream.extend_from_slice(&chunk);
     }
+    let turn = call.server.cpu.turn(stream.len()).await;
     let message = compute(stream.len(), move || {
-        let _held = held;
+        let _held = (held, turn);
         tnef::to_message(&stream)
     });
     let Some(message) = message.await? else {
@@ -142,6 +143,7 @@ async fn scan(mut chunks: Chunks) -> Result<Email, CallError> {
     let mut scanner = Scanner::new(Limits::default());
     while let Some(chunk) = chunks.try_next().await? {
         scanner.feed(&chunk);
+        tokio::task::yield_now().await;
     }
     Ok(keep(scanner.finish()).email)
 }

@@ -17,7 +17,7 @@ use super::{repeat, update};
 use crate::blob::{self, Cost};
 use crate::call::{Call, Outcome};
 use crate::failure::{of_object, refused};
-use crate::index::{Email, Index, Transition, compute};
+use crate::index::{Email, ITEM, Index, Transition, compute};
 
 /// Creates the email of an Email object, and returns its entry in `created`.
 pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<Value, SetError> {
@@ -38,7 +38,9 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
         unique()?,
         call.caller.address().domain().as_str().to_owned(),
     );
+    let turn = call.server.cpu.turn(work).await;
     let write = move || {
+        let _turn = turn;
         let defaults = Defaults {
             now: now_ms() / 1000,
             unique: &unique,
@@ -46,7 +48,7 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
         };
         Draft::parse(&email).map(|draft| draft.write_with_gaps(&whole, &streamed, defaults))
     };
-    let (written, gaps) = compute(work / 128, write).await.map_err(of_object)??;
+    let (written, gaps) = compute(work / ITEM, write).await.map_err(of_object)??;
     let message = NewMessage::new(written.into(), gaps);
     filing.file(call, message).await
 }
@@ -123,7 +125,9 @@ async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value,
     }
     // A file with Unix line ends. In any other, a bare LF may be binary content.
     if memchr::memchr(b'\n', &message).is_some_and(|at| !message[..at].ends_with(b"\r")) {
-        message = with_crlf(&message).into();
+        let _turn = call.server.cpu.turn(message.len()).await;
+        let converted = compute(message.len() / ITEM, move || with_crlf(&message));
+        message = converted.await.map_err(of_object)?.into();
     }
     filing.received_ms = filing.received_ms.or_else(|| header::received_ms(&message));
     let message = NewMessage::new(message, Vec::new());

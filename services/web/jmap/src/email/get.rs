@@ -21,14 +21,12 @@ use crate::blob::{self, Cost};
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
 use crate::failure::failed;
-use crate::index::{Email, Index, compute};
+use crate::index::{Email, ITEM, Index, compute};
 
 /// Emails that are fetched together.
 const BATCH: usize = 128;
 /// The emails that are read at the same time have this many bytes, unless one alone is larger.
 const READ_AT_ONCE: u64 = 16 << 20;
-/// Bytes that cost about as much work as one item of [`compute`].
-const ITEM: usize = 128;
 /// The most blobs in one Email/parse.
 const MAX_PARSED: usize = 100;
 /// The web mail property that names the delegate who sent a message. It is not in the message's bytes.
@@ -145,7 +143,7 @@ async fn contents(
             for (stored, message) in group.iter().zip(messages) {
                 let mut object = match message {
                     Ok(None) => continue,
-                    Ok(Some(message)) => render(message, selection).await?,
+                    Ok(Some(message)) => render(call, message, selection).await?,
                     // Never notFound: the client would forget the email.
                     Err(error) if is_lost(&error) => {
                         let (object, is_whole) = selection.render_record(&stored.record);
@@ -238,7 +236,12 @@ async fn load(
     Ok(true)
 }
 
-async fn render(message: Message, selection: &Arc<Selection>) -> Result<Object, MethodError> {
+async fn render(
+    call: &Call,
+    message: Message,
+    selection: &Arc<Selection>,
+) -> Result<Object, MethodError> {
+    let _turn = call.server.cpu.turn(message.octets.size()).await;
     let selection = Arc::clone(selection);
     compute(work(message.octets.size(), &selection), move || {
         selection.render(&message)
@@ -284,7 +287,9 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
             }
         };
         let selection = Arc::clone(&selection);
+        let turn = call.server.cpu.turn(bytes.len()).await;
         let object = compute(work(bytes.len(), &selection), move || {
+            let _turn = turn;
             parse_blob(blob, bytes, &selection)
         })
         .await??;

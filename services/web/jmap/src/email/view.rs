@@ -55,8 +55,9 @@ pub(crate) async fn serve(
     let account = call.account().account;
     let message = load(&call, id).await?.ok_or_else(missing)?;
     let reservation = call.caller.memory().clone();
+    let turn = call.server.cpu.turn(message.octets.size()).await;
     let document = tokio::task::spawn_blocking(move || {
-        let _held = (permit, reservation);
+        let _held = (permit, reservation, turn);
         let downloads = format!("/jmap/download/{}", id::ACCOUNT.format(account));
         display::document(&message, &downloads, images)
     });
@@ -101,6 +102,10 @@ async fn attached(call: &Call, id: String) -> Result<Option<Message>, Problem> {
         Err(error) if error.kind == "blobNotFound" || error.kind == "tooLarge" => return Ok(None),
         Err(error) => return Err(Problem::unavailable(error.description.unwrap_or_default())),
     };
-    let message = compute(bytes.len(), move || scanned(id, bytes)).await;
-    message.map(Some).map_err(Problem::unavailable)
+    let turn = call.server.cpu.turn(bytes.len()).await;
+    let message = compute(bytes.len(), move || {
+        let _turn = turn;
+        scanned(id, bytes)
+    });
+    message.await.map(Some).map_err(Problem::unavailable)
 }

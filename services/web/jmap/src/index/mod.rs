@@ -35,6 +35,8 @@ pub(crate) const ALLOCATION: usize = 16;
 
 /// Work on more items than this runs on a blocking thread.
 const INLINE: usize = 2000;
+/// Bytes that cost about as much work as one item of [`compute`].
+pub(crate) const ITEM: usize = 128;
 
 /// The state of Email, Thread and Mailbox at a mod-sequence of the account.
 pub(crate) fn state(mod_seq: u64, epoch: u64) -> String {
