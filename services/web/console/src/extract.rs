@@ -1,10 +1,12 @@
 //! What the routes take from a request. Every rejection is a [`Problem`].
 
+use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use postino_client::{AdminToken, ConsoleClient};
-use postino_web_login::{AdminCaller, Problem, is_json, read_body};
+use postino_web_login::memory::RequestMemory;
+use postino_web_login::{AdminCaller, Problem, is_json};
 use serde::de::DeserializeOwned;
 
 use crate::Console;
@@ -60,6 +62,13 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Named<T
     }
 }
 
+/// Reads a body of at most `limit` bytes within `access.message_memory`. [`Admin`] must be extracted first.
+pub(crate) async fn read_body(request: Request, limit: usize) -> Result<Bytes, Problem> {
+    let memory = request.extensions().get::<RequestMemory>().cloned();
+    let memory = memory.unwrap_or_default();
+    memory.read_body(request.into_body(), limit).await
+}
+
 /// A JSON body that contains a file or a long list. It may have [`FILE_LIMIT`] bytes.
 pub(crate) struct LargeJson<T>(pub(crate) T);
 
@@ -71,7 +80,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for LargeJson<T> {
             let detail = "The Content-Type must be application/json.";
             return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
         }
-        let body = read_body(request.into_body(), FILE_LIMIT).await?;
+        let body = read_body(request, FILE_LIMIT).await?;
         serde_json::from_slice(&body)
             .map(Self)
             .map_err(|error| Problem::bad_request(format!("The body is not valid: {error}.")))

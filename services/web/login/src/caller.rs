@@ -151,11 +151,16 @@ impl Caller {
             .for_mail(parts)
     }
 
-    fn for_mail(mut self, parts: &Parts) -> Result<Self, Problem> {
+    /// Counts the request's memory against the caller's account.
+    fn bind_memory(&mut self, parts: &Parts) {
         if let Some(memory) = parts.extensions.get::<RequestMemory>() {
             memory.bind(self.account.account);
             self.memory = memory.clone();
         }
+    }
+
+    fn for_mail(mut self, parts: &Parts) -> Result<Self, Problem> {
+        self.bind_memory(parts);
         match self.method {
             Method::AdminToken => Err(Problem::forbidden("An admin token does not open mail.")),
             _ => Ok(self),
@@ -281,7 +286,8 @@ where
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        let caller = Caller::of(parts, Logins::from_ref(state)).await?;
+        let mut caller = Caller::of(parts, Logins::from_ref(state)).await?;
+        caller.bind_memory(parts);
         match caller.method {
             Method::Session | Method::AdminToken => Ok(Self(caller)),
             Method::Basic | Method::MailToken => Err(Problem::forbidden(

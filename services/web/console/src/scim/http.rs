@@ -5,13 +5,13 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use postino_client::{CallError, ConsoleClient};
-use postino_web_login::{Arrival, Problem, read_body};
+use postino_web_login::{Arrival, Problem};
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
 use super::ROOT;
 use crate::Console;
-use crate::extract::{Admin, Query};
+use crate::extract::{Admin, Query, read_body};
 
 /// The largest body, in bytes.
 const BODY_LIMIT: usize = 4 << 20;
@@ -78,7 +78,7 @@ impl<S: Send + Sync> FromRequest<S> for Body {
     type Rejection = Error;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Error> {
-        let body = read_body(request.into_body(), BODY_LIMIT).await?;
+        let body = read_body(request, BODY_LIMIT).await?;
         let invalid =
             |error| Error::invalid("invalidSyntax", format!("The body is not valid: {error}."));
         serde_json::from_slice(&body).map(Self).map_err(invalid)

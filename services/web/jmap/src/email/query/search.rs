@@ -17,6 +17,8 @@ use crate::index::{Email, compute};
 
 /// The fewest and the most emails that are read together.
 const BATCH: (usize, usize) = (16, 128);
+/// The bytes at which a batch ends early, so that a search remains a small request.
+const BATCH_MEMORY: u64 = 2 << 20;
 
 /// A mailbox with less than this share of the account's emails is not found by a scan of all.
 const SMALL: usize = 8;
@@ -40,7 +42,11 @@ pub(super) async fn run(
     })
     .await?;
     let table = match query.sort.needs_headers() {
-        true => Some(sort::load(call, index, &hits).await.map_err(failed)?),
+        true => {
+            // Before the table is locked: other requests may hold memory while they wait for it.
+            let _headers = call.reserve(sort::memory(index, &hits)).await?;
+            Some(sort::load(call, index, &hits).await.map_err(failed)?)
+        }
         false => None,
     };
     let own = Arc::clone(query);
@@ -50,9 +56,7 @@ pub(super) async fn run(
             .apply(&own.index, table.as_deref().unwrap_or(&empty), hits)
     });
     let hits = sorted.await?;
-    select(call, query, &narrowed, &hits, needs)
-        .await
-        .map_err(failed)
+    select(call, query, &narrowed, &hits, needs).await
 }
 
 /// Walks the list of a mailbox, which is in order already.
@@ -103,7 +107,7 @@ async fn select(
     narrowed: &Narrowed,
     hits: &[Hit],
     needs: usize,
-) -> Result<Vec<u64>, CallError> {
+) -> Result<Vec<u64>, MethodError> {
     let (mut ids, mut threads, mut verdicts) = (Vec::new(), HashSet::new(), HashMap::new());
     for (place, hit) in hits.iter().enumerate() {
         if ids.len() >= needs {
@@ -115,8 +119,11 @@ async fn select(
         if !hit.is_certain && !verdicts.contains_key(&hit.id) {
             // Where few match, the batches grow.
             let count = (needs - ids.len()).max(place / 2).clamp(BATCH.0, BATCH.1);
-            let batch = undecided(query, &hits[place..], &threads, count);
-            verdicts = decide(call, query, narrowed, &batch).await?;
+            let (batch, bytes) = undecided(query, &hits[place..], &threads, count);
+            let _batch = call.reserve(bytes).await?;
+            verdicts = decide(call, query, narrowed, &batch)
+                .await
+                .map_err(failed)?;
         }
         if hit.is_certain || verdicts.get(&hit.id) == Some(&true) {
             ids.push(hit.id);
@@ -126,19 +133,26 @@ async fn select(
     Ok(ids)
 }
 
-/// The next `count` emails that must be read.
+/// At most `count` emails that must be read next, and the bytes that they take.
 fn undecided<'a>(
     query: &'a Query,
     hits: &[Hit],
     shown: &HashSet<u64>,
     count: usize,
-) -> Vec<&'a Email> {
+) -> (Vec<&'a Email>, u64) {
     let open = hits
         .iter()
         .filter(|hit| !hit.is_certain && !shown.contains(&hit.thread));
-    open.filter_map(|hit| query.index.email(hit.id))
-        .take(count)
-        .collect()
+    let depth = confirm::depth(&query.filter.terms);
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for email in open.filter_map(|hit| query.index.email(hit.id)).take(count) {
+        batch.push(email);
+        bytes += stored::memory(&[email], depth);
+        if bytes >= BATCH_MEMORY {
+            break;
+        }
+    }
+    (batch, bytes)
 }
 
 /// Whether each email matches. One that has gone does not.

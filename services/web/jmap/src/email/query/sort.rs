@@ -96,6 +96,13 @@ impl HeaderKeys {
     }
 }
 
+/// About the bytes that [`load`] reads at once.
+pub(super) fn memory(index: &Index, hits: &[Hit]) -> u64 {
+    let emails = hits.iter().filter_map(|hit| index.email(hit.id));
+    let batch: Vec<&Email> = emails.take(BATCH).collect();
+    stored::memory(&batch, Depth::Header)
+}
+
 /// The account's table, with the keys of all hits that still exist.
 pub(super) async fn load(
     call: &Call,
