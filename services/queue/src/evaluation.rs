@@ -11,6 +11,7 @@ use tracing::Span;
 
 use crate::metrics::Metrics;
 use crate::ports::{CallError, Store};
+use crate::whole::{self, Reserved};
 
 /// Where the message's content is.
 pub(crate) enum Source {
@@ -20,7 +21,7 @@ pub(crate) enum Source {
 }
 
 /// A message's structure, the headers of its parts, and its content if it has an encoded message attached.
-type Scanned = (Structure, Vec<Bytes>, Vec<u8>);
+type Scanned = (Structure, Vec<Bytes>, Bytes, Reserved);
 
 /// The largest message that is read into memory to decode an attached one.
 const MAX_DECODED: u64 = 16 << 20;
@@ -105,17 +106,17 @@ async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> 
         }
     }
     let (structure, headers) = scanner.finish_with_headers();
-    let content = match source {
+    let (content, reserved) = match source {
         _ if structure.size > MAX_DECODED || !postino_rules::has_encoded_messages(&structure) => {
-            Vec::new()
+            (Bytes::new(), None)
         }
-        Source::Composed(content) => content.to_vec(),
+        Source::Composed(content) => (content.clone(), None),
         Source::Spooled(id, _) => {
-            let chunks: Vec<Bytes> = store.body(*id, 0, 0).await?.try_collect().await?;
-            chunks.concat()
+            let (content, reserved) = whole::read(store, *id, structure.size).await?;
+            (Bytes::from(content), reserved)
         }
     };
-    Ok((structure, headers, content))
+    Ok((structure, headers, content, reserved))
 }
 
 /// Whether the cluster has any rule.

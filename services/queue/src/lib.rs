@@ -63,6 +63,7 @@ mod tracking;
 mod treatment;
 mod untried;
 mod webhook;
+mod whole;
 mod work;
 
 pub use config::{DestinationConfig, QueueSection, SourceConfig, SourcePoolConfig};

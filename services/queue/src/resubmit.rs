@@ -4,7 +4,6 @@
 mod order;
 
 use bytes::Bytes;
-use futures::TryStreamExt;
 use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
 use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
@@ -22,17 +21,20 @@ use crate::ports::{CallError, Routing, Store};
 use crate::record::history;
 use crate::splice::Spooled;
 use crate::treatment::child_id;
+use crate::whole::{self, Reserved};
 
 /// Precedes the new queue id in the result of a recipient that was submitted again.
 pub(crate) const QUEUED_AS: &str = "queued as ";
 
 /// Resolves some recipients of an unresolved message. Returns their results, and the new message
 /// unless routing refused them all. The store takes at most `recipients_limit` recipients in it.
+/// The caller keeps `memory` for as long as the new message.
 pub(crate) async fn resubmit(
     (store, routing, metrics): (&dyn Store, &dyn Routing, &Metrics),
     parent: Parent<'_>,
     indexes: &[u32],
     recipients_limit: usize,
+    memory: &mut Reserved,
 ) -> Result<(Vec<Attempted>, Option<NewLetter>), CallError> {
     let Parent { id, letter, .. } = parent;
     let mut envelope = letter.envelope.clone().unwrap_or_default();
@@ -138,10 +140,11 @@ pub(crate) async fn resubmit(
                 .await?;
         }
     } else {
-        let chunks: Vec<Bytes> = store.body(id, 0, 0).await?.try_collect().await?;
-        new.message = with_allowed_author(routing, &script, chunks.concat())
-            .await?
-            .into();
+        // It may hold a reservation.
+        drop(evaluator);
+        let (content, reserved) = whole::read(store, id, letter.size).await?;
+        *memory = reserved;
+        new.message = with_allowed_author(routing, &script, content).await?.into();
         new.email = Some(describe(&mut envelope, &new.message));
         evaluator = Evaluator::new(store, metrics, Source::Composed(new.message.clone()));
     }

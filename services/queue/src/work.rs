@@ -37,6 +37,7 @@ use crate::spans::{attempt_span, record_failure, record_postponed};
 use crate::tracking;
 use crate::treatment::{is_handed_on, is_reportable};
 use crate::untried::{expired, suspended, unanswered};
+use crate::whole::Reserved;
 
 /// When a letter comes up again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -153,9 +154,10 @@ impl Desk {
                 .envelope
                 .as_ref()
                 .is_some_and(|it| it.is_unresolved());
+            let mut memory = None;
             let (mut end, resubmitted) = match &group {
                 Group::Remote { recipients, .. } if is_unresolved => {
-                    Box::pin(self.resolve(job, recipients)).await
+                    Box::pin(self.resolve(job, recipients, &mut memory)).await
                 }
                 Group::Local {
                     shard: 0,
@@ -212,11 +214,16 @@ impl Desk {
     }
 
     /// The attempt for a redirect or a vacation reply whose recipients are bare addresses.
-    async fn resolve(&self, job: &Job<'_>, recipients: &[u32]) -> (GroupEnd, Option<NewLetter>) {
+    async fn resolve(
+        &self,
+        job: &Job<'_>,
+        recipients: &[u32],
+        memory: &mut Reserved,
+    ) -> (GroupEnd, Option<NewLetter>) {
         let services = (&*self.store, &*self.notifier.routing, &self.metrics);
         let limit = self.recipients_limit;
         let parent = self.parent(job.id, job.letter);
-        match resubmit(services, parent, recipients, limit).await {
+        match resubmit(services, parent, recipients, limit, memory).await {
             Ok((results, new)) => (GroupEnd::results(results), new),
             Err(error) => {
                 tracing::debug!(queue_id = %job.id, %error, "recipients cannot be resolved yet");
