@@ -5,7 +5,7 @@ The quiet users log in and open a small message (imap, web), and send to a colle
 with ten times as many, and then all loads run together. At the end of a row, slow peers go to full speed, and the
 heavy work must finish. Heavy clients retry after errors. The exit status is 1 if a target is missed.
 
-slow: the quiet users' p99 is at most twice that without load
+slow: the quiet users' p99 is at most twice that without load, once the peers' transfers have begun
   relay-link, -slow, -stop   15 MB to 30 servers over 20 Mbit/s, to 12 at 250 kB/s, to 30 that stop reading
   read-link, -slow, -stop    40 users download 30 MB by IMAP, HTTP and POP3: over 50 Mbit/s, at 250 kB/s, stopped
   write-stop                 20 clients stop in the middle of 30 MB, by APPEND, SMTP and JMAP upload
@@ -29,12 +29,14 @@ Unlike Postino, Dovecot has a static password, and Postfix takes submissions wit
 import argparse
 import contextlib
 import json
+import math
 import multiprocessing
 import os
 import resource
 import signal
 import statistics
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.connection import Connection
@@ -58,7 +60,7 @@ GROUPS = {
     "busy": ["uploads", "thread", "search", "binary", "append", "smtp"],
 }
 MOST_SLOWDOWN, LEAST_DOWNLOAD_RATIO = 2, 0.95
-# Seconds in which slow peers fill their socket buffers. Errors count then, and times do not.
+# Seconds in which slow peers fill their socket buffers, once all are in their transfers. Until then only errors count.
 LEAD_IN = 3
 # In a soak, the peak of the last third may exceed that of the middle third by this factor, plus this many MiB or fds.
 GROWTH, SLACK = 1.1, 16
@@ -95,11 +97,13 @@ class Side:
                 )
                 self.receive(loads[name])
             on_start()
+            is_slow = all(LOADS[name].is_slow for name in row)
             # The relays come first, since their messages must be accepted.
             for name in sorted(loads, key=lambda name: not LOADS[name].port):
-                loads[name].send(None)
+                loads[name].send(is_slow)
                 self.receive(loads[name])
-            first = time.monotonic() + (LEAD_IN if all(LOADS[name].is_slow for name in row) else 0)
+            errors = self.settle(list(loads.values()) if is_slow else [])
+            first = time.monotonic() + (LEAD_IN if is_slow else 0)
             end = first + self.options.seconds
             self.quiet.send((first, end))
             while time.monotonic() < end:
@@ -110,7 +114,19 @@ class Side:
             for load in loads.values():
                 load.send(self.options.patience)
             outcomes = {name: self.receive(load) for name, load in loads.items()}
-            return self.receive(self.quiet), outcomes
+            times: Times = self.receive(self.quiet)
+            times.errors.update(errors)
+            return times, outcomes
+
+    def settle(self, loads: list[Connection]) -> Counter[str]:
+        """Runs the quiet users untimed until all slow peers are in their transfers. Returns the users' errors."""
+        errors: Counter[str] = Counter()
+        for load in loads:
+            while not load.poll():
+                self.quiet.send((math.inf, time.monotonic() + 1))
+                errors.update(self.receive(self.quiet).errors)
+            self.receive(load)
+        return errors
 
 
 @contextlib.contextmanager

@@ -15,7 +15,21 @@ from neighbours_wire import FAILURES, Imap, Jmap, Link, Refused, Site, address, 
 
 # Bytes per second.
 UPLINK, OFFICE_LINK, SLOW = 20e6 / 8, 50e6 / 8, 250e3
+# The most seconds until all slow peers are in their transfers. Connection limits may keep some waiting.
+SETTLING = 60
 Job = Callable[[], object]
+
+
+class Over(threading.Event):
+    """The end of a row. A slow peer waits for it within its transfer, so `peers` has the threads that got there."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.peers: set[int] = set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        self.peers.add(threading.get_ident())
+        return super().wait(timeout)
 
 
 @dataclass
@@ -32,7 +46,7 @@ class Run:
 
     def __init__(self, load: "Load", site: Site, users: range, scale: float) -> None:
         self.load, self.site, self.users, self.scale = load, site, users, scale
-        self.size, self.over = round(LARGE * scale), threading.Event()
+        self.size, self.over = round(LARGE * scale), Over()
         self.shared = Link(load.rate, self.over)
         self.arrived = {remote_host(n): threading.Event() for n in range(len(users))}
 
@@ -240,7 +254,9 @@ LOADS = {
 
 
 def work(parent: Connection, load: Load, site: Site, users: range, scale: float) -> None:
-    """Reports that it is prepared, and starts at the parent's first message. The second has the seconds to finish."""
+    """Reports that it is prepared, and starts at the parent's first message. The second has the seconds to finish.
+
+    If the first message is true, it also reports when its slow peers are in their transfers."""
     run, outcome, lock = Run(load, site, users, scale), Outcome(len(users)), threading.Lock()
 
     def attempt(job: Job) -> None:
@@ -268,11 +284,16 @@ def work(parent: Connection, load: Load, site: Site, users: range, scale: float)
 
     jobs = [load.prepare(run, user) for user in users]
     parent.send(None)
-    parent.recv()
+    reports_settling = parent.recv()
     if load.port:
         relay(run)
     threads = [spawn(client, job) for job in jobs]
     parent.send(None)
+    if reports_settling:
+        deadline = time.monotonic() + SETTLING
+        while len(run.over.peers) < len(users) and time.monotonic() < deadline:
+            time.sleep(0.05)
+        parent.send(None)
     patience = parent.recv()
     deadline = time.monotonic() + patience
     run.over.set()
