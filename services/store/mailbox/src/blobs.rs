@@ -32,10 +32,8 @@ impl Blobs for MailboxService {
                 "a write needs a chunk of at most 256 KiB",
             ));
         }
-        let size = chunk.as_ref().map_or(0, |chunk| chunk.data.len());
         let command = Kind::WriteBlob(WriteBlobCommand { account, chunk });
-        let proposal = Box::pin(self.shards.propose(&group, command, None));
-        match self.uploads.in_turn(size, proposal).await?.answer {
+        match self.shards.propose(&group, command, None).await?.answer {
             Answer::Blob(response) => Ok(Response::new(response)),
             answer => unexpected(&answer),
         }

@@ -178,9 +178,7 @@ impl Intake {
         self.chunks += 1;
         let (context, group) = (self.context.clone(), self.group.clone());
         self.under_way.spawn(async move {
-            let size = chunk.len();
-            let proposal = Box::pin(send_chunk(&context, &group, command, chunk, share));
-            let sent = context.in_turn(size, proposal).await;
+            let sent = send_chunk(&context, &group, command, chunk, share).await;
             drop(charge);
             sent
         });

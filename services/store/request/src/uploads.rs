@@ -1,19 +1,12 @@
 //! The memory budget for message bodies in transit.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::shares::Shares;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
 use tonic::Status;
-
-/// Chunks up to this size need no turn in Raft.
-const SMALL_CHUNK: usize = 64 << 10;
-/// A chunk that takes longer gives up its turn, so that a shard without a quorum does not stop the others.
-const TURN: Duration = Duration::from_secs(1);
 
 /// The state that all uploads of a node share. Clones share it too.
 #[derive(Clone)]
@@ -21,13 +14,6 @@ pub struct Uploads {
     pub(super) config: Arc<StoreConfig>,
     pub(super) shards: Shards,
     memory: Arc<Memory>,
-    proposed: Arc<Proposed>,
-}
-
-/// Limits the bytes of chunks in Raft, which a small command may have to follow.
-struct Proposed {
-    limit: u32,
-    free: Semaphore,
 }
 
 /// The upload memory, and the order in which uploads get it.
@@ -51,14 +37,7 @@ pub struct Charge {
 impl Uploads {
     /// Takes its limits from `store.upload_memory` and `store.upload_account_memory`.
     pub fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
-        // One upload alone keeps its whole window.
-        let window = config
-            .chunk_size
-            .get()
-            .saturating_mul(u64::from(config.upload_window));
-        let proposed = window.max(config.upload_memory.get() / 4);
         Self {
-            proposed: Arc::new(Proposed::new(proposed)),
             memory: Arc::new(Memory::new(
                 config.upload_memory.as_usize(),
                 config.upload_account_memory.as_usize(),
@@ -77,37 +56,10 @@ impl Uploads {
         self.memory.charge(account, bytes).await
     }
 
-    /// Runs the proposal of a chunk of `bytes` once few enough chunks are ahead of it.
-    #[doc(hidden)]
-    pub async fn in_turn<F: Future + Unpin>(&self, bytes: usize, proposal: F) -> F::Output {
-        self.proposed.in_turn(bytes, proposal).await
-    }
-
     /// The bytes of upload memory in use.
     pub fn used_memory(&self) -> usize {
         let free = self.memory.free.available_permits();
         self.memory.limit.saturating_sub(free)
-    }
-}
-
-impl Proposed {
-    fn new(bytes: u64) -> Self {
-        let limit = u32::try_from(bytes).unwrap_or(u32::MAX).min(u32::MAX >> 3);
-        Self {
-            limit,
-            free: Semaphore::new(limit as usize),
-        }
-    }
-
-    async fn in_turn<F: Future + Unpin>(&self, bytes: usize, mut proposal: F) -> F::Output {
-        if bytes > SMALL_CHUNK {
-            let permits = u32::try_from(bytes).unwrap_or(u32::MAX).min(self.limit);
-            let _turn = self.free.acquire_many(permits).await;
-            if let Ok(output) = timeout(TURN, &mut proposal).await {
-                return output;
-            }
-        }
-        proposal.await
     }
 }
 
@@ -144,7 +96,7 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt as _;
-    use futures::future::{BoxFuture, pending, ready};
+    use futures::future::BoxFuture;
 
     use super::*;
 
@@ -172,22 +124,6 @@ mod tests {
         assert!(poll(&mut second).is_none());
         drop(poll(&mut other).expect("the other account's turn"));
         assert!(poll(&mut second).is_some());
-    }
-
-    #[tokio::test]
-    async fn a_large_chunk_waits_for_a_turn_but_not_for_a_stuck_shard() {
-        const CHUNK: usize = 256 << 10;
-        let proposed = Proposed::new(CHUNK as u64);
-        let mut stuck = Box::pin(proposed.in_turn(CHUNK, pending::<()>()));
-        assert!(stuck.as_mut().now_or_never().is_none());
-        let mut next = Box::pin(proposed.in_turn(CHUNK, ready(())));
-        assert!(next.as_mut().now_or_never().is_none());
-        let small = proposed.in_turn(SMALL_CHUNK, ready(()));
-        assert!(small.now_or_never().is_some());
-        tokio::select! {
-            () = stuck => panic!("the stuck proposal has ended"),
-            () = next => {}
-        }
     }
 
     #[test]
