@@ -8,6 +8,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_request::accounts::{self, read_account};
+use postino_store_request::intake::charge_inline;
 use postino_store_state::model::blobs;
 use tonic::{Request, Response, Status};
 
@@ -32,6 +33,8 @@ impl Blobs for MailboxService {
                 "a write needs a chunk of at most 256 KiB",
             ));
         }
+        let size = chunk.as_ref().map_or(0, |chunk| chunk.data.len());
+        let _charge = charge_inline(&self.uploads, Some(account), size).await?;
         let command = Kind::WriteBlob(WriteBlobCommand { account, chunk });
         match self.shards.propose(&group, command, None).await?.answer {
             Answer::Blob(response) => Ok(Response::new(response)),

@@ -273,7 +273,8 @@ impl Taken {
 }
 
 /// Waits for the upload memory of a body that goes with its command.
-async fn charge_inline(
+#[doc(hidden)]
+pub async fn charge_inline(
     context: &Uploads,
     account: Option<u64>,
     size: usize,
