@@ -16,7 +16,6 @@ const EXPANSION: u64 = 8;
 /// The text in a range at the start of a part's body, with LF line ends.
 pub(crate) fn decode(part: &Part, range: ByteRange, octets: &Octets) -> String {
     let mut decoder = TextDecoder::new(part.transfer_encoding(), &part.charset);
-    let encoded = octets.get(range);
     let (mut text, mut piece) = (String::new(), String::new());
     let mut append = |piece: &mut String| {
         if piece.starts_with('\n') && text.ends_with('\r') {
@@ -32,7 +31,7 @@ pub(crate) fn decode(part: &Part, range: ByteRange, octets: &Octets) -> String {
         }
         piece.clear();
     };
-    for chunk in encoded.chunks(64 << 10) {
+    for chunk in octets.get(range).chunks(64 << 10) {
         decoder.feed(chunk, &mut piece);
         append(&mut piece);
     }
