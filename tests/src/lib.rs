@@ -41,6 +41,7 @@ pub mod smtp;
 pub mod socks;
 pub mod standby;
 pub mod status;
+pub mod store;
 pub mod totp;
 pub mod wait;
 pub mod zones;

@@ -1,7 +1,7 @@
 //! A caller of the store's collections.
 
-use anyhow::{Result, bail, ensure};
-use postino_client::{Channels, StoreClient, StoreClientConfig};
+use anyhow::{Result, ensure};
+use postino_client::StoreClient;
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::collection_refusal::Reason;
 use postino_proto::store::v1::read_objects_request::Select;
@@ -18,25 +18,7 @@ pub(super) struct User {
 
 impl User {
     pub(super) async fn at(site: &Site, address: &str) -> Result<Self> {
-        let endpoints = vec![format!(
-            "http://{}",
-            site.cluster.address("store-1", "admin")?
-        )];
-        let store = StoreClient::new(
-            StoreClientConfig {
-                endpoints,
-                ..Default::default()
-            },
-            Channels::new(Default::default()),
-        );
-        let found = store.cached_lookup(address.to_owned()).await?;
-        let Some(lookup_response::Entry::Account(entry)) = &found.entry else {
-            bail!("{address} has no account");
-        };
-        let account = Account {
-            account: entry.account,
-            shard: entry.shard,
-        };
+        let (store, account) = postino_tests::store::connect(&site.cluster, address).await?;
         Ok(Self {
             store,
             account,
