@@ -9,6 +9,7 @@
 mod draft;
 mod envelope;
 mod record;
+mod scheduled;
 mod send;
 pub(crate) mod set;
 pub(crate) mod status;

@@ -3,6 +3,7 @@
 mod bodies;
 mod limits;
 mod memory;
+mod scheduled;
 mod search;
 mod streams;
 mod uploads;

@@ -28,6 +28,8 @@ const PRIVATE: [&str; 3] = ["Bcc", "Resent-Bcc", "X-Draft-Writer"];
 
 pub(super) struct Draft {
     pub(super) record: Record,
+    /// Bytes of the email.
+    pub(super) size: u64,
     begin: SubmitBegin,
     /// The header without private fields, and the part of the body that was read with it.
     start: Bytes,
@@ -96,6 +98,7 @@ impl Draft {
                 accepted: false,
                 undo,
             },
+            size: email.size,
             begin: SubmitBegin {
                 queue_id: String::new(),
                 account: call.account().account,

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::draft::Draft;
 use super::envelope::Envelope;
 use super::record::{Record, Submission, Undo};
-use super::status;
+use super::{scheduled, status};
 use crate::call::Call;
 use crate::documents;
 use crate::email::repeat::{Key, RECEIPT_MS};
@@ -154,7 +154,7 @@ async fn earlier(call: &Call, request: &Request, queue_id: QueueId) -> Result<Ea
 }
 
 /// Claims the receipt that has this version, and submits the message. `None` if another request has
-/// claimed it first.
+/// claimed it first, or has scheduled a message meanwhile.
 async fn attempt(
     call: &Call,
     request: &Request,
@@ -170,7 +170,9 @@ async fn attempt(
         expires_ms: now_ms() + RECEIPT_MS,
         ..documents::put(RECEIPT, receipt_id, version, &queue_id.to_string())
     };
-    if !documents::write(call, vec![receipt, submission.put()]).await? {
+    let mut writes = vec![receipt, submission.put()];
+    writes.extend(scheduled::reserve(call, &submission, draft.size).await?);
+    if !documents::write(call, writes).await? {
         return Ok(None);
     }
     if let Err(error) = draft.submit(queue_id).await {

@@ -16,7 +16,7 @@ use crate::documents::{self, Documents};
 use crate::failure::refused;
 
 /// Messages of one `TrackMessages`.
-const BATCH: usize = 100;
+pub(super) const BATCH: usize = 100;
 /// Bytes after which a write takes no further document.
 const WRITE_SIZE: usize = 128 << 10;
 /// Characters of a reply that are kept.
@@ -69,7 +69,7 @@ pub(super) async fn refresh(
     Ok(progress.stage())
 }
 
-async fn track(
+pub(super) async fn track(
     call: &Call,
     shard: ShardId,
     submissions: &[Submission],
