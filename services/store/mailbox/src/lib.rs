@@ -61,6 +61,7 @@ pub use recovery::expire_kept;
 #[doc(hidden)]
 pub use recovery::{is_on_hold, removal_period_ms};
 pub use snooze::wake_snoozed;
+use subscription_limit::SubscriptionLimit;
 use watch::Maildrops;
 
 /// The mailbox services of a node. Clones share their state.
@@ -72,6 +73,7 @@ pub struct MailboxService {
     reaper: Arc<Notify>,
     maildrops: Arc<Maildrops>,
     push_terms: Arc<push::Terms>,
+    subscription_limit: Arc<SubscriptionLimit>,
     /// One permit for each stream or subscription that follows an account.
     watches: Arc<Semaphore>,
     uploads: Uploads,
@@ -98,6 +100,7 @@ impl MailboxService {
         Self {
             everywhere: shards.client(),
             actor: None,
+            subscription_limit: Arc::new(SubscriptionLimit::new(config.mailbox_limit)),
             config,
             shards,
             notifier,

@@ -1,5 +1,7 @@
 //! Mailboxes: what they are called and how they stand.
 
+use std::sync::Arc;
+
 use postino_proto::keywords::WELL_KNOWN;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -19,8 +21,8 @@ use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
+use super::MailboxService;
 use super::steps::Steps;
-use super::{MailboxService, subscription_limit};
 
 /// Messages that are looked at for the first unseen one. Beyond that, none is named: SELECT must
 /// not become slow, and a client can make no assumption then (RFC 3501 section 7.1).
@@ -253,9 +255,9 @@ impl MailboxService {
         };
         if command.subscribed {
             let name = command.name.clone();
-            let limit = subscription_limit::limit(self.config.mailbox_limit);
+            let limit = Arc::clone(&self.subscription_limit);
             let checked = read_account(&self.shards, &group, account, move |snapshot, space| {
-                subscription_limit::check(snapshot, space, account, &name, limit)
+                limit.check(snapshot, space, account, &name)
             });
             checked.await?;
         }
