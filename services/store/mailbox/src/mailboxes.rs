@@ -1,5 +1,6 @@
 //! Mailboxes: what they are called and how they stand.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use postino_proto::keywords::WELL_KNOWN;
@@ -33,17 +34,9 @@ fn is_overloaded(status: &Status) -> bool {
     Fault::of(status).is_some_and(|fault| fault.kind == FaultKind::Overloaded)
 }
 
-/// A mailbox as SELECT, STATUS and LIST see it.
-pub(crate) fn state(
-    rows: &impl Rows,
-    space: Space,
-    account: u64,
-    id: u64,
-    row: MailboxRow,
-) -> Result<MailboxState, Status> {
-    let key = mailbox::subscribed(space, account, &row.name);
-    let subscribed = rows.get(Family::Mailbox, key).map_err(broken)?.is_some();
-    Ok(MailboxState {
+/// A mailbox as SELECT, STATUS and LIST see it, without its subscription.
+pub(crate) fn state(id: u64, row: MailboxRow) -> MailboxState {
+    MailboxState {
         mailbox: id,
         uid_validity: row.uid_validity,
         uid_next: row.uid_next,
@@ -56,10 +49,10 @@ pub(crate) fn state(
         first_unseen: 0,
         special_use: row.special_use,
         keywords: row.keywords_in_use(),
-        subscribed,
+        subscribed: false,
         keywords_full: false,
         name: row.name,
-    })
+    }
 }
 
 /// The first unseen message, if it is found soon.
@@ -109,10 +102,12 @@ pub(crate) fn open_state(
         false => 0,
     };
     let level = levels::of_space(rows, space).map_err(broken)?.unwrap_or(0);
+    let key = mailbox::subscribed(space, account, &row.name);
     let mut state = MailboxState {
         first_unseen,
+        subscribed: rows.get(Family::Mailbox, key).map_err(broken)?.is_some(),
         keywords_full: row.free_keywords(level) == 0,
-        ..state(rows, space, account, id, row.clone())?
+        ..state(id, row.clone())
     };
     // Without `\*` in PERMANENTFLAGS, clients set only the keywords that it lists.
     if state.keywords_full && level >= levels::EXTRA_KEYWORDS {
@@ -132,13 +127,20 @@ pub(crate) fn open_state(
 fn list(rows: &impl Rows, space: Space, id: u64) -> Result<ListMailboxesResponse, Status> {
     standing(rows, space, id)?;
     let found = mailbox::all(rows, space, id).map_err(broken)?;
+    let subscribed = subscribed(rows, space, id)?;
+    let names: HashSet<&str> = subscribed.iter().map(String::as_str).collect();
     let mut mailboxes = Vec::with_capacity(found.len());
     for (mailbox, row) in found {
-        mailboxes.push(state(rows, space, id, mailbox, row)?);
+        let subscribed = names.contains(row.name.as_str());
+        mailboxes.push(MailboxState {
+            subscribed,
+            ..state(mailbox, row)
+        });
     }
     let level = levels::of_space(rows, space).map_err(broken)?.unwrap_or(0);
     Ok(ListMailboxesResponse {
         mailboxes,
+        subscribed,
         extra_keywords: level >= levels::EXTRA_KEYWORDS,
         ..ListMailboxesResponse::default()
     })
@@ -184,8 +186,8 @@ impl MailboxService {
         let read = self.shards.read_small(&group, move |snapshot, space| {
             let mut response = list(snapshot, space, id)?;
             response.mailbox_limit = limit;
-            if request.subscriptions {
-                response.subscribed = subscribed(snapshot, space, id)?;
+            if !request.subscriptions {
+                response.subscribed = Vec::new();
             }
             Ok(response)
         });

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use postino_proto::store::v1::{
-    GetRightsRequest, GetRightsResponse, MailboxAcl, MailboxRights, MailboxState,
-};
+use postino_proto::store::v1::{GetRightsRequest, GetRightsResponse, MailboxAcl, MailboxRights};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_request::accounts::standing;
@@ -61,10 +59,7 @@ pub(super) fn rights(
         mailboxes.push(MailboxRights {
             mailbox: id,
             rights: rights_on(id).bits(),
-            state: Some(MailboxState {
-                subscribed: false,
-                ..state(rows, space, owner, id, row)?
-            }),
+            state: Some(state(id, row)),
         });
     }
     Ok(GetRightsResponse {
