@@ -96,6 +96,16 @@ impl<'a> Report<'a> {
         old: &ListMailboxesResponse,
         new: &ListMailboxesResponse,
     ) {
+        // Most changes concern only messages, and need no trees.
+        if has_same_names(old, new) {
+            let pairs = old.mailboxes.iter().zip(&new.mailboxes);
+            let mut changed: Vec<_> = pairs.filter(|(old, new)| old != new).collect();
+            changed.sort_by(|one, other| one.1.name.cmp(&other.1.name));
+            for (old, new) in changed {
+                self.put_messages(out, Some(old), new);
+            }
+            return;
+        }
         let (old, new) = (tree::of(old), tree::of(new));
         let before = by_id(&old);
         self.put_names(out, &old, &new);
@@ -184,6 +194,14 @@ impl<'a> Report<'a> {
         };
         line.put(out, ListKind::List, self.names);
     }
+}
+
+/// Whether both lists have the same mailboxes, names and subscriptions, in the same order.
+fn has_same_names(old: &ListMailboxesResponse, new: &ListMailboxesResponse) -> bool {
+    let mut pairs = old.mailboxes.iter().zip(&new.mailboxes);
+    old.mailboxes.len() == new.mailboxes.len()
+        && old.subscribed == new.subscribed
+        && pairs.all(|(old, new)| old.mailbox == new.mailbox && old.name == new.name)
 }
 
 fn is_subscribed(tree: &Tree<'_>, name: &str) -> bool {
