@@ -273,6 +273,7 @@ impl Reading {
             account: Some(account.account()),
             since: Some(row.mod_seq),
             scope: None,
+            tree_hash: None,
         };
         let mut pages = self.store.read_catalog(request).await?;
         for _ in 0..MAX_PAGES {

@@ -32,7 +32,6 @@ impl Catalog for MailboxService {
     ) -> Result<Response<Self::ReadCatalogStream>, Status> {
         let request = request.into_inner();
         let (group, id) = accounts::readable(&self.shards, request.account)?;
-        let (since, scope) = (request.since, request.scope);
         let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             let account = standing(snapshot, space, id)?;
             if levels::of_space(snapshot, space).map_err(broken)? < Some(levels::CATALOG) {
@@ -42,7 +41,7 @@ impl Catalog for MailboxService {
             if !account.is_cataloged() {
                 return Err(Status::failed_precondition(INCOMPLETE));
             }
-            read::pages(snapshot, space, id, &account, since, scope.as_ref()).map_err(broken)
+            read::pages(snapshot, space, id, &account, &request).map_err(broken)
         });
         let pages = read.await?.into_iter().map(Ok::<_, Status>);
         Ok(Response::new(Box::pin(tokio_stream::iter(pages))))

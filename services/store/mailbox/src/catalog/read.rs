@@ -4,10 +4,11 @@
 //! With a scope, the emails are described as if the account had only the mailboxes of the scope.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use postino_proto::store::v1::{
-    CatalogEmail, CatalogEnd, CatalogLocation, CatalogMailbox, CatalogPage, CatalogScope,
-    DestroyedMailbox,
+    CatalogEmail, CatalogEnd, CatalogLocation, CatalogMailbox, CatalogPage, DestroyedMailbox,
+    ReadCatalogRequest,
 };
 use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_state::model::account::AccountRow;
@@ -24,21 +25,23 @@ const PAGE_OCTETS: usize = 256 << 10;
 /// With more changed emails than this, the scans are faster.
 const MAX_CHANGES: usize = 20_000;
 
-/// The account, or its changes after `since`.
+/// The account, or its changes after the request's `since`.
 pub(super) fn pages(
     snapshot: &Snapshot<'_>,
     space: Space,
     id: u64,
     account: &AccountRow,
-    since: Option<u64>,
-    scope: Option<&CatalogScope>,
+    request: &ReadCatalogRequest,
 ) -> Result<Vec<CatalogPage>, DbError> {
+    let (since, scope) = (request.since, request.scope.as_ref());
     let state = account.catalog.unwrap_or_default();
     let mut end = CatalogEnd {
         mod_seq: account.highest_mod_seq,
         whole: false,
         floor: state.removals_floor.max(state.history_floor),
         epoch: epoch::of(snapshot, space)?,
+        tree_hash: None,
+        same_tree: false,
     };
     let mut book = Book::default();
     if since != Some(end.mod_seq) {
@@ -49,15 +52,28 @@ pub(super) fn pages(
             mailboxes: mailbox::all(snapshot, space, id)?.into_iter().collect(),
             is_scoped: scope.is_some(),
         };
-        reader.mailboxes(&mut book)?;
+        let since = since.filter(|since| (end.floor..end.mod_seq).contains(since));
+        end.tree_hash = Some(reader.tree_hash(account.last_mailbox));
+        end.same_tree = since.is_some() && request.tree_hash == end.tree_hash;
+        match since.filter(|_| end.same_tree) {
+            Some(since) => reader.changed_mailboxes(since, &mut book)?,
+            None => reader.mailboxes(&mut book)?,
+        }
         if let Some(scope) = scope {
             let scope = BTreeSet::from_iter(&scope.mailboxes);
             reader.mailboxes.retain(|id, _| scope.contains(id));
         }
-        end.whole = match since.filter(|since| (end.floor..end.mod_seq).contains(since)) {
+        end.whole = match since {
             Some(since) => !reader.changes(since, &mut book)?,
             None => true,
         };
+        if end.whole && end.same_tree {
+            let request = ReadCatalogRequest {
+                since: None,
+                ..request.clone()
+            };
+            return pages(snapshot, space, id, account, &request);
+        }
         if end.whole && !reader.mailboxes.is_empty() {
             reader.whole(end.floor, &mut book)?;
         }
@@ -87,6 +103,21 @@ impl Book {
 
     fn add(&mut self, email: CatalogEmail) {
         self.page_for(&email).emails.push(email);
+    }
+
+    fn add_mailbox(&mut self, id: u64, row: &MailboxRow, subscribed: bool) {
+        let mailbox = CatalogMailbox {
+            mailbox: id,
+            uid_validity: row.uid_validity,
+            name: row.name.clone(),
+            special_use: row.special_use,
+            subscribed,
+            sort_order: row.sort_order,
+            created_mod_seq: row.created_mod_seq,
+            edited_mod_seq: row.edited_mod_seq,
+            highest_mod_seq: row.highest_mod_seq,
+        };
+        self.page_for(&mailbox).mailboxes.push(mailbox);
     }
 
     fn add_destroyed(&mut self, mailboxes: Vec<DestroyedMailbox>) {
@@ -150,20 +181,32 @@ impl<R: Rows> Reader<'_, R> {
         let subscribed: BTreeSet<Vec<u8>> = subscriptions.into_iter().map(|(key, _)| key).collect();
         for (id, row) in &self.mailboxes {
             let key = mailbox::subscribed(self.space, self.account, &row.name);
-            let mailbox = CatalogMailbox {
-                mailbox: *id,
-                uid_validity: row.uid_validity,
-                name: row.name.clone(),
-                special_use: row.special_use,
-                subscribed: subscribed.contains(key.as_slice()),
-                sort_order: row.sort_order,
-                created_mod_seq: row.created_mod_seq,
-                edited_mod_seq: row.edited_mod_seq,
-                highest_mod_seq: row.highest_mod_seq,
-            };
-            book.page_for(&mailbox).mailboxes.push(mailbox);
+            book.add_mailbox(*id, row, subscribed.contains(key.as_slice()));
         }
         Ok(())
+    }
+
+    /// Adds the mailboxes whose messages have changed after `since`.
+    fn changed_mailboxes(&self, since: u64, book: &mut Book) -> Result<(), DbError> {
+        for (id, row) in &self.mailboxes {
+            if row.highest_mod_seq > since {
+                let key = mailbox::subscribed(self.space, self.account, &row.name);
+                book.add_mailbox(*id, row, self.rows.get(Family::Mailbox, key)?.is_some());
+            }
+        }
+        Ok(())
+    }
+
+    /// A subscription changes `edited_mod_seq`. `last_mailbox` shows a mailbox that was created and deleted.
+    /// Another build may hash differently, which costs one full list.
+    fn tree_hash(&self, last_mailbox: u64) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        last_mailbox.hash(&mut hasher);
+        for (id, row) in &self.mailboxes {
+            (id, row.uid_validity, &row.name, row.special_use).hash(&mut hasher);
+            (row.sort_order, row.created_mod_seq, row.edited_mod_seq).hash(&mut hasher);
+        }
+        hasher.finish()
     }
 
     /// Adds the changes, unless there are too many. Returns whether it did.

@@ -69,7 +69,13 @@ impl Indexes {
             None => self.loads.acquire().await.ok(),
         };
         let since = old.as_ref().map(|index| index.mod_seq);
-        let pages = read(store, account, since, scope).await.map_err(failed)?;
+        let request = ReadCatalogRequest {
+            account: Some(account),
+            since,
+            scope: scope.map(|mailboxes| CatalogScope { mailboxes }),
+            tree_hash: old.as_ref().and_then(|index| index.tree_hash),
+        };
+        let pages = read(store, request).await.map_err(failed)?;
         let end = pages.last().and_then(|page| page.end);
         let end = end.ok_or_else(|| MethodError::new("serverUnavailable"))?;
         let mut index = old.unwrap_or_default();
@@ -93,18 +99,9 @@ impl Indexes {
 
 async fn read(
     store: &StoreClient,
-    account: Account,
-    since: Option<u64>,
-    scope: Scope,
+    request: ReadCatalogRequest,
 ) -> Result<Vec<CatalogPage>, CallError> {
-    let account = Some(account);
-    let scope = scope.map(|mailboxes| CatalogScope { mailboxes });
-    let pages = store.read_catalog(ReadCatalogRequest {
-        account,
-        since,
-        scope,
-    });
-    pages.await?.try_collect().await
+    store.read_catalog(request).await?.try_collect().await
 }
 
 impl Accounts {

@@ -28,6 +28,8 @@ pub(crate) struct Index {
     pub(super) floor: u64,
     /// In order of number.
     mailboxes: Vec<Mailbox>,
+    /// See `CatalogEnd`. An older store gives none.
+    pub(super) tree_hash: Option<u64>,
     destroyed_mailboxes: Arc<Vec<DestroyedMailbox>>,
     emails: Sorted<Email>,
     gone: Sorted<Gone>,
@@ -217,6 +219,7 @@ impl Index {
             false => self.update(pages),
         };
         (index.mod_seq, index.epoch) = (end.mod_seq, end.epoch);
+        index.tree_hash = end.tree_hash;
         index
     }
 
@@ -279,8 +282,21 @@ impl Index {
         for gone in pages.iter().flat_map(|page| &page.destroyed_mailboxes) {
             Arc::make_mut(&mut self.destroyed_mailboxes).push(*gone);
         }
-        let rows = pages.iter().flat_map(|page| &page.mailboxes).cloned();
-        self.mailboxes = mailbox::tree(&rows.collect::<Vec<_>>(), &self.destroyed_mailboxes);
+        let rows = pages.iter().flat_map(|page| &page.mailboxes);
+        let end = pages.last().and_then(|page| page.end);
+        if end.is_some_and(|end| end.same_tree) {
+            for row in rows {
+                if let Ok(at) = self
+                    .mailboxes
+                    .binary_search_by_key(&row.mailbox, |it| it.number)
+                {
+                    self.mailboxes[at].highest_mod_seq = row.highest_mod_seq;
+                }
+            }
+            return;
+        }
+        let rows: Vec<_> = rows.cloned().collect();
+        self.mailboxes = mailbox::tree(&rows, &self.destroyed_mailboxes);
     }
 
     fn insert(&mut self, email: Email) {
