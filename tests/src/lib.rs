@@ -34,6 +34,7 @@ mod rebuild;
 pub mod release;
 pub mod replicas;
 pub mod rspamd;
+pub mod search;
 pub mod seed;
 pub mod sharing_model;
 pub mod single;

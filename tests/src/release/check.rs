@@ -11,7 +11,7 @@ use crate::letter::{below_trace, fresh_id, letter};
 use crate::postfix::Postfix;
 use crate::replicas::agree;
 use crate::wait::{seconds, until};
-use crate::{ALICE, BOB, DOMAIN, PASSWORD, imap, smtp};
+use crate::{ALICE, BOB, DOMAIN, PASSWORD, imap, search, smtp};
 
 /// The archives from before feature level 10, with their levels. Every other one must have all parts.
 const OLDER: [(&str, u32); 4] = [
@@ -179,5 +179,6 @@ pub async fn cluster(archive: &Path, origin: Origin) -> Result<()> {
     if origin == Origin::Data && has_level(archive, 10) {
         encrypted::restore_account(system, archive, &then).await?;
     }
+    search::check_pool(cluster, BOB, "kept").await?;
     cluster.down().await
 }

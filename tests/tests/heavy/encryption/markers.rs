@@ -14,7 +14,7 @@ use postino_tests::imap::Imap;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
-use postino_tests::{ALICE, BOB, Cluster, DOMAIN, PASSWORD, smtp};
+use postino_tests::{ALICE, BOB, Cluster, DOMAIN, PASSWORD, search, smtp};
 
 const SUBJECT: &str = "QZJXSUBJWKVQ7193";
 const BODY: &str = "XQKZBODYJWVK4826";
@@ -155,6 +155,11 @@ async fn send_mail(cluster: &Cluster) -> Result<()> {
         ensure!(response.tagged.starts_with("OK"), "{}", response.tagged);
     }
     Ok(())
+}
+
+/// Puts the marked message into the shared index of small mailboxes too.
+pub(super) async fn index_in_pool(cluster: &Cluster) -> Result<()> {
+    search::check_pool(cluster, ALICE, BODY).await
 }
 
 /// Reads and searches the marked message, until a store has indexed it. Returns that store's index.

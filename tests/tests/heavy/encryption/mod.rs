@@ -16,7 +16,7 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{BOB, Cluster, PASSWORD};
 use tempfile::TempDir;
 
-use markers::{Markers, files, read_and_index};
+use markers::{Markers, files, index_in_pool, read_and_index};
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 const NOTHING: [&str; 0] = [];
@@ -71,6 +71,7 @@ async fn stores_convert_one_by_one_under_mail_flow_and_keep_no_plaintext() -> Re
     let markers = Markers::plant(&cluster).await?;
     let index = read_and_index(&cluster, "search").await?;
     assert_eq!(markers.found_in(&index)?, ["body", "subject"]);
+    index_in_pool(&cluster).await?;
     agree(&cluster, "store-1").await?;
     let key = format!("encryption.key_file={}", new_key(cluster.path(), "key")?);
     let letters = Letters::start(&cluster).await?;
@@ -107,6 +108,7 @@ async fn stores_convert_one_by_one_under_mail_flow_and_keep_no_plaintext() -> Re
     let wanted = [(BOB.to_owned(), sent)].into();
     verify(cluster.imap()?, PASSWORD, &wanted).await?.check()?;
     read_and_index(&cluster, "search/encrypted").await?;
+    index_in_pool(&cluster).await?;
     agree(&cluster, "store-1").await?;
     cluster.down().await?;
     for store in STORES {
