@@ -100,7 +100,7 @@ impl<'a> Report<'a> {
         if has_same_names(old, new) {
             let pairs = old.mailboxes.iter().zip(&new.mailboxes);
             let mut changed: Vec<_> = pairs.filter(|(old, new)| old != new).collect();
-            changed.sort_by(|one, other| one.1.name.cmp(&other.1.name));
+            changed.sort_by_key(|&(_, new)| &new.name);
             for (old, new) in changed {
                 self.put_messages(out, Some(old), new);
             }
