@@ -121,7 +121,8 @@ impl Services {
             uploads.clone(),
             work.clone(),
             filter.clone(),
-        );
+        )
+        .with_directory(&options.directory);
         let admin = AdminServices::new(AdminParts {
             config: config.clone(),
             shards: shards.clone(),

@@ -11,14 +11,15 @@ use crate::letter::{below_trace, fresh_id, letter};
 use crate::postfix::Postfix;
 use crate::replicas::agree;
 use crate::wait::{seconds, until};
-use crate::{ALICE, BOB, DOMAIN, PASSWORD, imap, search, smtp};
+use crate::{ALICE, BOB, DOMAIN, PASSWORD, imap, search, smtp, store};
 
-/// The archives from before feature level 10, with their levels. Every other one must have all parts.
-const OLDER: [(&str, u32); 4] = [
+/// The archives from before feature level 11, with their levels. Every other one must have all parts.
+const OLDER: [(&str, u32); 5] = [
     ("0.1.0.tar.gz", 7),
     ("193acd2.tar.gz", 7),
     ("4ed8eb14.tar.gz", 8),
     ("0.2.0.tar.gz", 9),
+    ("0.3.0.tar.gz", 10),
 ];
 
 /// Whether an archive must have the parts of a feature level.
@@ -180,5 +181,8 @@ pub async fn cluster(archive: &Path, origin: Origin) -> Result<()> {
         encrypted::restore_account(system, archive, &then).await?;
     }
     search::check_pool(cluster, BOB, "kept").await?;
+    // An older cluster gets no new limits, whether it was upgraded or restored.
+    let (client, _) = store::connect(cluster, BOB).await?;
+    assert_eq!(client.has_account_limits().await?, has_level(archive, 11));
     cluster.down().await
 }

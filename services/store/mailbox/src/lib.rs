@@ -32,7 +32,7 @@ mod watch;
 
 use std::sync::Arc;
 
-use postino_client::StoreClient;
+use postino_client::{DirectoryConfig, StoreClient};
 use postino_proto::store::v1::account_watch_server::AccountWatchServer;
 use postino_proto::store::v1::blobs_server::BlobsServer;
 use postino_proto::store::v1::catalog_server::CatalogServer;
@@ -112,6 +112,14 @@ impl MailboxService {
             work,
             filter,
         }
+    }
+
+    /// Applies the settings of `[directory]`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_directory(mut self, directory: &DirectoryConfig) -> Self {
+        self.everywhere = self.shards.client_with(directory);
+        self
     }
 
     /// Adds the services that deliver, read and change the mail of accounts.

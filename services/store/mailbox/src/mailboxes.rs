@@ -261,7 +261,12 @@ impl MailboxService {
             let checked = read_account(&self.shards, &group, account, move |snapshot, space| {
                 limit.check(snapshot, space, account, &name)
             });
-            checked.await?;
+            if let Err(status) = checked.await {
+                let is_limit = Fault::of(&status).is_some_and(|it| it.kind == FaultKind::Limit);
+                if !is_limit || self.everywhere.has_account_limits().await.unwrap_or(false) {
+                    return Err(status);
+                }
+            }
         }
         self.shards
             .propose(&group, Kind::Subscribe(command), None)

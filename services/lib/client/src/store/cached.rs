@@ -25,6 +25,7 @@ use postino_proto::store::v1::{
     GetRecordRequest, ListSendersRequest, LookupRequest, LookupResponse, ReadDirectoryRequest,
     ReadDirectoryResponse, Record, RecordKind, RuleScope,
 };
+use postino_proto::{CREATED_AT_LEVEL, spam};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
@@ -35,7 +36,7 @@ pub use colleagues::Colleagues;
 use known::{Answer, Cached, Known};
 use outage::Outage;
 pub use rules::CachedRules;
-pub use settings::DirectoryConfig;
+pub use settings::{AccountLimits, DirectoryConfig};
 
 /// How long the first read may take before the nodes are asked whether shard 0 has quorum.
 const FIRST_READ: Duration = Duration::from_secs(2);
@@ -49,12 +50,15 @@ const PAUSE: Duration = Duration::from_millis(100);
 const OLD_STORES: Duration = Duration::from_secs(5);
 /// The same for a store that only waits for the feature level, as in a new cluster. It logs no refusal.
 const LOW_LEVEL: Duration = Duration::from_millis(250);
+/// In a cluster that was created at this feature level or later, `AccountLimits::Auto` is on.
+const ACCOUNT_LIMITS_LEVEL: u32 = 11;
 
 pub(super) struct State {
     known: Known,
     colleagues: colleagues::Listings,
     outage: Outage,
     delimiters: String,
+    account_limits: AccountLimits,
     /// Held by the lookup that renews the lease.
     renewal: tokio::sync::Mutex<()>,
     old_stores_until: Mutex<Option<Instant>>,
@@ -67,6 +71,7 @@ impl State {
             colleagues: colleagues::Listings::default(),
             outage: Outage::new(directory),
             delimiters: directory.recipient_delimiters.clone(),
+            account_limits: directory.account_limits,
             renewal: tokio::sync::Mutex::default(),
             old_stores_until: Mutex::default(),
         }
@@ -107,6 +112,19 @@ impl StoreClient {
         let now_ms = postino_clock::now_ms();
         let record = answer.record.map(Arc::unwrap_or_clone);
         Ok(record.filter(|record| record.expires_ms == 0 || record.expires_ms > now_ms))
+    }
+
+    /// Whether `directory.account_limits` is on in this cluster, from the cache.
+    #[doc(hidden)]
+    pub async fn has_account_limits(&self) -> Result<bool, CallError> {
+        match self.0.directory.account_limits {
+            AccountLimits::On => Ok(true),
+            AccountLimits::Off => Ok(false),
+            AccountLimits::Auto => {
+                let created = self.cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
+                Ok(spam::level(created.await?.as_ref()) >= Some(ACCOUNT_LIMITS_LEVEL))
+            }
+        }
     }
 
     /// The addresses that lead to an account, as of at most 1 s ago, or from before an outage of shard 0.

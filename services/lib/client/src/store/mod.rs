@@ -61,7 +61,7 @@ use crate::retry::{Backoff, Verdict, judge};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
-pub use cached::{CachedRules, Colleagues, DirectoryConfig};
+pub use cached::{AccountLimits, CachedRules, Colleagues, DirectoryConfig};
 use homes::Homes;
 pub(crate) use homes::{MOVES, Place};
 pub use reads::FetchPages;

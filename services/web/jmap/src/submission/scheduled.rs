@@ -75,7 +75,8 @@ impl Scheduled {
     }
 }
 
-/// The write that adds a message of `size` bytes to the list; `None` if its delay is short.
+/// The write that adds a message of `size` bytes to the list; `None` if its delay is short, or the
+/// limit is off.
 pub(super) async fn reserve(
     call: &Call,
     submission: &Submission,
@@ -83,6 +84,10 @@ pub(super) async fn reserve(
 ) -> Result<Option<DocumentWrite>, SetError> {
     let (now_ms, release_ms) = (now_ms(), submission.record.send_at_ms);
     if release_ms <= now_ms + SHORT_DELAY_MS {
+        return Ok(None);
+    }
+    let store = call.server.store();
+    if !store.has_account_limits().await.unwrap_or(false) {
         return Ok(None);
     }
     let document = documents::find(call, KIND, ID).await?.unwrap_or_default();

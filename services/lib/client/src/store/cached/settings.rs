@@ -14,6 +14,22 @@ pub struct DirectoryConfig {
     /// The characters that separate a name from its tag in a hosted address: "+" and any of "-", "_", "."
     /// and "=". With "+-", mail for bob-shop reaches bob. Give every role the same value.
     pub recipient_delimiters: String,
+    /// Whether an account's scheduled messages and IMAP subscriptions are limited: "on", "off", or "auto",
+    /// which is on unless the cluster was created before 0.4.0. Give every role the same value.
+    pub account_limits: AccountLimits,
+}
+
+/// Whether the limits on scheduled messages and IMAP subscriptions apply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AccountLimits {
+    /// On unless the cluster was created before 0.4.0.
+    Auto,
+    /// On.
+    On,
+    /// Off.
+    Off,
 }
 
 impl Default for DirectoryConfig {
@@ -21,6 +37,7 @@ impl Default for DirectoryConfig {
         Self {
             stale_limit: Duration::secs(3600),
             recipient_delimiters: "+".to_owned(),
+            account_limits: AccountLimits::Auto,
         }
     }
 }
