@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result};
@@ -30,7 +31,11 @@ const PROTOCOLS: [(&str, &str); 2] = [("grpc", "grpc"), ("http/protobuf", "/v1/t
 
 /// A receiver for both protocols. It keeps "PATH AUTHORIZATION NAME" of each span.
 #[derive(Clone, Default)]
-struct Collector(Arc<Mutex<Vec<String>>>);
+struct Collector {
+    spans: Arc<Mutex<Vec<String>>>,
+    /// How many more exports of an `smtp.transaction` find it unavailable.
+    refusals: Arc<AtomicUsize>,
+}
 
 #[tonic::async_trait]
 impl TraceService for Collector {
@@ -38,6 +43,9 @@ impl TraceService for Collector {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
+        if self.refuses(request.get_ref()) {
+            return Err(Status::unavailable("restarting"));
+        }
         let authorization = request.metadata().get("authorization");
         let authorization = authorization.and_then(|value| value.to_str().ok());
         self.keep("grpc", authorization.unwrap_or("-"), request.get_ref());
@@ -73,21 +81,38 @@ impl Collector {
         stream.read_exact(&mut body).await?;
         let path = head.split(' ').nth(1).context("no path")?;
         let request = ExportTraceServiceRequest::decode(body.as_slice())?;
-        self.keep(path, field("authorization: ").unwrap_or("-"), &request);
-        let response = "HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+        let status = if self.refuses(&request) {
+            "503 Service Unavailable"
+        } else {
+            self.keep(path, field("authorization: ").unwrap_or("-"), &request);
+            "200 OK"
+        };
+        let response =
+            format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
         stream.write_all(response.as_bytes()).await?;
         Ok(stream.flush().await?)
+    }
+
+    fn refuses(&self, request: &ExportTraceServiceRequest) -> bool {
+        let scopes = request.resource_spans.iter().flat_map(|it| &it.scope_spans);
+        let mut spans = scopes.flat_map(|scope| &scope.spans);
+        // Only the exporter of ingress sends that span, one request at a time.
+        let refuses = spans.any(|span| span.name == "smtp.transaction")
+            && self.refusals.load(Ordering::Relaxed) > 0;
+        self.refusals
+            .fetch_sub(usize::from(refuses), Ordering::Relaxed);
+        refuses
     }
 
     fn keep(&self, path: &str, authorization: &str, request: &ExportTraceServiceRequest) {
         let scopes = request.resource_spans.iter().flat_map(|it| &it.scope_spans);
         let spans = scopes.flat_map(|scope| &scope.spans);
         let lines = spans.map(|span| format!("{path} {authorization} {}", span.name));
-        self.0.lock().expect("no panic").extend(lines);
+        self.spans.lock().expect("no panic").extend(lines);
     }
 
     fn spans(&self) -> Vec<String> {
-        self.0.lock().expect("no panic").clone()
+        self.spans.lock().expect("no panic").clone()
     }
 }
 
@@ -217,6 +242,24 @@ async fn variables_turn_export_off() -> Result<()> {
         // Shutdown exports what is queued.
         postino.stop().await?;
         assert_eq!(!collector.spans().is_empty(), is_exported, "{variable:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn spans_outlast_a_receiver_that_is_unavailable() -> Result<()> {
+    for (protocol, path) in PROTOCOLS {
+        let collector = Collector::default();
+        // The OTLP library gives up after four attempts.
+        collector.refusals.store(5, Ordering::Relaxed);
+        let url = format!("http://{}", collector.listen(protocol).await?);
+        let postino = send_with(&[("~ENDPOINT", &url), ("~PROTOCOL", protocol)]).await?;
+        let expected = format!("{path} - smtp.transaction");
+        let has_come = async || collector.spans().contains(&expected).then_some(());
+        until(&expected, seconds(30), has_come).await?;
+        assert_eq!(collector.refusals.load(Ordering::Relaxed), 0);
+        let log = postino.output();
+        assert_eq!(log.matches("will be retried").count(), 1, "{log}");
     }
     Ok(())
 }

@@ -3,11 +3,12 @@
 pub(crate) mod environment;
 mod exit;
 mod health;
+mod retry;
 mod transport;
 
 use std::sync::Arc;
 
-use opentelemetry_sdk::trace::{SpanExporter, SpanProcessor};
+use opentelemetry_sdk::trace::SpanExporter;
 
 use self::environment::Target;
 pub(crate) use self::exit::Exit;
@@ -68,11 +69,12 @@ impl Exporters {
 
     /// Sends what is queued and stops. Blocks.
     pub(crate) fn shutdown(self) {
-        for exit in self.undecided.exits() {
-            if let Err(error) = exit.batches.shutdown() {
-                tracing::warn!(role = %exit.role, %error, "spans were lost at shutdown");
+        // All at once, so that a receiver that hangs costs one timeout.
+        std::thread::scope(|scope| {
+            for exit in self.undecided.exits() {
+                scope.spawn(move || exit.shutdown());
             }
-        }
+        });
     }
 }
 

@@ -1,17 +1,18 @@
 //! The export queue of one role.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 use opentelemetry::KeyValue;
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::error::OTelSdkResult;
+use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{
     BatchConfigBuilder, BatchSpanProcessor, SpanData, SpanExporter, SpanProcessor,
 };
 
 use super::health::Health;
+use super::retry::{FIRST_PAUSE, LONGEST_PAUSE, RETRY_TIME, Stop, is_transient};
 use crate::{Role, TelemetryConfig};
 
 /// Exports the spans of a role in batches, under the role's `service.name`.
@@ -23,6 +24,7 @@ pub(crate) struct Exit {
     queued: Arc<AtomicUsize>,
     capacity: usize,
     health: Arc<Health>,
+    stop: Arc<Stop>,
 }
 
 impl Exit {
@@ -43,10 +45,13 @@ impl Exit {
             .with_scheduled_delay(config.export_interval.get())
             .build();
         let queued = Arc::new(AtomicUsize::new(0));
+        let stop = Arc::new(Stop::default());
         let counted = Counted {
             exporter,
             queued: Arc::clone(&queued),
             health: Arc::clone(health),
+            stop: Arc::clone(&stop),
+            has_given_up: AtomicBool::new(false),
         };
         Self {
             role,
@@ -56,6 +61,15 @@ impl Exit {
             queued,
             capacity: config.export_queue,
             health: Arc::clone(health),
+            stop,
+        }
+    }
+
+    /// Sends what is queued, without waiting for a receiver that is down. Blocks.
+    pub(super) fn shutdown(&self) {
+        self.stop.begin();
+        if let Err(error) = self.batches.shutdown() {
+            tracing::warn!(role = %self.role, %error, "spans were lost at shutdown");
         }
     }
 
@@ -76,19 +90,47 @@ fn instance(role: Role) -> String {
     format!("{role}-{}@{}", std::process::id(), host.trim_end())
 }
 
-/// An exporter whose results are counted.
+/// An exporter that retries transient failures, and whose results are counted.
 #[derive(Debug)]
 struct Counted<E> {
     exporter: E,
     queued: Arc<AtomicUsize>,
     health: Arc<Health>,
+    stop: Arc<Stop>,
+    /// The receiver was down during the shutdown, so the remaining batches are not tried.
+    has_given_up: AtomicBool,
+}
+
+impl<E: SpanExporter> Counted<E> {
+    /// Runs on the processor's own thread, which may block. Later spans wait in the queue meanwhile.
+    async fn send(&self, batch: Vec<SpanData>) -> OTelSdkResult {
+        if self.has_given_up.load(Ordering::Relaxed) {
+            let why = "the receiver is unavailable at shutdown".to_owned();
+            return Err(OTelSdkError::InternalFailure(why));
+        }
+        let (began, mut pause) = (Instant::now(), FIRST_PAUSE);
+        loop {
+            let is_stopping = self.stop.is_begun();
+            let error = match self.exporter.export(batch.clone()).await {
+                Err(error) if is_transient(&error, self.health.cause().as_deref()) => error,
+                result => return result,
+            };
+            if is_stopping || began.elapsed() >= RETRY_TIME {
+                self.has_given_up.store(is_stopping, Ordering::Relaxed);
+                return Err(error);
+            }
+            self.health.log_retry(&error);
+            self.stop.wait(pause);
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
 }
 
 impl<E: SpanExporter> SpanExporter for Counted<E> {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let spans = batch.len();
         self.queued.fetch_sub(spans, Ordering::Relaxed);
-        let result = self.exporter.export(batch).await;
+        let result = self.send(batch).await;
         self.health.count_export(spans, &result);
         result
     }

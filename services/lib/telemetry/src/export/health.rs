@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use opentelemetry_sdk::error::OTelSdkResult;
+use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 
 use crate::metric::Exposition;
 
@@ -30,10 +30,13 @@ struct Log {
 }
 
 impl Log {
+    fn is_early(&self, now: Instant) -> bool {
+        self.warned_at.is_some_and(|at| now < at + WARNING_INTERVAL)
+    }
+
     /// The spans that were lost since the last warning, if it is time for a warning.
     fn due(&mut self, lost: u64, now: Instant) -> Option<u64> {
-        let is_early = self.warned_at.is_some_and(|at| now < at + WARNING_INTERVAL);
-        if is_early || lost <= self.reported {
+        if self.is_early(now) || lost <= self.reported {
             return None;
         }
         self.warned_at = Some(now);
@@ -49,6 +52,23 @@ impl Health {
 
     pub(super) fn set_cause(&self, cause: Option<String>) {
         self.log().cause = cause;
+    }
+
+    pub(super) fn cause(&self) -> Option<String> {
+        self.log().cause.clone()
+    }
+
+    /// Logs a failed export that will be repeated.
+    pub(super) fn log_retry(&self, error: &OTelSdkError) {
+        let cause = {
+            let (mut log, now) = (self.log(), Instant::now());
+            if log.is_early(now) {
+                return;
+            }
+            log.warned_at = Some(now);
+            log.cause.clone()
+        };
+        tracing::warn!(%error, cause, "span export failed, and will be retried");
     }
 
     /// Counts the spans of an export, and logs lost spans.

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
-use opentelemetry_sdk::trace::SpanData;
+use opentelemetry_sdk::trace::{SpanData, SpanProcessor};
 use postino_types::Reply;
 use tracing::Span;
 use tracing::subscriber::DefaultGuard;
@@ -18,7 +18,7 @@ use crate::recording::Recording;
 use crate::subscriber::Layers;
 use crate::{MetricsFormat, mark, propagate};
 
-/// Keeps spans, and fails a batch that has one named "poison".
+/// Keeps spans. It refuses a batch that has one named "poison", and is unavailable for one named "outage".
 #[derive(Debug, Clone, Default)]
 struct Seen(Arc<Mutex<Vec<SpanData>>>);
 
@@ -26,6 +26,10 @@ impl SpanExporter for Seen {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         if batch.iter().any(|span| span.name == "poison") {
             return Err(OTelSdkError::InternalFailure("refused".to_owned()));
+        }
+        if batch.iter().any(|span| span.name == "outage") {
+            let status = "gRPC code: Unavailable".to_owned();
+            return Err(OTelSdkError::InternalFailure(status));
         }
         self.0.lock().expect("no panic").extend(batch);
         Ok(())
@@ -441,4 +445,18 @@ fn every_span_is_counted_as_exported_failed_or_dropped() {
         let line = format!("postino_trace_spans_total{{outcome=\"{outcome}\"}} {count}");
         assert!(text.lines().any(|found| found == line), "{line}\n{text}");
     }
+}
+
+/// If the retries went on, the shutdown would time out with the spans uncounted.
+#[test]
+fn a_shutdown_does_not_wait_for_a_receiver_that_is_down() {
+    let process = Process::with(&[Role::Queue], &TelemetryConfig::default());
+    let registry = Registry::new();
+    process.exporters.register(&registry);
+    // Several batches.
+    (0..1200).for_each(|_| drop(root("outage")));
+    process.exporters.shutdown();
+    let text = registry.encode(MetricsFormat::Text);
+    let line = "postino_trace_spans_total{outcome=\"failed\"} 1200";
+    assert!(text.lines().any(|found| found == line), "{text}");
 }

@@ -24,6 +24,9 @@ use super::health::Health;
 
 /// Bytes of an HTTP response at most.
 const RESPONSE_SIZE: usize = 1 << 20;
+/// How long sent data may stay unacknowledged. The kernel would keep the connection to a deleted pod for minutes.
+#[cfg(target_os = "linux")]
+const UNACKNOWLEDGED: Duration = Duration::from_secs(10);
 
 /// Makes exporters to one receiver.
 pub(super) struct Transport {
@@ -61,6 +64,8 @@ impl Transport {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
+        #[cfg(target_os = "linux")]
+        tcp.set_tcp_user_timeout(Some(UNACKNOWLEDGED));
         let built = match self.protocol {
             Protocol::Grpc => {
                 let channel = Endpoint::from(self.uri.clone())
