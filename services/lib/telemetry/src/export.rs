@@ -3,6 +3,7 @@
 pub(crate) mod environment;
 mod exit;
 mod health;
+mod resource;
 mod retry;
 mod transport;
 

@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use opentelemetry::KeyValue;
-use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{
     BatchConfigBuilder, BatchSpanProcessor, SpanData, SpanExporter, SpanProcessor,
 };
 
 use super::health::Health;
+use super::resource;
 use super::retry::{FIRST_PAUSE, LONGEST_PAUSE, RETRY_TIME, Stop, is_transient};
 use crate::{Role, TelemetryConfig};
 
@@ -34,11 +33,7 @@ impl Exit {
         config: &TelemetryConfig,
         health: &Arc<Health>,
     ) -> Self {
-        let resource = Resource::builder()
-            .with_service_name(role.service_name())
-            .with_attribute(KeyValue::new("service.instance.id", instance(role)))
-            .build();
-        exporter.set_resource(&resource);
+        exporter.set_resource(&resource::of(role, |name| std::env::var(name).ok()));
         let batch = BatchConfigBuilder::default()
             .with_max_queue_size(config.export_queue)
             .with_max_export_batch_size(config.export_queue.min(512))
@@ -82,12 +77,6 @@ impl Exit {
             self.health.count_dropped();
         }
     }
-}
-
-/// A name of this process's role that no other has: in a cluster the host is the pod.
-fn instance(role: Role) -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("{role}-{}@{}", std::process::id(), host.trim_end())
 }
 
 /// An exporter that retries transient failures, and whose results are counted.
