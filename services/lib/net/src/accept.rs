@@ -3,8 +3,8 @@
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use socket2::{SockRef, TcpKeepalive};
@@ -22,6 +22,8 @@ use crate::{
 const FAREWELL: Duration = Duration::from_secs(1);
 /// After a failed accept, such as for lack of file descriptors.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The least time between two warnings about a missing PROXY header.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How one listener takes connections.
 #[derive(Debug, Clone)]
@@ -170,14 +172,37 @@ async fn prepare(
         return Connection::plain(stream);
     }
     let header = Box::pin(proxy::read_header(&mut stream));
-    match tokio::time::timeout(acceptor.config.proxy_timeout.get(), header).await {
+    let error = match tokio::time::timeout(acceptor.config.proxy_timeout.get(), header).await {
         Ok(Ok(Proxied::Client(client, local))) => {
-            Ok(Connection::with_addresses(stream, client, local))
+            return Ok(Connection::with_addresses(stream, client, local));
         }
-        Ok(Ok(Proxied::Local)) => Connection::plain(stream),
-        Ok(Err(error)) => Err(error),
-        Err(_) => Err(io::ErrorKind::TimedOut.into()),
+        Ok(Ok(Proxied::Local)) => return Connection::plain(stream),
+        Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => error,
+        // The peer has closed the connection, as a balancer's TCP check does.
+        Ok(Err(error)) => return Err(error),
+        Err(_) => io::Error::new(io::ErrorKind::TimedOut, "none within net.proxy_timeout"),
+    };
+    if is_warning_due() {
+        tracing::warn!(
+            %peer,
+            port = stream.local_addr().ok().map(|local| local.port()),
+            %error,
+            "connection rejected: a peer in net.proxy_protocol_from must send a PROXY header first"
+        );
     }
+    acceptor.metrics.without_proxy_header();
+    Err(error)
+}
+
+/// True once per [`WARNING_INTERVAL`] in a process.
+fn is_warning_due() -> bool {
+    static WARNED_AT: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut warned_at = WARNED_AT.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_due = warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
+    if is_due {
+        *warned_at = Some(Instant::now());
+    }
+    is_due
 }
 
 async fn turn_away(mut connection: Connection, acceptor: &Acceptor, refusal: Refusal) {

@@ -48,6 +48,7 @@ impl ListenersMetrics {
             address_full: rejected("address_full"),
             too_often: rejected("address_rate"),
             no_tls: rejected("tls_handshake"),
+            no_proxy_header: rejected("proxy_header"),
             not_accepted: rejected("not_accepted"),
         }
     }
@@ -62,6 +63,7 @@ pub struct ListenerMetrics {
     address_full: Counter,
     too_often: Counter,
     no_tls: Counter,
+    no_proxy_header: Counter,
     not_accepted: Counter,
 }
 
@@ -87,6 +89,10 @@ impl ListenerMetrics {
     /// Counts a connection whose TLS handshake failed.
     pub fn without_tls(&self) {
         self.no_tls.inc();
+    }
+
+    pub(crate) fn without_proxy_header(&self) {
+        self.no_proxy_header.inc();
     }
 
     pub(crate) fn not_accepted(&self) {
