@@ -74,6 +74,8 @@ pub(crate) struct Session {
     checks: Option<Box<SessionChecks>>,
     resolving: Resolving,
     input: Input,
+    /// The client has sent nothing so far. A balancer's TCP check leaves no span and no tracking event.
+    is_silent: bool,
     /// Whether the machine knows of the shutdown, which may begin while the session is not waiting.
     is_draining: bool,
     /// Who has had no letter accepted by then has to go.
@@ -137,6 +139,7 @@ impl Session {
             checks: None,
             resolving: Resolving::default(),
             input: Input::Open,
+            is_silent: false,
             is_draining: false,
             accepted_by,
             whole_by: accepted_by,
@@ -157,6 +160,7 @@ impl Session {
         let span = tracing::info_span!(parent: None, "smtp.session", client.address = %peer.ip());
         let machine = machine::Session::new(settings, channel);
         let mut session = Self::new(server, peer, port, machine);
+        session.is_silent = true;
         if matches!(port, Port::Relay | Port::Lmtp) {
             session.machine.refuse_proxy();
         }
@@ -173,6 +177,9 @@ impl Session {
                 });
             }
             session.forget_transaction();
+            if session.is_silent {
+                postino_telemetry::mark::discard(&Span::current());
+            }
         }
         .instrument(span)
         .await;
@@ -285,8 +292,11 @@ impl Session {
             read = timeout_at(deadline, fill), if reads => match read {
                 Ok(read) => match read? {
                     0 => self.input = Input::Ended,
-                    // The machine's buffer is empty as a rule; then this copies nothing.
-                    _ => self.machine.input().unsplit(wire.input().split()),
+                    _ => {
+                        self.is_silent = false;
+                        // The machine's buffer is empty as a rule; then this copies nothing.
+                        self.machine.input().unsplit(wire.input().split());
+                    }
                 },
                 Err(_) => self.time_out(),
             },

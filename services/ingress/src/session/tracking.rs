@@ -190,7 +190,7 @@ impl Session {
     fn track_refusals(&mut self) {
         for (subject, reply) in self.machine.take_refusals() {
             // The authenticator logs a wrong password.
-            if subject == Subject::Auth && reply.code() == 535 {
+            if self.is_silent || (subject == Subject::Auth && reply.code() == 535) {
                 continue;
             }
             let event = self.refusal(subject, &reply);

@@ -145,9 +145,10 @@ async fn run<S, F>(
     };
     let connection = match &acceptor.implicit_tls {
         None => connection,
-        Some(tls) => match Box::pin(tls.accept(connection)).await {
-            Ok(connection) => connection,
-            Err(error) => {
+        Some(tls) => match Box::pin(tls.accept_unless_silent(connection)).await {
+            None => return tracing::debug!(%peer, "the client sent nothing"),
+            Some(Ok(connection)) => connection,
+            Some(Err(error)) => {
                 acceptor.metrics.without_tls();
                 return observer(peer, Unserved::Tls(error));
             }

@@ -96,6 +96,14 @@ impl Connection {
         self.tls.as_deref()
     }
 
+    /// Waits for the first byte in plain text, without taking it. False if the connection ends first.
+    pub(crate) async fn has_input(&mut self) -> bool {
+        match &mut self.stream {
+            Stream::Plain(stream) => matches!(stream.peek(&mut [0]).await, Ok(1..)),
+            Stream::Server(_) | Stream::Client(_) => true,
+        }
+    }
+
     /// The socket, to start TLS on; `None` if it has TLS already.
     pub(crate) fn into_plain(self) -> Option<(TcpStream, SocketAddr, SocketAddr)> {
         match self.stream {

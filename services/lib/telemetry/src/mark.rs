@@ -21,6 +21,12 @@ pub fn failed(span: &Span, why: &'static str) {
     });
 }
 
+/// Nothing has happened in a span: it is not exported, unless something refers to it.
+#[doc(hidden)]
+pub fn discard(span: &Span) {
+    with_record(span, |_, record| record.is_discarded = true);
+}
+
 /// Addresses as an attribute of a span, separated by a comma and a space; nothing unless
 /// `telemetry.addresses` is on.
 pub fn addresses<A: Display>(

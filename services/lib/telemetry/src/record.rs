@@ -32,6 +32,8 @@ pub(crate) struct Record {
     pub(crate) links: Vec<Link>,
     events: Vec<Event>,
     status: Status,
+    /// See [`crate::mark::discard`].
+    pub(crate) is_discarded: bool,
 }
 
 impl Record {
@@ -48,6 +50,7 @@ impl Record {
             links: Vec::new(),
             events: Vec::new(),
             status: Status::Unset,
+            is_discarded: false,
         }
     }
 
@@ -135,6 +138,7 @@ impl Record {
             links: links.map(Link::with_context).collect(),
             events: Vec::new(),
             status: Status::Unset,
+            is_discarded: false,
         })
     }
 

@@ -77,6 +77,10 @@ impl Recorder {
 
     /// Takes the record of a span that has closed.
     pub(crate) fn end(&self, mut record: Record) {
+        // A span has no ids until a child, a link or a log line refers to it.
+        if record.is_discarded && !record.context.is_valid() {
+            return;
+        }
         self.context(&mut record);
         record.end = SystemTime::now();
         self.undecided.ended(record);

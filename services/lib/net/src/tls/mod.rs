@@ -10,6 +10,7 @@ use postino_config::TlsConfig;
 use postino_seal::Keyring;
 use postino_tls::{FileError, Reloaded, files};
 use rustls::ServerConfig;
+use tokio::time::{Instant, timeout_at};
 
 use crate::Connection;
 
@@ -143,6 +144,20 @@ impl TlsAcceptor {
             Ok(stream) => Ok(Connection::server_tls(stream?, peer, local)),
             Err(_) => Err(TlsError::Timeout),
         }
+    }
+
+    /// As [`Self::accept`]; `None` if the client sends nothing, like a balancer's TCP check.
+    pub(crate) async fn accept_unless_silent(
+        &self,
+        mut connection: Connection,
+    ) -> Option<Result<Connection, TlsError>> {
+        let deadline = Instant::now() + self.timeout;
+        let has_input = timeout_at(deadline, connection.has_input()).await;
+        if !has_input.unwrap_or(false) {
+            return None;
+        }
+        let accepted = timeout_at(deadline, self.accept(connection)).await;
+        Some(accepted.unwrap_or(Err(TlsError::Timeout)))
     }
 }
 
