@@ -20,12 +20,14 @@ use super::{Session, from, unavailable};
 use crate::server::{Port, Server};
 
 /// What the caller has decided about the message.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(super) struct Delegation {
     /// The caller asks the store about this id to learn the outcome, so no other may be used.
     pub(super) queue_id: QueueId,
     /// Unix milliseconds; 0: at once.
     pub(super) release_ms: u64,
+    /// The header of the user's HTTP request, or empty.
+    pub(super) traceparent: String,
 }
 
 /// A session, and the replies that it has sent.
@@ -80,6 +82,7 @@ impl Delegated {
         session.delegation = Some(Box::new(Delegation {
             queue_id: begin.queue_id.parse().ok()?,
             release_ms: begin.release_ms,
+            traceparent: begin.traceparent.clone(),
         }));
         Some(Self {
             session,

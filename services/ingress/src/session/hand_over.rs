@@ -52,6 +52,7 @@ impl Session {
         summary: DataSummary,
     ) -> HandOver {
         let checked = self.run_final_checks(&mut letter).await;
+        self.link_client_trace(&transaction.span, &letter.header.block());
         self.track_message(&letter.header.block());
         let handed = match checked {
             Ok(outcome) => self.store(letter, &mut transaction, summary, outcome).await,

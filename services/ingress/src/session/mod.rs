@@ -6,6 +6,7 @@
 mod alignment;
 mod assessment;
 mod auth;
+mod client_trace;
 mod data;
 mod delegated;
 mod finish;

@@ -7,6 +7,8 @@
 //! [`propagate`] carries a trace through gRPC calls and through records on disk. [`Registry`] holds
 //! the metrics.
 
+#[doc(hidden)]
+pub mod client;
 mod current;
 mod export;
 mod fields;

@@ -7,6 +7,8 @@ use crate::record::Record;
 
 /// What the trace state of an IMAP command says that is left out.
 const BRIEF: (&str, &str) = ("postino", "brief");
+/// How the names of such spans start.
+const BRIEF_NAMES: [&str; 3] = ["imap.", "jmap.", "dav."];
 
 /// Whether a span is left out that is no part of a letter's way. There are thousands a second, and how
 /// one ends shows at once: it does not wait for a later decision, and whoever is called is not told of it.
@@ -39,7 +41,7 @@ impl Share {
             }
             false => links.iter().any(|link| link.span_context.is_sampled()),
         };
-        match !taken && name.starts_with("imap.") {
+        match !taken && BRIEF_NAMES.iter().any(|start| name.starts_with(start)) {
             true => (
                 false,
                 TraceState::from_key_value([BRIEF]).unwrap_or_default(),

@@ -3,6 +3,7 @@
 //! `tracing` wants literals in its macros; what is written there is held against this list by the
 //! end-to-end tests, which know no other name. A call of a service is a span of its own, named
 //! `Service/Method`, and so is an IMAP command that asks the store, named `imap.fetch` and the like.
+//! A JMAP method is named like `jmap.Email/get`, and a DAV request like `dav.PROPFIND`.
 //! Keys that have an OpenTelemetry semantic convention use it. Addresses appear as domains only.
 
 /// Names of spans.
@@ -120,6 +121,11 @@ pub const KEYS: &[&str] = &[
     "postino.account",
     // Address of the client (semantic convention).
     "client.address",
+    // The trace id in an authenticated or relay client's `traceparent`.
+    "client.trace_id",
+    // The error of a JMAP method, and the status of a DAV response (semantic conventions).
+    "error.type",
+    "http.response.status_code",
     // Host on the other side (semantic convention).
     "server.address",
     // Port on the other side (semantic convention).
@@ -137,7 +143,7 @@ pub const KEYS: &[&str] = &[
 
 /// Whether a span may have this name.
 pub fn is_name(name: &str) -> bool {
-    NAMES.contains(&name) || is_call(name) || is_imap_command(name)
+    NAMES.contains(&name) || is_call(name) || is_imap_command(name) || is_web_request(name)
 }
 
 /// Whether a span may have an attribute of this key.
@@ -153,6 +159,18 @@ fn is_call(name: &str) -> bool {
     };
     name.split_once('/')
         .is_some_and(|(service, method)| is_word(service) && is_word(method))
+}
+
+/// `jmap.Type/method` or `dav.METHOD`.
+fn is_web_request(name: &str) -> bool {
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_alphabetic());
+    match name.split_once('.') {
+        Some(("jmap", method)) => method
+            .split_once('/')
+            .is_some_and(|(kind, verb)| is_word(kind) && is_word(verb)),
+        Some(("dav", method)) => is_word(method),
+        _ => false,
+    }
 }
 
 /// `imap.command`

@@ -13,8 +13,10 @@ use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use futures::FutureExt as _;
 use postino_groupware::User;
+use postino_telemetry::{client, mark};
 use postino_web_login::memory::Tenure;
 use postino_web_login::{Caller, Logins};
+use tracing::Instrument as _;
 
 use crate::failure::{Failure, Result};
 use crate::report;
@@ -66,7 +68,23 @@ async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
         }
         _ => return Err(Failure::new(405, "The method is not supported.")),
     };
-    let response = answer.await?;
+    let (account, traceparent) = (
+        caller.account().account,
+        client::traceparent(&request.headers),
+    );
+    let span = client::request_span("dav", parts.method.as_str(), account, traceparent);
+    let response = answer.instrument(span.clone()).await;
+    let status = match &response {
+        Ok(response) => response.status().as_u16(),
+        Err(failure) => failure.0.status(),
+    };
+    span.record("http.response.status_code", i64::from(status));
+    // 507 is a quota or a limit, which a client can reach at will.
+    if status >= 500 && status != 507 {
+        mark::failed(&span, "the request failed");
+    }
+    drop(span);
+    let response = response?;
     // A streamed response holds a page and its text for as long as the client takes.
     let is_streamed = response.body().size_hint().exact().is_none();
     if is_streamed {

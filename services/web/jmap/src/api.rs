@@ -8,9 +8,11 @@ use postino_jmap::{
     Arguments, CreatedIds, Invocation, MethodError, Object, References, Request, RequestError,
     capability, limits,
 };
+use postino_telemetry::{client, mark};
 use postino_web_login::{Caller, Json, Problem, is_json};
 use serde::Serialize;
 use serde_json::{Value, json};
+use tracing::{Instrument as _, Span};
 
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
@@ -61,11 +63,14 @@ pub(crate) async fn serve(
     let request = parsed
         .map_err(Problem::unavailable)?
         .map_err(|error| problem(&error))?;
+    let memory = caller.memory().clone();
+    let mut call = Call::new(server.clone(), caller);
+    call.traceparent = client::traceparent(&headers).to_owned();
     // In a task, so that a client that disconnects does not stop a method between two of its writes.
     let running = postino_task::spawn(postino_telemetry::in_current_role(async move {
         // The results count until they are serialised, even if the client has left.
-        let _memory = caller.memory().clone();
-        let responses = run(Call::new(server.clone(), caller), request).await;
+        let _memory = memory;
+        let responses = run(call, request).await;
         drop(permit);
         // Serialising costs less per byte than parsing a message.
         let work = responses.size / 4;
@@ -88,7 +93,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
         let ready = budget.check();
         let ready = ready.and_then(|()| references.resolve(&mut arguments, &responses));
         let outcome = match ready {
-            Ok(()) => invoke(&mut call, &name, Arguments(arguments)).await,
+            Ok(()) => invoke_in_span(&mut call, &name, Arguments(arguments)).await,
             Err(error) => Err(error),
         };
         let outcome = outcome.map_err(|error| crate::failure::of_method(&name, error));
@@ -121,6 +126,25 @@ async fn keep_memory(call: &Call, method: &str, bytes: u64) -> Result<(), Method
     };
     held.keep();
     Ok(())
+}
+
+async fn invoke_in_span(call: &mut Call, name: &str, arguments: Arguments) -> Outcome {
+    let account = call.caller.account().account;
+    let span = match methods::find(name) {
+        Some(_) => client::request_span("jmap", name, account, &call.traceparent),
+        None => Span::none(),
+    };
+    let outcome = invoke(call, name, arguments).instrument(span.clone()).await;
+    if let Err(error) = &outcome {
+        span.record("error.type", error.kind);
+        if matches!(
+            error.kind,
+            "serverFail" | "serverPartialFail" | "serverUnavailable"
+        ) {
+            mark::failed(&span, "the method failed");
+        }
+    }
+    outcome
 }
 
 async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcome {

@@ -21,6 +21,8 @@ pub(crate) struct Call {
     pub(crate) shared: Option<SharedAccount>,
     /// The capabilities that the request uses.
     pub(crate) using: Vec<String>,
+    /// The request's header of that name, or empty.
+    pub(crate) traceparent: String,
     pub(crate) created: CreatedIds,
     pub(crate) repeats: Repeats,
     /// Responses that follow the present method's own, by method name (RFC 8620 section 3.2).
@@ -35,6 +37,7 @@ impl Call {
             caller,
             shared: None,
             using: Vec::new(),
+            traceparent: String::new(),
             created: CreatedIds::default(),
             repeats: Repeats::default(),
             implicit: Vec::new(),

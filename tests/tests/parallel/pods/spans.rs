@@ -1,14 +1,17 @@
 //! What connections and requests leave in traces, logs and metrics.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use postino_tests::Postino;
-use postino_tests::jmap::http;
+use postino_tests::dav::Dav;
+use postino_tests::jmap::{Jmap, http};
 use postino_tests::otlp::Receiver;
 use postino_tests::single::Builder;
-use postino_tests::smtp::Smtp;
+use postino_tests::smtp::{self, Smtp};
 use postino_tests::wait::{seconds, until};
+use postino_tests::{ALICE, BOB, PASSWORD, Postino};
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -84,5 +87,106 @@ async fn a_connection_that_sends_nothing_leaves_no_span_and_no_event() -> Result
     assert_eq!(sessions.count(), 1, "{spans:?}");
     let log = postino.output();
     assert!(!log.contains("\"target\":\"tracking\""), "{log}");
+    Ok(())
+}
+
+/// A sampled span of the application's trace number `trace`.
+fn traceparent(trace: u8) -> String {
+    format!("00-{trace:032x}-b7ad6b7169203331-01")
+}
+
+fn message(traceparent: &str) -> Vec<u8> {
+    format!(
+        "From: {ALICE}\r\nTo: {BOB}\r\nTraceparent: {traceparent}\r\nSubject: s\r\n\r\ntext\r\n"
+    )
+    .into_bytes()
+}
+
+/// Sends a message by JMAP, with the HTTP header of trace 4.
+async fn send_by_jmap(postino: &Postino) -> Result<()> {
+    let jmap = Jmap::login(postino, ALICE).await?;
+    let mailboxes = jmap.call("Mailbox/get", json!({})).await?;
+    let mailbox = postino_tests::jmap::text(&mailboxes["list"][0]["id"])?;
+    let blob = jmap.upload("message/rfc822", &message("invalid")).await?;
+    let email = json!({"blobId": blob, "mailboxIds": {mailbox: true}});
+    let imported = jmap
+        .call("Email/import", json!({"emails": {"e": email}}))
+        .await?;
+    let identities = jmap.call("Identity/get", json!({})).await?;
+    let mut all = identities["list"].as_array().into_iter().flatten();
+    let identity = all.find(|it| it["email"] == ALICE).unwrap_or(&Value::Null);
+    let submission =
+        json!({"identityId": identity["id"], "emailId": imported["created"]["e"]["id"]});
+    let request = json!({
+        "using": ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:mail", "urn:ietf:params:jmap:submission"],
+        "methodCalls": [
+            ["EmailSubmission/set", {"accountId": jmap.account, "create": {"s": submission}}, "0"],
+            ["Invented/method", {}, "1"],
+        ],
+    });
+    let (parent, body) = (traceparent(4), request.to_string());
+    let headers = [
+        ("Authorization", jmap.authorization.as_str()),
+        ("Content-Type", "application/json"),
+        ("traceparent", parent.as_str()),
+    ];
+    let reply = http(jmap.server, "POST", "/jmap/api", &headers, body.as_bytes()).await?;
+    let is_sent = reply.json()["methodResponses"][0][1]["created"]["s"].is_object();
+    assert!(is_sent, "{}", reply.text());
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Result<()> {
+    let all = [
+        "1 postino-ingress smtp.transaction",
+        "2 postino-ingress smtp.transaction",
+        "4 postino-access jmap.EmailSubmission/set",
+        "4 postino-ingress smtp.transaction",
+        "5 postino-access dav.PROPFIND",
+    ];
+    for (sampling, expected) in [("1.0", &all[..]), ("0.0", &all[..0])] {
+        let receiver = Receiver::start().await?;
+        let mut postino = traced(&receiver)
+            .set("telemetry.sampling", sampling)
+            .set("ingress.relay.networks", "127.0.0.1/32")
+            .start()
+            .await?;
+        postino.until_risen().await?;
+        let (submission, relay) = (postino.address("submission"), postino.address("relay"));
+        let sent = |trace| message(&traceparent(trace));
+        smtp::submit(submission, ALICE, PASSWORD, &[BOB], &sent(1)).await?;
+        smtp::send(relay, ALICE, &[BOB], &sent(2)).await?;
+        let outside = format!(
+            "From: x@sender.test\r\ntraceparent: {}\r\n\r\ntext\r\n",
+            traceparent(3)
+        );
+        smtp::send(postino.smtp(), "x@sender.test", &[BOB], outside.as_bytes()).await?;
+        send_by_jmap(&postino).await?;
+        for (trace, password, status) in [(5, PASSWORD, 207), (6, "wrong", 401)] {
+            let dav = Dav::new(postino.address("web"), ALICE, password);
+            let parent = traceparent(trace);
+            let headers = [("Depth", "0"), ("traceparent", parent.as_str())];
+            let reply = dav
+                .send("PROPFIND", &dav.calendar(""), &headers, "")
+                .await?;
+            assert_eq!(reply.status, status, "{}", reply.text());
+        }
+        // The shutdown exports what is queued.
+        postino.stop().await?;
+        let (spans, mut linked) = (receiver.spans(), Vec::new());
+        for span in spans.iter().filter(|span| span.name != "link") {
+            for link in span.all_links(&spans) {
+                if link.trace[..15] == [0; 15] {
+                    let (trace, tag) = (link.trace[15], span.get("client.trace_id"));
+                    assert_eq!(tag, Some(format!("{trace:032x}").as_str()));
+                    linked.push(format!("{trace} {} {}", span.service, span.name));
+                }
+            }
+        }
+        linked.sort_unstable();
+        assert_eq!(linked, expected, "sampling {sampling}");
+        assert_eq!(receiver.unlisted(), BTreeSet::new());
+    }
     Ok(())
 }

@@ -239,6 +239,20 @@ fn others_are_told_of_a_letter_that_is_left_out_and_not_of_an_imap_command() {
 }
 
 #[test]
+fn a_client_cannot_have_its_request_or_a_held_trace_exported() {
+    let process = Process::new(1000);
+    let (held, _) = propagate::span_to_record(&root("held"));
+    let request = |traceparent: &str| crate::client::request_span("dav", "PUT", 7, traceparent);
+    let unsampled = request("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+    // The store does not hear of it either.
+    assert_eq!(propagate::span_to_record(&unsampled).0, "");
+    drop(unsampled);
+    assert_eq!(process.exported(), [""; 0]);
+    mark::failed(&request(&held), "the request failed");
+    assert_eq!(process.exported(), ["dav.PUT", "link"]);
+}
+
+#[test]
 fn a_link_leads_to_a_trace_that_is_exported_too() {
     let process = Process::new(1000);
     let session = root("session");

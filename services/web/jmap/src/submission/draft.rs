@@ -108,6 +108,7 @@ impl Draft {
                 sender: Some(sender),
                 recipients,
                 release_ms: release_ms.unwrap_or(0),
+                traceparent: call.traceparent.clone(),
             },
             start: [&header[..], body].concat().into(),
             rest,
