@@ -58,17 +58,23 @@ impl Health {
         self.log().cause.clone()
     }
 
-    /// Logs a failed export that will be repeated.
+    fn lost(&self) -> u64 {
+        self.failed.load(Ordering::Relaxed) + self.dropped.load(Ordering::Relaxed)
+    }
+
+    /// Logs a failed export that will be repeated. It also reports lost spans, since a long outage leaves no turn
+    /// for another warning.
     pub(super) fn log_retry(&self, error: &OTelSdkError) {
-        let cause = {
+        let (lost, cause) = {
             let (mut log, now) = (self.log(), Instant::now());
             if log.is_early(now) {
                 return;
             }
+            let lost = log.due(self.lost(), now).unwrap_or(0);
             log.warned_at = Some(now);
-            log.cause.clone()
+            (lost, log.cause.clone())
         };
-        tracing::warn!(%error, cause, "span export failed, and will be retried");
+        tracing::warn!(lost, %error, cause, "span export failed, and will be retried");
     }
 
     /// Counts the spans of an export, and logs lost spans.
@@ -78,10 +84,9 @@ impl Health {
             Err(_) => &self.failed,
         };
         counter.fetch_add(spans as u64, Ordering::Relaxed);
-        let lost = self.failed.load(Ordering::Relaxed) + self.dropped.load(Ordering::Relaxed);
         let (due, cause) = {
             let mut log = self.log();
-            (log.due(lost, Instant::now()), log.cause.clone())
+            (log.due(self.lost(), Instant::now()), log.cause.clone())
         };
         match (due, result) {
             (None, _) => {}
