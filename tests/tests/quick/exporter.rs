@@ -14,6 +14,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 };
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::pki::Ca;
+use postino_tests::port::Port;
 use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{BOB, Postino, smtp};
@@ -55,7 +56,11 @@ impl TraceService for Collector {
 
 impl Collector {
     async fn listen(&self, protocol: &str) -> Result<SocketAddr> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        self.listen_at(([127, 0, 0, 1], 0).into(), protocol).await
+    }
+
+    async fn listen_at(&self, address: SocketAddr, protocol: &str) -> Result<SocketAddr> {
+        let listener = TcpListener::bind(address).await?;
         let (address, collector) = (listener.local_addr()?, self.clone());
         if protocol == "grpc" {
             let service = TraceServiceServer::new(collector);
@@ -252,8 +257,13 @@ async fn spans_outlast_a_receiver_that_is_unavailable() -> Result<()> {
         let collector = Collector::default();
         // The OTLP library gives up after four attempts.
         collector.refusals.store(5, Ordering::Relaxed);
-        let url = format!("http://{}", collector.listen(protocol).await?);
+        // At first it refuses connections.
+        let port = Port::reserve()?;
+        let url = format!("http://{}", port.address());
         let postino = send_with(&[("~ENDPOINT", &url), ("~PROTOCOL", protocol)]).await?;
+        let is_retried = async || postino.output().contains("will be retried").then_some(());
+        until("a retry", seconds(30), is_retried).await?;
+        collector.listen_at(port.address(), protocol).await?;
         let expected = format!("{path} - smtp.transaction");
         let has_come = async || collector.spans().contains(&expected).then_some(());
         until(&expected, seconds(30), has_come).await?;
