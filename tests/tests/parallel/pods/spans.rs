@@ -97,7 +97,7 @@ fn traceparent(trace: u8) -> String {
 
 fn message(traceparent: &str) -> Vec<u8> {
     format!(
-        "From: {ALICE}\r\nTo: {BOB}\r\nTraceparent: {traceparent}\r\nSubject: s\r\n\r\ntext\r\n"
+        "From: {ALICE}\r\nTo: {BOB}\r\nTraceparent: {traceparent}\r\nSubject: confidential\r\n\r\ntext\r\n"
     )
     .into_bytes()
 }
@@ -187,6 +187,11 @@ async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Resu
         linked.sort_unstable();
         assert_eq!(linked, expected, "sampling {sampling}");
         assert_eq!(receiver.unlisted(), BTreeSet::new());
+        // A DAV path has the user's address.
+        let all_text = format!("{spans:?}");
+        for private in [ALICE, BOB, "confidential", "/dav/", "Invented"] {
+            assert!(!all_text.contains(private), "{private}: {all_text}");
+        }
     }
     Ok(())
 }
