@@ -21,7 +21,7 @@ pub fn failed(span: &Span, why: &'static str) {
     });
 }
 
-/// Nothing has happened in a span: it is not exported, unless something refers to it.
+/// Keeps a span from being exported, unless a child, a link or a log line refers to it.
 #[doc(hidden)]
 pub fn discard(span: &Span) {
     with_record(span, |_, record| record.is_discarded = true);

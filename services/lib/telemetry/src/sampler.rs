@@ -7,7 +7,7 @@ use crate::record::Record;
 
 /// What the trace state of an IMAP command says that is left out.
 const BRIEF: (&str, &str) = ("postino", "brief");
-/// How the names of such spans start.
+/// The name prefixes of brief spans: IMAP commands, JMAP methods and DAV requests.
 const BRIEF_NAMES: [&str; 3] = ["imap.", "jmap.", "dav."];
 
 /// Whether a span is left out that is no part of a letter's way. There are thousands a second, and how

@@ -68,10 +68,8 @@ async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
         }
         _ => return Err(Failure::new(405, "The method is not supported.")),
     };
-    let (account, traceparent) = (
-        caller.account().account,
-        client::traceparent(&request.headers),
-    );
+    let account = caller.account().account;
+    let traceparent = client::traceparent(&request.headers);
     let span = client::request_span("dav", parts.method.as_str(), account, traceparent);
     let response = answer.instrument(span.clone()).await;
     let status = match &response {
