@@ -43,7 +43,8 @@ pub use routing::{RoutingClient, RoutingClientConfig};
 pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;
 pub use store::{
-    AccountLimits, BodyStream, CachedRules, Colleagues, DirectoryConfig, FetchPages, StoreClient,
+    AccountLimits, BodyStream, CachedRules, Colleagues, DirectoryConfig, FetchPages,
+    ProcessReporter, StoreClient,
     StoreClientConfig,
 };
 pub use subscriptions::{Subscriber, Subscriptions};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use postino_admin::ports::{Ports, PortsFile};
 use postino_client::credential::{Authenticator, ExternalLogins};
-use postino_client::{Channels, DirectoryCache, RoutingClient, StoreClient};
+use postino_client::{Channels, DirectoryCache, ProcessReporter, RoutingClient, StoreClient};
 use postino_net::{
     HttpService, LetterMemory, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http,
 };
@@ -15,6 +15,7 @@ use postino_store::Keyring;
 use postino_telemetry::{Guard, Registry, Role};
 use postino_tls::{MutualTls, Party};
 use postino_types::Domain;
+use tokio::sync::oneshot;
 
 use super::directory::DataDirectory;
 use super::grpc::Grpc;
@@ -190,7 +191,8 @@ impl Process {
         if self.has(Role::Access) || self.has(Role::Ingress) {
             self.follow_providers();
         }
-        self.watch_store();
+        let store_reached = self.watch_store();
+        self.report_process(store_reached);
         self.report_unreachable_stores();
         process_metrics::register(self);
         self.serve_http();
@@ -234,8 +236,9 @@ impl Process {
 
     /// Ready is who has reached the store once. From then on the process keeps up with the nodes
     /// that there are, also while it has nothing to ask: those it started with may all be gone
-    /// when it does.
-    fn watch_store(&mut self) {
+    /// when it does. The result resolves once the store is reached.
+    fn watch_store(&mut self) -> oneshot::Receiver<()> {
+        let (has_reached, store_reached) = oneshot::channel();
         let (store, readiness) = (self.store.clone(), self.readiness.clone());
         let refresh = self.config.store_client.topology_refresh.get().max(LOOK);
         let shutdown = self.tiers.shutdown(Place::Base);
@@ -249,6 +252,7 @@ impl Process {
                     tokio::time::sleep(LOOK).await;
                 }
                 readiness.ready("the store");
+                let _ = has_reached.send(());
                 loop {
                     tokio::time::sleep(refresh).await;
                     // Looks at what is known, which is asked for anew when it is old.
@@ -256,6 +260,26 @@ impl Process {
                 }
             };
             shutdown.until_begun(reached).await;
+            anyhow::Ok(())
+        });
+        store_reached
+    }
+
+    /// Lists this process in `postino cluster status` until its mail roles have stopped. Stores report
+    /// as nodes.
+    fn report_process(&mut self, store_reached: oneshot::Receiver<()>) {
+        let mut roles = self.roles.clone();
+        roles.retain(|role| *role != Role::Store);
+        if roles.is_empty() {
+            return;
+        }
+        let reporter = ProcessReporter::new(self.store.clone(), &roles);
+        let shutdown = self.tiers.shutdown(Place::Leads);
+        self.tiers.spawn(Place::Leads, "reports", async move {
+            if shutdown.until_begun(store_reached).await.is_some() {
+                shutdown.until_begun(reporter.run()).await;
+                shutdown.drain(reporter.leave()).await;
+            }
             anyhow::Ok(())
         });
     }

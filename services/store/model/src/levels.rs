@@ -170,6 +170,9 @@ pub const TYPED_MARKERS: u32 = 11;
 /// The level at which well-known keywords always fit into a mailbox, and Trash takes every message.
 #[doc(hidden)]
 pub const EXTRA_KEYWORDS: u32 = 11;
+/// The level at which every store takes the reports of processes, so that a silent role is a lost one.
+#[doc(hidden)]
+pub const KNOWN_ROLES: u32 = 11;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;

@@ -22,7 +22,7 @@ use super::picture::{Lead, Move, Picture};
 use super::plan::{Limits, Plan, moves_in_cluster, plan};
 use super::reports::Heard;
 use super::verdicts::{Announcer, sightings, verdicts};
-use super::{Context, balancer, growth};
+use super::{Context, balancer, growth, roles};
 
 /// How long a lead may take to go to another node.
 pub(super) const GIVE_LEAD: Duration = Duration::from_secs(4);
@@ -106,6 +106,7 @@ impl Conductor<'_> {
         self.drivers.settle(self.context, &facts, &heard);
         let mut news = facts.news(&heard);
         news.extend(growth::complete(self.context, &facts, &heard).await);
+        news.extend(roles::news(self.context, &facts));
         // Before everybody has had the time to report, those that live look like dead ones.
         if self.began.elapsed() > self.context.silence() {
             news.extend(facts.superseded(&heard));

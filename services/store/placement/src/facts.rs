@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use postino_proto::cluster::v1::{Group, ShardCount, ShardWeights};
+use postino_proto::cluster::v1::{Group, KnownRoles, ShardCount, ShardWeights};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{NodeState, RecordNodeCommand, RecordReplicasCommand};
 use postino_store_cluster::shards::broken;
@@ -34,6 +34,8 @@ pub(super) struct Facts {
     pub(super) count: Option<(ShardCount, u64)>,
     /// The weights and their version.
     pub(super) weights: (ShardWeights, u64),
+    /// The roles that have had a process, and the record's version.
+    pub(super) roles: (KnownRoles, u64),
     /// The epoch of the last restore; 0: none.
     pub(super) epoch: u64,
     /// Nodes that have been down for longer than `balancer.rebuild_after`. Not recorded.
@@ -64,6 +66,7 @@ impl Facts {
             moves: moves.map(|(id, row)| (ShardId::new(id), row)).collect(),
             count: layout::find(rows, space, layout::SHARDS)?,
             weights: layout::find(rows, space, layout::WEIGHTS)?.unwrap_or_default(),
+            roles: layout::find(rows, space, layout::ROLES)?.unwrap_or_default(),
             epoch: epoch::of(rows, space)?,
             lost: BTreeSet::new(),
         })

@@ -11,6 +11,9 @@
 //! accounts and weighs shards, and `outages` finds the nodes whose replicas are to be rebuilt. Nodes that are not
 //! healthy (`verdicts`) get neither leads nor replicas, and `offers` backs off from transfers that fail.
 //!
+//! The processes of the other roles report to the same leader (`processes`), which records the roles that
+//! have had one (`roles`).
+//!
 //! What a shard's members are is decided in its own log alone. A move is one exchange of members
 //! (`raft/exchange`): learner, caught up, one joint change.
 
@@ -28,10 +31,12 @@ mod outages;
 mod overview;
 mod picture;
 mod plan;
+mod processes;
 mod renewal;
 mod replicas;
 mod reporter;
 mod reports;
+mod roles;
 mod service;
 mod verdicts;
 
@@ -80,6 +85,8 @@ impl Context {
 pub struct Placement {
     /// What nodes reported to this one, while it leads the control group.
     reports: Reports,
+    /// The same for the processes of the other roles.
+    processes: Mutex<Option<processes::Processes>>,
     /// The rows as the conductor last saw them.
     facts: Mutex<Arc<Facts>>,
     /// How the cluster is, while this node leads the control group and knows it.

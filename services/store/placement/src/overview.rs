@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use postino_proto::cluster::v1::{
-    Group, MoveOverview, NodeOverview, Overview, Progress, ReplicaOverview, ShardOverview,
+    Group, MoveOverview, NodeOverview, Overview, Progress, ReplicaOverview, RoleOverview,
+    ShardOverview,
 };
 use postino_proto::store::v1::NodeState;
 use postino_store_db::identity::Identity;
@@ -16,7 +17,12 @@ use super::reports::Heard;
 use super::verdicts::{sightings, verdicts};
 
 /// Everything at once, as this node tells it. Removed nodes are left out.
-pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Overview {
+pub(super) fn overview(
+    told_by: &Identity,
+    facts: &Facts,
+    heard: &Heard,
+    roles: Vec<RoleOverview>,
+) -> Overview {
     let sightings = sightings(facts, heard, Instant::now());
     let verdicts = verdicts(&sightings, heard);
     let shards: Vec<ShardOverview> = heard
@@ -73,6 +79,7 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
     });
     Overview {
         told_by: told_by.node.get(),
+        roles,
         nodes,
         moves: moves.collect(),
         shards,

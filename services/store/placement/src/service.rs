@@ -27,6 +27,7 @@ use super::overview::overview;
 use super::plan::moves_in_cluster;
 use super::renewal;
 use super::reporter::ANSWER;
+use super::roles;
 
 /// How long it may take until a change of members that is done shows as committed.
 const SHOWN: Duration = Duration::from_secs(1);
@@ -146,6 +147,25 @@ impl Placement for Context {
         leader.report(onward).await
     }
 
+    async fn report_process(
+        &self,
+        request: Request<ReportProcessRequest>,
+    ) -> Result<Response<ReportProcessResponse>, Status> {
+        roles::authorize(&request)?;
+        let (_, report) = control_or_forward!(self, request, placement_at.report_process);
+        roles::hear(self, report)?;
+        Ok(Response::new(ReportProcessResponse {}))
+    }
+
+    async fn forget_role(
+        &self,
+        request: Request<ForgetRoleRequest>,
+    ) -> Result<Response<ForgetRoleResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, placement_at.forget_role);
+        roles::forget(self, &group, &request.role).await?;
+        Ok(Response::new(ForgetRoleResponse {}))
+    }
+
     async fn get_overview(
         &self,
         request: Request<GetOverviewRequest>,
@@ -153,7 +173,8 @@ impl Placement for Context {
         let (group, _) = control_or_forward!(self, request, placement_at.get_overview);
         let facts = self.facts_now(&group).await?;
         let node = self.shards.node()?;
-        let overview = overview(node.identity(), &facts, &self.heard());
+        let roles = roles::overview(self, &facts)?;
+        let overview = overview(node.identity(), &facts, &self.heard(), roles);
         Ok(Response::new(overview))
     }
 

@@ -20,6 +20,7 @@ mod last_logins;
 mod logins;
 mod mailbox;
 mod outbox;
+mod process;
 mod push;
 mod rates;
 mod read_stream;
@@ -64,6 +65,7 @@ use crate::{CallError, Channel, Channels};
 pub use cached::{AccountLimits, CachedRules, Colleagues, DirectoryConfig};
 use homes::Homes;
 pub(crate) use homes::{MOVES, Place};
+pub use process::ProcessReporter;
 pub use reads::FetchPages;
 pub use settings::StoreClientConfig;
 

@@ -39,6 +39,7 @@ handed_on! {
     placer: Placement::join(JoinRequest) -> JoinResponse;
     placer: Placement::drain(DrainRequest) -> DrainResponse;
     placer: Placement::remove(RemoveRequest) -> RemoveResponse;
+    placer: Placement::forget_role(ForgetRoleRequest) -> ForgetRoleResponse;
     placer: Placement::move_replica(MoveReplicaRequest) -> MoveReplicaResponse;
     placer: Placement::repair_replica(RepairReplicaRequest) -> RepairReplicaResponse;
     placer: Placement::rebalance(RebalanceRequest) -> RebalanceResponse;

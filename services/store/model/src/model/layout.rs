@@ -1,4 +1,4 @@
-//! The cluster records that say how many shards there are, and how heavy each is.
+//! The cluster records that say how many shards there are, how heavy each is, and which roles run.
 
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
 use postino_store_db::{DbError, Space};
@@ -10,6 +10,10 @@ pub const SHARDS: &str = "shards";
 
 /// The key of the `ShardWeights`.
 pub const WEIGHTS: &str = "weights";
+
+/// The key of the `KnownRoles`.
+#[doc(hidden)]
+pub const ROLES: &str = "roles";
 
 /// The value and version of a record; `None` if it was never written.
 pub fn find<M: prost::Message + Default>(
