@@ -7,6 +7,7 @@ pub(crate) mod node_health;
 mod objects;
 mod promote;
 pub(crate) mod reach;
+mod roles;
 mod shards;
 pub(crate) mod status;
 mod verify;
@@ -42,7 +43,8 @@ pub(super) const STANDSTILL: Duration = Duration::from_mins(15);
 #[doc(hidden)]
 #[derive(Debug, Subcommand)]
 pub enum Action {
-    /// Show the nodes, the shards with their replicas, and the moves in progress.
+    /// Show the nodes, the shards with their replicas, the moves in progress, and the processes of
+    /// each role.
     Status {
         /// Refresh every second until interrupted.
         #[arg(long)]
@@ -83,6 +85,12 @@ pub enum Action {
     Remove {
         /// The node id.
         node: u64,
+    },
+    /// Stop reporting a role as lost, after you have removed its processes on purpose.
+    Forget {
+        /// The role.
+        #[arg(value_parser = ["routing", "queue", "ingress", "access"])]
+        role: String,
     },
     /// Move one replica of a shard from one node to another.
     Move {
@@ -167,6 +175,7 @@ impl Action {
                 force,
             } => drain(DrainRequest { node, undo, force }, wait, &target).await,
             Self::Remove { node } => remove(node, &target).await,
+            Self::Forget { role } => roles::forget(role, &target).await,
             Self::Move {
                 shard,
                 from,

@@ -13,7 +13,7 @@ use postino_proto::store::v1::{MoveCause, NodeState};
 use serde::Serialize;
 use serde_json::json;
 
-use super::{node_health, reach};
+use super::{node_health, reach, roles};
 use crate::queue::HELD;
 use crate::target::{Target, patiently};
 use crate::{AdminError, output};
@@ -141,6 +141,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
             Ok(overview) => {
                 all["nodes"] = json!(rows(overview.nodes, node_row));
                 all["shards"] = json!(rows(overview.shards, shard_row));
+                all["roles"] = roles::to_json(&overview.roles);
                 all["moves"] = json!(rows(overview.moves, move_row));
             }
             Err(outage) => {
@@ -206,6 +207,7 @@ fn tables(overview: Overview) {
         .nodes
         .iter()
         .filter_map(node_health::problem)
+        .chain(overview.roles.iter().filter_map(roles::problem))
         .collect();
     output::rows(false, &columns, &rows(overview.nodes, node_row));
     output::line(&"");
@@ -232,6 +234,8 @@ fn tables(overview: Overview) {
         ];
         output::rows(false, &columns, &rows(overview.moves, move_row));
     }
+    output::line(&"");
+    roles::table(&overview.roles);
     // Last, since the shards fill more than a screen.
     if !problems.is_empty() {
         output::line(&"");

@@ -1,7 +1,8 @@
-//! Nodes and the health of shards.
+//! Nodes, the health of shards, and the processes of the other roles.
 
 use postino_proto::cluster::v1::{
-    self as cluster, MoveOverview, NodeOverview, Overview, ShardOverview,
+    self as cluster, MoveOverview, NodeOverview, Overview, ProcessOverview, RoleOverview,
+    ShardOverview,
 };
 use postino_proto::console::v1::Empty;
 use postino_proto::store::v1 as store;
@@ -14,11 +15,13 @@ use crate::page::{Reply, converted, number};
 
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Cluster {
-    /// That of the worst shard; degraded if a node is unhealthy or full.
+    /// That of the worst shard; degraded if a node is unhealthy or full, and unavailable if a role is lost.
     health: Health,
     nodes: Vec<Node>,
     shards: Vec<Shard>,
     moves: Vec<Move>,
+    /// Every role except the store; empty if an older store answers.
+    roles: Vec<ProcessRole>,
 }
 
 /// A shard is degraded if a voter is unhealthy, stalled or halted, and unavailable without a leader or a quorum.
@@ -143,6 +146,56 @@ struct Move {
     started_at: u64,
 }
 
+#[derive(Serialize, ToSchema)]
+struct ProcessRole {
+    name: String,
+    state: ProcessRoleState,
+    processes: Vec<Process>,
+}
+
+/// `waiting`: without a process for under 20 s. `unknown`: not deployed, or older than 0.4.0.
+#[derive(PartialEq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+enum ProcessRoleState {
+    Running,
+    Waiting,
+    Lost,
+    Unknown,
+}
+
+#[derive(Serialize, ToSchema)]
+struct Process {
+    /// Its pod or host name.
+    name: String,
+    pid: u32,
+    version: String,
+}
+
+impl From<RoleOverview> for ProcessRole {
+    fn from(role: RoleOverview) -> Self {
+        Self {
+            state: match role.state() {
+                cluster::RoleState::Running => ProcessRoleState::Running,
+                cluster::RoleState::Waiting => ProcessRoleState::Waiting,
+                cluster::RoleState::Lost => ProcessRoleState::Lost,
+                cluster::RoleState::Unspecified => ProcessRoleState::Unknown,
+            },
+            name: role.role,
+            processes: converted(role.processes),
+        }
+    }
+}
+
+impl From<ProcessOverview> for Process {
+    fn from(process: ProcessOverview) -> Self {
+        Self {
+            name: process.name,
+            pid: process.pid,
+            version: process.version,
+        }
+    }
+}
+
 impl From<NodeOverview> for Node {
     fn from(node: NodeOverview) -> Self {
         let health = NodeHealth::of(&node);
@@ -243,8 +296,14 @@ impl From<Overview> for Cluster {
             true => Health::Degraded,
             false => Health::Healthy,
         };
+        let roles: Vec<ProcessRole> = converted(overview.roles);
+        let least = match roles.iter().any(|it| it.state == ProcessRoleState::Lost) {
+            true => Health::Unavailable,
+            false => of_nodes,
+        };
         Self {
-            health: shards.iter().map(|it| it.health).fold(of_nodes, Ord::max),
+            health: shards.iter().map(|it| it.health).fold(least, Ord::max),
+            roles,
             nodes,
             shards,
             moves: converted(overview.moves),
@@ -252,7 +311,7 @@ impl From<Overview> for Cluster {
     }
 }
 
-/// Show the store's nodes and shards. Global administrators only.
+/// Show the store's nodes and shards, and the processes of the other roles. Global administrators only.
 #[utoipa::path(get, path = "/api/admin/cluster",
     responses((status = 200, description = "The cluster", body = Cluster)))]
 pub(crate) async fn get_cluster(Admin(admin): Admin) -> Reply<Cluster> {
@@ -347,6 +406,23 @@ mod tests {
             (cluster.health, cluster.shards[0].spare),
             (Health::Degraded, 0)
         );
+    }
+
+    #[test]
+    fn only_a_lost_role_changes_the_health() {
+        for (state, health) in [
+            (cluster::RoleState::Running, Health::Healthy),
+            (cluster::RoleState::Waiting, Health::Healthy),
+            (cluster::RoleState::Unspecified, Health::Healthy),
+            (cluster::RoleState::Lost, Health::Unavailable),
+        ] {
+            let mut overview = overview([cluster::NodeHealth::Up; 3]);
+            overview.roles.push(RoleOverview {
+                state: state.into(),
+                ..RoleOverview::default()
+            });
+            assert_eq!(Cluster::from(overview).health, health, "{state:?}");
+        }
     }
 
     #[test]

@@ -37,7 +37,7 @@ function degraded(third: Partial<Node>): Cluster {
   }));
   const shard = { health: "degraded", spare: 0, term: 2, lastIndex: 9, featureLevel: 9, replicas } as const;
   const shards = Array.from({ length: 17 }, (_, id) => ({ ...shard, id, leader: id % 2 ? 3 : 1 }));
-  return { health: "degraded", nodes, shards, moves: [] };
+  return { health: "degraded", nodes, shards, moves: [], roles: [] };
 }
 
 async function show(page: Page, json: Cluster): Promise<void> {
@@ -67,6 +67,16 @@ test("failed stores are shown by name, with the cause and what still serves", as
   hung.shards = hung.shards.map((shard) => (shard.id === 4 ? { ...shard, health: "unavailable" } : shard));
   await show(page, hung);
   await expect(page.getByText("16 of 17 serving")).toBeVisible();
+
+  hung.roles = [
+    { name: "routing", state: "unknown", processes: [] },
+    { name: "queue", state: "lost", processes: [] },
+    { name: "ingress", state: "running", processes: [{ name: "ingress-7d9c", pid: 1, version: "0.4.0" }] },
+  ];
+  await show(page, hung);
+  await expect(page.getByRole("alert")).toContainText("The role queue has lost its last process.");
+  const processes = page.getByRole("table", { name: "Processes" }).locator("tbody tr");
+  await expect(processes).toHaveText([/routing.*older than 0\.4\.0/, /queue.*Down/, /ingress-7d9c.*0\.4\.0.*Up/]);
 });
 
 test("without a quorum, the console says what to run, also after a reload", async ({ page, server, alice }) => {

@@ -223,10 +223,12 @@ export interface components {
             at: number;
         };
         Cluster: {
-            /** @description That of the worst shard; degraded if a node is unhealthy or full. */
+            /** @description That of the worst shard; degraded if a node is unhealthy or full, and unavailable if a role is lost. */
             health: components["schemas"]["Health"];
             moves: components["schemas"]["Move"][];
             nodes: components["schemas"]["Node"][];
+            /** @description Every role except the store; empty if an older store answers. */
+            roles: components["schemas"]["ProcessRole"][];
             shards: components["schemas"]["Shard"][];
         };
         Conversion: {
@@ -1346,6 +1348,23 @@ export interface components {
             title: string;
             type: string;
         };
+        Process: {
+            /** @description Its pod or host name. */
+            name: string;
+            /** Format: int32 */
+            pid: number;
+            version: string;
+        };
+        ProcessRole: {
+            name: string;
+            processes: components["schemas"]["Process"][];
+            state: components["schemas"]["ProcessRoleState"];
+        };
+        /**
+         * @description `waiting`: without a process for under 20 s. `unknown`: not deployed, or older than 0.4.0.
+         * @enum {string}
+         */
+        ProcessRoleState: "running" | "waiting" | "lost" | "unknown";
         Purged: {
             /** Format: int64 */
             bytes: number;

@@ -39,6 +39,13 @@ export const own = messages("clusterPage", {
   next: "“postino cluster status” gives the next step for each node.",
   lag: (entries: string) => `lag ${entries}`,
   moving: (shard: number) => `A replica of shard ${shard} is moving.`,
+  processes: "Processes",
+  role: "Role",
+  host: "Pod or host",
+  lostRole: (role: string) =>
+    `The role ${role} has lost its last process. If it was removed on purpose, run “postino cluster forget ${role}”.`,
+  silent: "Not deployed, or older than 0.4.0",
+  olderStore: "The processes are unknown until all stores are upgraded.",
 });
 
 type Node = Status["nodes"][number];
@@ -81,6 +88,33 @@ function Replicas({ shard, nodes }: { shard: Status["shards"][number]; nodes: No
   );
 }
 
+function Processes({ roles }: { roles: Status["roles"] }): JSX.Element {
+  // A role without a process has one row too.
+  const rows = roles.flatMap((role) => (role.processes.length ? role.processes : [null]).map((it) => ({ role, it })));
+  return (
+    <Table
+      label={own.processes}
+      rows={rows}
+      empty={own.olderStore}
+      columns={[
+        { title: own.role, cell: ({ role }) => role.name },
+        { title: own.host, cell: ({ it }) => it?.name ?? "–" },
+        { title: "PID", kind: "number", cell: ({ it }) => it?.pid ?? "–" },
+        { title: own.version, cell: ({ it }) => it?.version ?? "–" },
+        {
+          title: text.state,
+          cell: ({ role: { state } }) => (
+            <>
+              <State name={state === "running" ? "up" : state === "lost" ? "down" : state} />
+              {state === "unknown" && <div class="muted cause">{own.silent}</div>}
+            </>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
 export function Cluster(): JSX.Element {
   const cluster = useRefresh(
     useLoad(() => request<Status>("GET", url(["cluster"])).catch(explainOutage)),
@@ -91,7 +125,7 @@ export function Cluster(): JSX.Element {
   return (
     <Page title={text.cluster}>
       <Await value={current}>
-        {({ health: overall, nodes, shards, moves }) => (
+        {({ health: overall, nodes, shards, moves, roles = [] }) => (
           <>
             <Figures
               figures={[
@@ -105,6 +139,13 @@ export function Cluster(): JSX.Element {
                 ],
               ]}
             />
+            {roles
+              .filter(({ state }) => state === "lost")
+              .map(({ name }) => (
+                <Notice key={name} tone="danger">
+                  {own.lostRole(name)}
+                </Notice>
+              ))}
             {nodes.some((node) => health(node) !== "up") && <Notice tone="warning">{own.next}</Notice>}
             {moves.map(({ shard }) => (
               <Notice key={shard}>{own.moving(shard)}</Notice>
@@ -133,6 +174,8 @@ export function Cluster(): JSX.Element {
                 },
               ]}
             />
+            <h2>{own.processes}</h2>
+            <Processes roles={roles} />
             <h2>{own.shards}</h2>
             <Table
               label={own.shards}

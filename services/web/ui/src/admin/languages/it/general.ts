@@ -177,6 +177,13 @@ export const clusterPage: ConsoleTexts["clusterPage"] = {
   next: "“postino cluster status” indica il prossimo passo per ogni nodo.",
   lag: (entries) => `ritardo ${entries}`,
   moving: (shard) => `Una replica dello shard ${shard} è in spostamento.`,
+  processes: "Processi",
+  role: "Ruolo",
+  host: "Pod o host",
+  lostRole: (role) =>
+    `Il ruolo ${role} ha perso il suo ultimo processo. Se è stato rimosso di proposito, esegui “postino cluster forget ${role}”.`,
+  silent: "Non installato, o precedente alla 0.4.0",
+  olderStore: "I processi non sono noti finché tutti gli store non sono aggiornati.",
 };
 
 export const overviewPage: ConsoleTexts["overviewPage"] = {
