@@ -53,12 +53,12 @@ async fn a_role_without_processes_is_named_until_it_returns_or_is_forgotten() ->
     let token = token.success()?;
     until_health(&cluster, &token, "healthy").await?;
     let forget = ["cluster", "forget", "queue"];
-    let refused = cluster.command(&forget).await?;
-    assert!(
-        refused.stderr.contains("still has a process"),
-        "{}",
-        refused.text()
-    );
+    // A new leader of shard 0 knows no process until the next report.
+    let is_refused = async || {
+        let refusal = cluster.command(&forget).await.ok()?.stderr;
+        refusal.contains("still has a process").then_some(())
+    };
+    until("a running role stays", seconds(60), is_refused).await?;
 
     cluster.stop("ingress-2").await?;
     cluster.kill("queue-1").await?;
