@@ -43,7 +43,7 @@ export const own = messages("clusterPage", {
   role: "Role",
   host: "Pod or host",
   lostRole: (role: string) =>
-    `The role ${role} has lost its last process. If it was removed on purpose, run “postino cluster forget ${role}”.`,
+    `The role ${role} has lost its last process. If it was removed on purpose, or rolled back to a release before 0.4.0, run “postino cluster forget ${role}”.`,
   silent: "Not deployed, or older than 0.4.0",
   olderStore: "The processes are unknown until all stores are upgraded.",
 });

@@ -181,7 +181,7 @@ export const clusterPage: ConsoleTexts["clusterPage"] = {
   role: "Ruolo",
   host: "Pod o host",
   lostRole: (role) =>
-    `Il ruolo ${role} ha perso il suo ultimo processo. Se è stato rimosso di proposito, esegui “postino cluster forget ${role}”.`,
+    `Il ruolo ${role} ha perso il suo ultimo processo. Se è stato rimosso di proposito, o riportato a una versione precedente alla 0.4.0, esegui “postino cluster forget ${role}”.`,
   silent: "Non installato, o precedente alla 0.4.0",
   olderStore: "I processi non sono noti finché tutti gli store non sono aggiornati.",
 };
