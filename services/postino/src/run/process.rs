@@ -166,6 +166,12 @@ impl Process {
         self.roles.contains(&role)
     }
 
+    fn roles_except_store(&self) -> Vec<Role> {
+        let mut roles = self.roles.clone();
+        roles.retain(|role| *role != Role::Store);
+        roles
+    }
+
     /// Starts every role.
     pub(crate) async fn start(&mut self) -> Result<()> {
         let mut grpc = Grpc::default();
@@ -268,8 +274,7 @@ impl Process {
     /// Lists this process in `postino cluster status` until its mail roles have stopped. Stores report
     /// as nodes.
     fn report_process(&mut self, store_reached: oneshot::Receiver<()>) {
-        let mut roles = self.roles.clone();
-        roles.retain(|role| *role != Role::Store);
+        let roles = self.roles_except_store();
         if roles.is_empty() {
             return;
         }
@@ -286,8 +291,7 @@ impl Process {
 
     /// Stores tell each other of their own links, so a process with no other role reports nothing.
     fn report_unreachable_stores(&mut self) {
-        let mut roles = self.roles.clone();
-        roles.retain(|role| *role != Role::Store);
+        let roles = self.roles_except_store();
         if roles.is_empty() {
             return;
         }

@@ -12,6 +12,7 @@ use postino_telemetry::Role;
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 
+use super::unreachable::OLD_STORE;
 use super::{StoreClient, timed};
 use crate::Channel;
 use crate::lane::Lane;
@@ -23,8 +24,6 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const BRIEF: Duration = Duration::from_millis(500);
 /// How long no report goes to a store that has failed to take one.
 const FAILED_STORE: Duration = Duration::from_secs(5);
-/// The same for a store of an earlier release, which logs each unknown call.
-const OLD_STORE: Duration = Duration::from_secs(60);
 
 /// Tells the stores that this process runs.
 #[doc(hidden)]

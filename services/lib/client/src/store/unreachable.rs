@@ -19,7 +19,7 @@ use crate::retry::Verdict;
 /// The interval of reports, and the timeout of one. A store keeps a report for 3 s.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long no report goes to a store of an earlier release, which logs each unknown call.
-const OLD_STORE: Duration = Duration::from_secs(60);
+pub(super) const OLD_STORE: Duration = Duration::from_secs(60);
 /// How long an attempt waits before other stores are asked for the shard's leader, and how often they are.
 const SLOW_ATTEMPT: Duration = Duration::from_secs(1);
 const LEADER_CHECK: Duration = Duration::from_millis(500);
