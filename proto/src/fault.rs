@@ -5,7 +5,9 @@ use postino_types::ShardId;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
-const KIND: &str = "postino-fault";
+/// The header with a fault's kind.
+#[doc(hidden)]
+pub const KIND: &str = "postino-fault";
 const LEADER: &str = "postino-leader";
 const SHARD: &str = "postino-shard";
 

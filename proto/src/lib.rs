@@ -6,6 +6,8 @@
 #[doc(hidden)]
 pub mod body;
 #[doc(hidden)]
+pub mod callee;
+#[doc(hidden)]
 pub mod calls;
 #[doc(hidden)]
 pub mod child;

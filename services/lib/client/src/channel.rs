@@ -29,7 +29,7 @@ use crate::cluster::{Marks, OwnCluster};
 use crate::dial::Dialer;
 use crate::download::Pool;
 use crate::lane::Lane;
-use crate::link::{Link, Target};
+use crate::link::{Checked, Link, Target};
 use crate::local::{LocalReads, LocalStore};
 use crate::names::Names;
 use crate::within::{InProcessListener, Within};
@@ -43,11 +43,11 @@ pub struct Line(Kind);
 
 #[derive(Debug, Clone)]
 enum Kind {
-    Network(tonic::transport::Channel),
+    Network(Checked),
     Within(Within),
 }
 
-type BoxError = Box<dyn Error + Send + Sync>;
+pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
 
 impl Service<Request<Body>> for Line {
     type Response = Response<Body>;
@@ -56,17 +56,14 @@ impl Service<Request<Body>> for Line {
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         match &mut self.0 {
-            Kind::Network(channel) => channel.poll_ready(cx).map_err(BoxError::from),
+            Kind::Network(channel) => channel.poll_ready(cx),
             Kind::Within(_) => Poll::Ready(Ok(())),
         }
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match &mut self.0 {
-            Kind::Network(channel) => {
-                let answer = channel.call(request);
-                Box::pin(async move { answer.await.map_err(BoxError::from) })
-            }
+            Kind::Network(channel) => channel.call(request),
             Kind::Within(within) => Box::pin(within.clone().call(request)),
         }
     }
@@ -214,6 +211,12 @@ impl Channels {
         self.cluster.learn(cluster)
     }
 
+    /// The id of the cluster that calls are meant for, once it is known.
+    #[doc(hidden)]
+    pub fn cluster_id(&self) -> Option<&str> {
+        self.cluster.id()
+    }
+
     /// The settings, for message limits of stubs.
     pub fn config(&self) -> &GrpcConfig {
         &self.shared.config
@@ -271,6 +274,7 @@ impl Channels {
         let target = Target {
             role,
             endpoint: endpoint.to_string(),
+            cluster: self.cluster.clone(),
             settings,
             dialer: self.dialer(role, limit),
             silence: self.shared.config.keepalive_timeout.get(),
@@ -338,7 +342,7 @@ impl Channels {
         let (own, limit) = self.waiting(own);
         let connected = own.connect_with_connector(self.dialer(role, limit)).await;
         let connected = connected.map_err(|error| unavailable(&error))?;
-        Ok(Line(Kind::Network(connected)))
+        Ok(Line(Kind::Network(Checked::alone(connected, role))))
     }
 
     /// From now on, calls to `endpoint` stay in this process and come out of the listener, which
@@ -441,7 +445,7 @@ impl Channels {
 }
 
 /// The host of an endpoint, unless that is an address.
-fn host_name(endpoint: &str) -> Option<String> {
+pub(crate) fn host_name(endpoint: &str) -> Option<String> {
     let uri: Uri = endpoint.parse().ok()?;
     let host = uri.host()?;
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();

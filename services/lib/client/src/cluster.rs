@@ -11,7 +11,7 @@ use tonic::{Request, Status};
 
 /// Where a call to a store names the cluster that it is meant for, in hexadecimal: in its metadata. A
 /// store of another cluster refuses it.
-pub const CLUSTER: &str = "postino-cluster";
+pub const CLUSTER: &str = postino_proto::callee::CLUSTER;
 
 /// The cluster that a client belongs to: the first one that it is told of, for as long as it lives.
 /// Clones share it.

@@ -36,7 +36,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct Peer(Arc<Mutex<Weak<SocketAddr>>>);
 
 impl Peer {
-    fn get(&self) -> Option<SocketAddr> {
+    pub(crate) fn get(&self) -> Option<SocketAddr> {
         let address = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         address.upgrade().map(|address| *address)
     }
@@ -51,6 +51,7 @@ impl Peer {
 
 /// Connects by TCP and, with `tls`, shakes hands with a server that must show this role.
 pub(crate) struct Dialer {
+    names: Names,
     tcp: HttpConnector<Names>,
     tls: Option<(MutualTls, Role)>,
     /// Kept here, and not by tonic, so that what runs into it counts as a connection that never came up.
@@ -65,11 +66,12 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     pub(crate) fn new(names: Names, tls: Option<(MutualTls, Role)>, limit: Duration) -> Self {
-        let mut tcp = HttpConnector::new_with_resolver(names);
+        let mut tcp = HttpConnector::new_with_resolver(names.clone());
         tcp.set_nodelay(true);
         // Shared among the addresses of a host: one that does not answer leaves time for the next.
         tcp.set_connect_timeout(Some(limit));
         Self {
+            names,
             tcp,
             tls,
             limit,
@@ -104,6 +106,7 @@ impl Dialer {
 
     fn another(&self) -> Self {
         Self {
+            names: self.names.clone(),
             tcp: self.tcp.clone(),
             tls: self.tls.clone(),
             limit: self.limit,
@@ -116,6 +119,10 @@ impl Dialer {
 
     pub(crate) fn peer(&self) -> Peer {
         self.peer.clone()
+    }
+
+    pub(crate) fn names(&self) -> &Names {
+        &self.names
     }
 
     /// The timeout for one connection.

@@ -6,6 +6,7 @@
 //! Only the connection of [`Lane::Calls`] decides this. The other lanes connect to its address with their first
 //! call, have the same timeouts, and are replaced with it.
 
+mod callee;
 mod probe;
 
 use std::collections::HashMap;
@@ -17,8 +18,11 @@ use postino_telemetry::Role;
 use tokio::sync::Notify;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::cluster::OwnCluster;
 use crate::dial::{Cause, Dialer, Event, Failure, Peer};
 use crate::lane::Lane;
+pub(crate) use callee::Checked;
+use callee::Origin;
 
 /// How long a connection to routing takes calls, until another one is there. One name stands for all routing
 /// pods, and each connection leads to one of them: those that come later get calls only by new connections.
@@ -32,6 +36,8 @@ const FRESH: Duration = Duration::from_secs(2);
 pub(crate) struct Target {
     pub(crate) role: Role,
     pub(crate) endpoint: String,
+    /// The cluster that a probe expects.
+    pub(crate) cluster: OwnCluster,
     pub(crate) settings: Endpoint,
     pub(crate) dialer: Dialer,
     /// A connection has been silent if it ends this long after its last bytes.
@@ -53,15 +59,19 @@ pub(crate) struct Link {
 struct State {
     connection: Connection,
     /// The shared channels of the other lanes.
-    lanes: HashMap<Lane, Channel>,
+    lanes: HashMap<Lane, Connection>,
     /// When the connection was made, or another one was asked for.
     since: Instant,
     /// When a client last asked for the endpoint.
     used: Instant,
+    /// When the server's address was last compared with DNS.
+    compared: Option<Instant>,
     health: Health,
 }
 
-/// A channel that reconnects by itself. Only the events of a link's current one count.
+/// A channel that reconnects by itself. Only the events of a link's current one count. The other lanes
+/// share its id.
+#[derive(Clone)]
 struct Connection {
     id: u64,
     channel: Channel,
@@ -104,6 +114,7 @@ impl Link {
                     lanes: HashMap::new(),
                     since: now,
                     used: now,
+                    compared: None,
                     health: Health::Untried,
                 }),
                 checking: tokio::sync::Mutex::default(),
@@ -116,32 +127,52 @@ impl Link {
     }
 
     /// The channel for a call, also while the endpoint is skipped.
-    pub(crate) fn channel(self: &Arc<Self>, lane: Lane, now: Instant) -> Channel {
+    pub(crate) fn channel(self: &Arc<Self>, lane: Lane, now: Instant) -> Checked {
         let mut state = self.lock();
         state.used = now;
+        let Connection { id, channel, peer } = self.connection_for(&mut state, lane);
+        drop(state);
+        if self.target.role == Role::Routing {
+            Arc::clone(self).renew_after(ROUTING, now);
+        }
+        let link: Arc<Self> = Arc::clone(self);
+        let origin = Origin {
+            link,
+            lane,
+            id,
+            peer,
+        };
+        Checked {
+            channel,
+            role: self.target.role,
+            origin: Some(origin),
+        }
+    }
+
+    fn connection_for(&self, state: &mut State, lane: Lane) -> Connection {
         let State {
             connection, lanes, ..
-        } = &mut *state;
-        let channel = match lane {
-            Lane::Calls => connection.channel.clone(),
+        } = state;
+        match lane {
+            Lane::Calls => connection.clone(),
             Lane::Uploads | Lane::Pages => {
                 let shared = lanes.entry(lane);
                 shared.or_insert_with(|| self.beside(connection)).clone()
             }
             Lane::Dedicated => self.beside(connection),
-        };
-        drop(state);
-        if self.target.role == Role::Routing {
-            Arc::clone(self).renew_after(ROUTING, now);
         }
-        channel
     }
 
     /// Another channel to the server of `connection`. It connects with its first call, and its failures reach
     /// only its calls.
-    fn beside(&self, connection: &Connection) -> Channel {
+    fn beside(&self, connection: &Connection) -> Connection {
         let dialer = self.target.dialer.beside(connection.peer.clone());
-        self.target.settings.connect_with_connector_lazy(dialer)
+        let peer = dialer.peer();
+        Connection {
+            id: connection.id,
+            channel: self.target.settings.connect_with_connector_lazy(dialer),
+            peer,
+        }
     }
 
     /// Starts to replace the connection, if it has this age.
@@ -184,6 +215,10 @@ impl Link {
     /// Whether it is skipped, and a call would wait for a timeout rather than fail at once.
     pub(crate) fn is_silent(&self) -> bool {
         self.outage().is_some_and(|it| it.cause == Cause::Silent)
+    }
+
+    fn is_misdirected(&self) -> bool {
+        matches!(self.lock().health, Health::Skipped(outage) if outage.cause == Cause::Misdirected)
     }
 
     /// Whether it is skipped, and a probe has just failed.

@@ -10,6 +10,7 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use dns_lookup::{LookupError, LookupErrorKind};
+use futures::future::BoxFuture;
 use hyper_util::client::legacy::connect::dns::Name;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -68,6 +69,13 @@ impl Names {
         *learned = Some(Instant::now());
     }
 
+    /// Resolves a name, with its last addresses as the fallback.
+    pub(crate) fn addresses(&self, name: String) -> BoxFuture<'static, io::Result<Addresses>> {
+        let asked = name.clone();
+        let lookup = async move { spawn_blocking(move || look_up(&asked)).await? };
+        Box::pin(self.clone().resolve(name, lookup))
+    }
+
     /// Where a name leads, as `lookup` says; else as it did last.
     async fn resolve(
         self,
@@ -119,10 +127,8 @@ impl Service<Name> for Names {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let (names, name) = (self.clone(), name.as_str().to_owned());
-        let asked = name.clone();
-        let lookup = async move { spawn_blocking(move || look_up(&asked)).await? };
-        Box::pin(async move { Ok(names.resolve(name, lookup).await?.into_iter()) })
+        let found = self.addresses(name.as_str().to_owned());
+        Box::pin(async move { Ok(found.await?.into_iter()) })
     }
 }
 

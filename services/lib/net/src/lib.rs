@@ -37,6 +37,8 @@ pub use accept::{Acceptor, Unserved, serve_observed_sessions, serve_sessions};
 pub use client_tls::{ClientTls, ClientTlsError, Verification};
 pub use config::NetConfig;
 pub use connection::{Connection, TlsInfo};
+#[doc(hidden)]
+pub use grpc::{Callee, serve_grpc_as};
 pub use grpc::{
     GrpcMetrics, GrpcService, ServeError, bind_grpc, serve_grpc, serve_grpc_in_process,
 };

@@ -3,8 +3,11 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use postino_client::LocalStore;
-use postino_net::{GrpcMetrics, GrpcService, serve_grpc, serve_grpc_in_process};
+use postino_client::{Channels, LocalStore};
+use postino_net::{Callee, GrpcMetrics, GrpcService, serve_grpc_as, serve_grpc_in_process};
+use postino_store::Store;
+use postino_store::cluster::Cluster;
+use postino_telemetry::Role;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::Routes;
@@ -14,18 +17,20 @@ use super::tiers::Place;
 
 /// The services of the roles of this process.
 #[derive(Default)]
-pub(crate) struct Grpc(Option<Routes>, Option<Arc<dyn LocalStore>>);
+pub(crate) struct Grpc(Option<Routes>, Option<Arc<dyn LocalStore>>, Option<Cluster>);
 
 impl From<Routes> for Grpc {
     fn from(routes: Routes) -> Self {
-        Self(Some(routes), None)
+        Self(Some(routes), None, None)
     }
 }
 
 impl Grpc {
-    /// Lets the other roles of this process read mailboxes from this store directly.
-    pub(crate) fn add_local(&mut self, store: Arc<dyn LocalStore>) {
-        self.1 = Some(store);
+    /// Lets the other roles of this process read mailboxes from this store directly, and the port refuse
+    /// calls for the other stores.
+    pub(crate) fn add_store(&mut self, store: &Store) {
+        self.1 = Some(store.local());
+        self.2 = Some(store.cluster().clone());
     }
 
     /// Adds the routes of a role.
@@ -44,6 +49,33 @@ impl Grpc {
             None => Routes::new(service),
             Some(routes) => routes.add_service(service),
         });
+    }
+}
+
+/// This process, as a call must name it.
+struct Identity {
+    roles: Vec<Role>,
+    endpoint: String,
+    channels: Channels,
+    store: Option<Cluster>,
+}
+
+impl Callee for Identity {
+    fn roles(&self) -> &[Role] {
+        &self.roles
+    }
+
+    fn endpoint(&self) -> &str {
+        &self.endpoint
+    }
+
+    fn cluster(&self) -> Option<&str> {
+        self.channels.cluster_id()
+    }
+
+    fn is_other_store(&self, endpoint: &str) -> bool {
+        let store = self.store.as_ref();
+        store.is_some_and(|store| store.is_other_node(endpoint))
     }
 }
 
@@ -66,11 +98,17 @@ pub(crate) fn serve(process: &mut Process, grpc: Grpc) -> anyhow::Result<()> {
         })
     });
     let within = process.channels.listen_in_process(&endpoint);
+    let identity: Arc<dyn Callee> = Arc::new(Identity {
+        roles: process.roles.clone(),
+        endpoint,
+        channels: process.channels.clone(),
+        store: grpc.2,
+    });
     let (config, tls) = (process.config.grpc.clone(), process.grpc_tls.clone());
     let shutdown = process.tiers.shutdown(Place::Base);
     let (service_within, shutdown_within) = (service.clone(), shutdown.clone());
     process.tiers.spawn(Place::Base, "gRPC", async move {
-        serve_grpc(listener, tls, service, &config, shutdown).await
+        serve_grpc_as(identity, listener, tls, service, &config, shutdown).await
     });
     process
         .tiers

@@ -128,6 +128,8 @@ impl Process {
             &config.directory,
             channels.clone(),
         );
+        // From here on, calls to the other roles also name the cluster of these stores.
+        let channels = store.channels().clone();
         let routing = RoutingClient::new(config.routing_client.clone(), channels.clone());
         let tiers = Tiers::new(config.net.drain.get());
         let registry = Registry::new();

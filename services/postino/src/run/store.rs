@@ -56,7 +56,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.cluster().guard(demo::gate(process.authenticator()?));
     *grpc = Grpc::from(store.routes(&process.config.auth, max_message));
-    grpc.add_local(store.local());
+    grpc.add_store(&store);
     grpc.add(store.own_accounts(process.authenticator()?, &process.config.auth));
     grpc.add(store.web_login(process.authenticator()?, &process.config.auth));
     grpc.add(store.console(process.authenticator()?, &process.config.auth));

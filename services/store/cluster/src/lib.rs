@@ -320,6 +320,25 @@ impl Cluster {
         self.inner.node.borrow().clone()
     }
 
+    /// Whether another node of this cluster advertises `endpoint`.
+    #[doc(hidden)]
+    pub fn is_other_node(&self, endpoint: &str) -> bool {
+        let Some(node) = self.node() else {
+            return false;
+        };
+        let mut nodes = self.peers().all();
+        // Before the first report is answered, only the voters of shard 0 are known.
+        if nodes.is_empty()
+            && let Some(control) = node.group(ShardId::CONTROL)
+        {
+            nodes = control.status().voters;
+        }
+        let own = node.identity().node;
+        let found = nodes.iter().filter(|it| it.endpoint == endpoint);
+        let ids: Vec<NodeId> = found.map(|it| it.id).collect();
+        !ids.is_empty() && !ids.contains(&own)
+    }
+
     /// The running node, as it comes.
     pub fn nodes(&self) -> watch::Receiver<Option<RaftNode>> {
         self.inner.node.subscribe()

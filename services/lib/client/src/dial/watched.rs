@@ -39,6 +39,8 @@ pub(crate) enum Cause {
     Refused,
     /// The name server says that the host does not exist.
     NoSuchName,
+    /// The address belongs to another node, role or cluster.
+    Misdirected,
 }
 
 impl Failure {

@@ -1,7 +1,8 @@
 //! Probes of a skipped endpoint.
 //!
 //! A probe is a new connection. It succeeds with the server's first bytes, the HTTP/2 settings
-//! (RFC 9113 section 3.4). So it works with every role and release, and needs no permission.
+//! (RFC 9113 section 3.4). So it works with every role and release, and needs no permission. After a
+//! misdirected call, the server must also pass the check of `callee`.
 
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -12,7 +13,9 @@ use futures::{FutureExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 
+use super::callee::{check, check_request};
 use super::{Connection, Health, Link, Target, next_id};
+use crate::channel::host_name;
 use crate::dial::{Cause, Event, Failure};
 
 /// The pause between probes grows from the first to the second. Probes overlap: behind a name of several
@@ -62,13 +65,18 @@ impl Link {
         let dialer = target.dialer.observed(target.silence, observer);
         let (settings, limit) = (target.settings.clone(), dialer.limit());
         let peer = dialer.peer();
+        let request = self.is_misdirected().then(|| check_request(target));
         let probe = async move {
             let connected = settings.connect_with_connector(dialer).await;
-            match (connected, events.recv().await) {
-                (Ok(channel), Some(Event::Answered)) => Ok(Connection { id, channel, peer }),
-                (_, Some(Event::Failed(failure))) => Err(failure),
-                _ => Err(Failure::closed()),
+            let channel = match (connected, events.recv().await) {
+                (Ok(channel), Some(Event::Answered)) => channel,
+                (_, Some(Event::Failed(failure))) => return Err(failure),
+                _ => return Err(Failure::closed()),
+            };
+            if let Some(request) = request {
+                check(channel.clone(), request).await?;
             }
+            Ok(Connection { id, channel, peer })
         };
         Box::pin(async move {
             let outcome = timeout(limit, probe).await;
@@ -118,9 +126,25 @@ impl Link {
         if is_first {
             let Target { role, endpoint, .. } = &self.target;
             let reason = failure.text.as_str();
-            tracing::warn!(%role, %endpoint, reason, "an endpoint does not answer, and is skipped");
+            let address = self.dialled(failure);
+            tracing::warn!(%role, %endpoint, %address, reason, "an endpoint does not answer, and is skipped");
         }
         self.target.failures.notify_one();
+    }
+
+    /// The IP addresses that a failed probe has dialled, for the log.
+    fn dialled(&self, failure: &Failure) -> String {
+        let target = &self.target;
+        let Some(name) = host_name(&target.endpoint) else {
+            return target.settings.uri().host().unwrap_or_default().to_owned();
+        };
+        match target.dialer.names().last(&name) {
+            Some(found) if failure.cause != Cause::NoSuchName => {
+                let found: Vec<String> = found.iter().map(|it| it.ip().to_string()).collect();
+                found.join(",")
+            }
+            _ => "none".to_owned(),
+        }
     }
 }
 
@@ -131,6 +155,7 @@ mod tests {
 
     use super::super::UNUSED;
     use super::*;
+    use crate::cluster::OwnCluster;
     use crate::dial::Dialer;
     use crate::names::Names;
 
@@ -139,6 +164,7 @@ mod tests {
         let target = Target {
             role,
             endpoint: "http://127.0.0.1:1".to_owned(),
+            cluster: OwnCluster::default(),
             settings: Endpoint::from_static("http://127.0.0.1:1"),
             dialer: Dialer::new(Names::default(), None, Duration::from_secs(2)),
             silence: Duration::from_secs(2),
@@ -181,6 +207,20 @@ mod tests {
             link.probe_failed(Instant::now(), &gone);
             assert_eq!(link.is_skipped(), role == Role::Store);
         }
+    }
+
+    #[tokio::test]
+    async fn the_warning_has_the_address_behind_a_name() {
+        let link = link(Role::Routing, true, Duration::ZERO);
+        assert_eq!(link.dialled(&Failure::closed()), "127.0.0.1");
+        let target = Target {
+            endpoint: "http://localhost:1".to_owned(),
+            ..Arc::into_inner(link).unwrap().target
+        };
+        let link = Link::new(target, Instant::now());
+        assert_eq!(link.dialled(&Failure::closed()), "none");
+        link.target.dialer.names().learn(vec!["localhost".into()]);
+        assert!(link.dialled(&Failure::closed()).contains("127.0.0.1"));
     }
 
     #[tokio::test]

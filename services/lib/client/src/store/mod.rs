@@ -282,7 +282,9 @@ impl StoreClient {
         judge(status)
     }
 
-    pub(crate) fn channels(&self) -> &Channels {
+    /// Its connections. Calls on them name the cluster that this client belongs to.
+    #[doc(hidden)]
+    pub fn channels(&self) -> &Channels {
         &self.0.channels
     }
 

@@ -1,14 +1,17 @@
 //! Serving gRPC: our own services, over TCP or within the process.
 //!
 //! With TLS, clients show a certificate (`incoming`), and each call is checked against the table of
-//! who may call what (`guard`). Calls are counted (`meter`).
+//! who may call what (`guard`). Calls that are meant for another process are refused (`callee`).
+//! Calls are counted (`meter`).
 
+mod callee;
 mod guard;
 mod incoming;
 mod meter;
 mod within;
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt as _};
 use postino_config::{GrpcConfig, InsecureBind};
@@ -21,6 +24,8 @@ use tonic::transport::Server;
 use tonic::transport::server::{Connected, TcpIncoming};
 
 use crate::{BindError, Listeners, Shutdown};
+pub use callee::Callee;
+use callee::CalleeLayer;
 use guard::Guard;
 pub use meter::GrpcMetrics;
 pub use within::serve_grpc_in_process;
@@ -79,13 +84,29 @@ pub async fn serve_grpc(
     config: &GrpcConfig,
     shutdown: Shutdown,
 ) -> Result<(), ServeError> {
-    serve_port(listener, tls, service.into(), config, shutdown).await
+    let callee = CalleeLayer(None);
+    serve_port(listener, tls, callee, service.into(), config, shutdown).await
+}
+
+/// The same for a process that refuses the calls which are meant for another.
+#[doc(hidden)]
+pub async fn serve_grpc_as(
+    callee: Arc<dyn Callee>,
+    listener: TcpListener,
+    tls: Option<MutualTls>,
+    service: GrpcService,
+    config: &GrpcConfig,
+    shutdown: Shutdown,
+) -> Result<(), ServeError> {
+    let callee = CalleeLayer(Some(callee));
+    serve_port(listener, tls, callee, service, config, shutdown).await
 }
 
 #[postino_boxed::boxed]
 async fn serve_port(
     listener: TcpListener,
     tls: Option<MutualTls>,
+    callee: CalleeLayer,
     service: GrpcService,
     config: &GrpcConfig,
     shutdown: Shutdown,
@@ -93,17 +114,18 @@ async fn serve_port(
     match tls {
         Some(tls) => {
             let incoming = incoming::accepted(listener, tls);
-            serve(incoming, Guard::Table, service, config, shutdown).await
+            serve(incoming, callee, Guard::Table, service, config, shutdown).await
         }
         None => {
             let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-            serve(incoming, Guard::Open, service, config, shutdown).await
+            serve(incoming, callee, Guard::Open, service, config, shutdown).await
         }
     }
 }
 
 async fn serve<I, IO>(
     incoming: I,
+    callee: CalleeLayer,
     guard: Guard,
     service: GrpcService,
     config: &GrpcConfig,
@@ -123,6 +145,7 @@ where
         .http2_keepalive_interval(Some(config.keepalive_interval.get()))
         .http2_keepalive_timeout(Some(config.keepalive_timeout.get()))
         // The first layer is the outermost: a call that is turned away makes no span.
+        .layer(callee)
         .layer(guard)
         .layer(ServerTraceLayer)
         // Within the span, whose trace makes a good exemplar.
