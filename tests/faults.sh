@@ -7,6 +7,7 @@
 #                  [--stores 3] [--accounts 30] [--senders 8] [--rate MESSAGES-A-SECOND] [--bucket]
 #                  [--archive] [--peers] [--keep FOLDER]
 #        faults.sh --judge FOLDER/history.json
+#        faults.sh --addresses [--kinds reused,swapped] [--case PROCESS,…] [--fault-seconds 10]
 #   faults.sh                                  a short fault of each kind, in six minutes
 #   faults.sh --kinds hung --fault-seconds 25  one fault
 #   faults.sh --seconds 1800                   each kind for over 20 s, then up to a minute and in pairs
@@ -16,6 +17,9 @@
 #   network    deaf mute slow stall cut reset port clients client link
 #   disks      full slow-sync hung eio corrupt old-volume old-volume-cut
 #   peers      readers receivers uploaders (slow or stopped; only with --peers or --kinds)
+#   addresses  reused swapped (only with --addresses)
+# With --addresses, processes of all roles restart at each other's addresses while DNS is stale. Service must
+# return within 10 s of correct DNS. That is a run of its own, without TLS: see addresses.py.
 # Half an hour needs 5 GiB of free memory and 6 GiB below $TMPDIR (/tmp). An hour with --no-limits needs
 # 12 and 19 GiB. The limits need an otherwise idle machine: each violation names the runner's own stalls.
 # With --bucket, bodies move to SeaweedFS, which has faults too. Mail is deleted and backups are taken
@@ -28,6 +32,10 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 "$top/deploy/packages.sh" test
 settings=$("$top/deploy/cargo-env.sh" --tests)
 eval "$settings"
+if [ "${1:-}" = --addresses ]; then
+    "$top/tests/cargo.sh" build --bin postino
+    exec "$top/tests/addresses.py" "$CARGO_TARGET_DIR/debug/postino" "${@:2}"
+fi
 # Debug assertions are part of the proof.
 "$top/tests/cargo.sh" build --bin postino --bin faults
 exec "$CARGO_TARGET_DIR/debug/faults" "$@"
