@@ -193,9 +193,23 @@ impl Owner for Link {
         postino_task::spawn(async move {
             let found = lookup.await;
             if found.is_ok_and(|found| found.iter().all(|it| it.ip() != peer.ip())) {
-                self.renew().await;
+                self.follow_dns().await;
             }
         });
+    }
+}
+
+impl Link {
+    /// Replaces the connections if the name now leads to the right process. One name server may still be
+    /// stale when another is correct, and its answer must not end a connection that works.
+    async fn follow_dns(self: Arc<Self>) {
+        let Ok(connection) = self.probe().await else {
+            return;
+        };
+        let checked = check(connection.channel.clone(), check_request(&self.target));
+        if checked.await.is_ok() {
+            self.adopt(connection);
+        }
     }
 }
 
