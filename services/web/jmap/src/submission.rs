@@ -4,7 +4,7 @@
 //! once, and `status` copies the delivery state into it whenever it is read.
 //!
 //! The extension property `deliveryDetails` maps each recipient to `state`, `attempts`,
-//! `nextAttemptAt` and `remoteHost`.
+//! `nextAttemptAt`, `remoteHost` and `heldForReview`.
 
 mod draft;
 mod envelope;

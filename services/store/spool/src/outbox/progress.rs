@@ -8,6 +8,7 @@ mod itip;
 
 use std::collections::HashMap;
 
+use postino_clock::now_ms;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::{
     DeliveryState, LetterFate, MessageProgress, MessageStage, RecipientProgress, RecipientState,
@@ -71,7 +72,7 @@ impl Known {
     pub(super) fn progress(&self, account: u64, recipients: &[String]) -> MessageProgress {
         let stage = self.stage(account);
         let alike = |state| vec![plain(state); recipients.len()];
-        let recipients = match (stage, &self.envelope) {
+        let mut shown = match (stage, &self.envelope) {
             (MessageStage::Forgotten | MessageStage::Unseen | MessageStage::Abandoned, _) => {
                 Vec::new()
             }
@@ -86,10 +87,48 @@ impl Known {
                 named.map(|named| self.recipient(envelope, named)).collect()
             }
         };
+        if self.states.values().any(RecipientState::is_quarantined) {
+            for (progress, named) in shown.iter_mut().zip(recipients) {
+                if matches!(
+                    progress.state(),
+                    DeliveryState::Scheduled | DeliveryState::Queued
+                ) && let Some(quarantined) = self.quarantined(named)
+                {
+                    *progress = quarantined;
+                }
+            }
+        }
         MessageProgress {
             stage: stage.into(),
-            recipients,
+            recipients: shown,
         }
+    }
+
+    /// The progress of an address whose targets are all quarantined, and past their release time. The
+    /// sender does not learn of another domain's rule.
+    fn quarantined(&self, named: &str) -> Option<RecipientProgress> {
+        let envelope = self.envelope.as_ref()?;
+        let sender = envelope.origin.as_ref()?.authenticated_address.as_str();
+        let sender_domain = sender.rsplit('@').next();
+        let mut is_told = None;
+        for (index, target) in (0_u32..).zip(&envelope.recipients) {
+            if (target.address != named && target.original != named) || envelope.is_journal(target)
+            {
+                continue;
+            }
+            let state = self.states.get(&index)?;
+            let why = state
+                .quarantine
+                .as_ref()
+                .filter(|_| state.release_ms <= now_ms())?;
+            let is_own =
+                why.rule_domain.is_empty() || sender_domain == Some(why.rule_domain.as_str());
+            is_told = Some(is_told.unwrap_or(true) && why.bounce && is_own);
+        }
+        Some(RecipientProgress {
+            held_for_review: is_told?,
+            ..plain(DeliveryState::Queued)
+        })
     }
 
     fn stage(&self, account: u64) -> MessageStage {
@@ -161,6 +200,7 @@ impl Known {
             remote: state.last_remote.clone(),
             attempts: state.attempts,
             next_attempt_ms,
+            held_for_review: false,
         }
     }
 }
@@ -251,6 +291,35 @@ mod tests {
         envelope.recipients[1].treatment = number;
         let progress = known.progress(7, &["x@here".to_owned()]);
         assert_eq!(progress.recipients, [plain(DeliveryState::Queued)]);
+    }
+
+    #[test]
+    fn a_quarantined_message_is_held_for_review_once_its_time_has_come() {
+        use postino_proto::store::v1::QuarantineState;
+        for (release_ms, rule_domain, state, held_for_review) in [
+            (1, "", DeliveryState::Queued, true),
+            (1, "other.test", DeliveryState::Queued, false),
+            (u64::MAX, "", DeliveryState::Scheduled, false),
+        ] {
+            let mut known = known(&[("x@here", "x@here", Pending)]);
+            let stored = known.states.get_mut(&0).unwrap();
+            (stored.scheduled, stored.release_ms) = (true, release_ms);
+            stored.quarantine = Some(QuarantineState {
+                rule_domain: rule_domain.to_owned(),
+                bounce: true,
+                ..QuarantineState::default()
+            });
+            let expected = RecipientProgress {
+                held_for_review,
+                ..plain(state)
+            };
+            let progress = known.progress(7, &["x@here".to_owned()]);
+            assert_eq!(
+                progress.recipients,
+                [expected],
+                "{release_ms} {rule_domain}"
+            );
+        }
     }
 
     #[test]

@@ -69,6 +69,8 @@ pub(super) struct Delivery {
     pub(super) remote: String,
     pub(super) attempts: u32,
     pub(super) next_attempt_ms: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) held_for_review: bool,
 }
 
 /// See `DeliveryState` in `outbox.proto`.
@@ -170,6 +172,7 @@ impl Submission {
                 "attempts": delivery.attempts,
                 "nextAttemptAt": next_attempt_ms.map(time),
                 "remoteHost": Some(&delivery.remote).filter(|host| !host.is_empty()),
+                "heldForReview": delivery.held_for_review,
             });
             details.insert(recipient.email.clone(), extension);
         }

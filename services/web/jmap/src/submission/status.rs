@@ -178,6 +178,7 @@ fn delivery(progress: &RecipientProgress) -> Delivery {
         remote: progress.remote.clone(),
         attempts: progress.attempts,
         next_attempt_ms: progress.next_attempt_ms,
+        held_for_review: progress.held_for_review,
     }
 }
 

@@ -11,7 +11,10 @@ interface Pending {
   id: string;
   emailId: string;
   sendAt: string;
+  deliveryDetails?: Record<string, { state: string }> | null;
 }
+
+const PROPERTIES = ["emailId", "sendAt", "deliveryDetails"];
 
 const RETRY_MS = 30_000;
 
@@ -23,9 +26,14 @@ async function findPending(): Promise<Pending[]> {
   if (sharedId) return [];
   const [, { list }] = await batch<[unknown, GetResponse<Pending>]>(
     ["EmailSubmission/query", { filter: { undoStatus: "pending" } }],
-    ["EmailSubmission/get", { "#ids": ref(0, "EmailSubmission/query", "/ids"), properties: ["emailId", "sendAt"] }],
+    ["EmailSubmission/get", { "#ids": ref(0, "EmailSubmission/query", "/ids"), properties: PROPERTIES }],
   );
   return list;
+}
+
+/** A quarantined message stays pending after its time. */
+function waitsForItsTime({ deliveryDetails }: Pending): boolean {
+  return !deliveryDetails || Object.values(deliveryDetails).some(({ state }) => state === "scheduled");
 }
 
 let timer: ReturnType<typeof setTimeout> | undefined;
@@ -34,7 +42,7 @@ let round = 0;
 export async function refreshScheduled(): Promise<void> {
   const own = ++round;
   clearTimeout(timer);
-  const list = await findPending().catch(() => undefined);
+  const list = (await findPending().catch(() => undefined))?.filter(waitsForItsTime);
   if (own !== round) return;
   if (list) scheduled.value = new Set(list.map(({ emailId }) => emailId));
   // The release of a message sends no push. An overdue one is polled less and less often.

@@ -58,24 +58,31 @@ export function Delivery({ emailId }: { emailId: string }): JSX.Element | null {
   const submission = useSubmission(emailId);
   if (!submission) return null;
   const cancel = () => unsend(submission.id).then(() => compose({ kind: "draft", emailId }), toastError);
+  const details = Object.entries(submission.deliveryDetails ?? {});
+  // A quarantined message can still be canceled after its time.
+  const isScheduled = details.some(([, { state }]) => state === "scheduled");
   return (
     <div class="delivery">
       {submission.undoStatus === "pending" && (
         <div class="row delivery-pending">
-          <span>{t.willBeSent(dateTime(submission.sendAt))}</span>
+          {isScheduled && <span>{t.willBeSent(dateTime(submission.sendAt))}</span>}
           <Button onClick={cancel}>{t.cancel}</Button>
         </div>
       )}
       <ul aria-label={t.title} aria-live="polite">
-        {Object.entries(submission.deliveryDetails ?? {}).map(([address, { state, nextAttemptAt, remoteHost }]) => {
+        {details.map(([address, { state, nextAttemptAt, remoteHost, heldForReview }]) => {
           const reply = submission.deliveryStatus?.[address]?.smtpReply;
           return (
             <li key={address}>
-              <Badge tone={TONES[state]}>{t.states[state] ?? t.states.unknown}</Badge>
+              {heldForReview ? (
+                <Badge tone="warning">{t.heldForReview}</Badge>
+              ) : (
+                <Badge tone={TONES[state]}>{t.states[state] ?? t.states.unknown}</Badge>
+              )}
               <div>
                 <bdi>{address}</bdi>
                 {state === "relayed" && <span class="muted"> · {t.acceptedBy(remoteHost ?? t.theirServer)}</span>}
-                {state === "held" && <span class="muted"> · {t.heldByAdministrator}</span>}
+                {(state === "held" || heldForReview) && <span class="muted"> · {t.heldByAdministrator}</span>}
                 {state === "deferred" && nextAttemptAt && (
                   <span class="muted"> · {t.nextAttempt(dateTime(nextAttemptAt))}</span>
                 )}

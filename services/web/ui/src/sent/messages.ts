@@ -15,6 +15,7 @@ export const t = messages("delivery", {
   },
   acceptedBy: (host: string) => `accepted by ${host}`,
   theirServer: "the recipient’s server",
+  heldForReview: "Held for review",
   heldByAdministrator: "an administrator has to release it",
   nextAttempt: (time: string) => `next attempt ${time}`,
   willBeSent: (time: string) => `This message will be sent on ${time}.`,

@@ -11,7 +11,14 @@ export interface Submission {
   sendAt: string;
   undoStatus: "pending" | "final" | "canceled";
   deliveryStatus: Record<string, { smtpReply: string }> | null;
-  deliveryDetails: Record<string, { state: State; nextAttemptAt: string | null; remoteHost: string | null }> | null;
+  deliveryDetails: Record<string, Details> | null;
+}
+
+interface Details {
+  state: State;
+  nextAttemptAt: string | null;
+  remoteHost: string | null;
+  heldForReview?: boolean;
 }
 
 const PROPERTIES = ["sendAt", "undoStatus", "deliveryStatus", "deliveryDetails"];

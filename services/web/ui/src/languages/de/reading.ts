@@ -108,6 +108,7 @@ export const delivery: Texts["delivery"] = {
   },
   acceptedBy: (host) => `angenommen von ${host}`,
   theirServer: "einem Server des Empfängers",
+  heldForReview: "Zur Prüfung zurückgehalten",
   heldByAdministrator: "ein Administrator muss sie freigeben",
   nextAttempt: (time) => `nächster Versuch: ${time}`,
   willBeSent: (time) => `Diese Nachricht wird am ${time} gesendet.`,

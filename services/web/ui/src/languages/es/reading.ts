@@ -106,6 +106,7 @@ export const delivery: Texts["delivery"] = {
   },
   acceptedBy: (host) => `aceptado por ${host}`,
   theirServer: "el servidor del destinatario",
+  heldForReview: "Retenido para revisión",
   heldByAdministrator: "un administrador debe liberarlo",
   nextAttempt: (time) => `próximo intento: ${time}`,
   willBeSent: (time) => `Este mensaje se enviará el ${time}.`,

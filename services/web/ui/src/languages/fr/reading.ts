@@ -105,6 +105,7 @@ export const delivery: Texts["delivery"] = {
   },
   acceptedBy: (host) => `accepté par ${host}`,
   theirServer: "le serveur du destinataire",
+  heldForReview: "Retenu pour vérification",
   heldByAdministrator: "un administrateur doit le libérer",
   nextAttempt: (time) => `prochaine tentative le ${time}`,
   willBeSent: (time) => `Ce message sera envoyé le ${time}.`,

@@ -108,6 +108,7 @@ export const delivery: Texts["delivery"] = {
   },
   acceptedBy: (host) => `accettato da ${host}`,
   theirServer: "un server del destinatario",
+  heldForReview: "Trattenuto per verifica",
   heldByAdministrator: "deve sbloccarlo un amministratore",
   nextAttempt: (time) => `prossimo tentativo: ${time}`,
   willBeSent: (time) => `Invio previsto: ${time}.`,
