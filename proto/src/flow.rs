@@ -59,6 +59,18 @@ impl Envelope {
 }
 
 impl Flow {
+    /// The addresses of those recipients of its envelope that start in the quarantine.
+    #[doc(hidden)]
+    pub fn quarantined(&self, recipients: &[Recipient]) -> Vec<String> {
+        let is_quarantined = |to: &&Recipient| {
+            let index = to.treatment.checked_sub(1);
+            let treatment = index.and_then(|index| self.treatments.get(index as usize));
+            treatment.is_some_and(|it| it.kind() == TreatmentKind::Quarantine)
+        };
+        let stopped = recipients.iter().filter(is_quarantined);
+        stopped.map(|to| to.address.clone()).collect()
+    }
+
     /// Stores a treatment unless an equal one is there. Returns the value for `Recipient::treatment`.
     #[doc(hidden)]
     pub fn add_treatment(&mut self, treatment: Treatment) -> u32 {

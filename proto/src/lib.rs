@@ -26,6 +26,8 @@ pub mod keywords;
 mod legacy;
 pub mod login;
 mod options;
+#[doc(hidden)]
+pub mod outcome;
 pub mod packed;
 mod past_holders;
 mod quarantine;

@@ -19,6 +19,8 @@ pub enum Mode {
     Accept,
     /// Answers the end of data with `451 4.3.0 try later`.
     Defer,
+    /// Answers the end of data with `550 5.7.1 refused`.
+    Refuse,
     /// Does not answer the end of data until the mode changes.
     Stall,
     /// Greets with 421.
@@ -139,6 +141,8 @@ async fn serve(
                 if decided == Mode::Accept {
                     seen.send_modify(|seen| seen.accepted += 1);
                     "250 2.0.0 ok\r\n"
+                } else if decided == Mode::Refuse {
+                    "550 5.7.1 refused\r\n"
                 } else {
                     "451 4.3.0 try later\r\n"
                 }

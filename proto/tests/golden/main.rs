@@ -67,6 +67,7 @@ fn envelopes_are_golden() {
         expanded_from: String::new(),
         local_members_only: false,
         handover: None,
+        first_queue_id: String::new(),
     };
     check(
         envelope,

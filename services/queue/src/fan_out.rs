@@ -164,12 +164,14 @@ async fn page(
     evaluator: &mut Evaluator<'_>,
 ) -> Result<NewLetter, CallError> {
     let Parent { id, letter, .. } = parent;
+    let original = letter.envelope.clone().unwrap_or_default();
     let mut envelope = Envelope {
         expanded_from: id.to_string(),
+        first_queue_id: original.first_id(&id.to_string()),
         // Time that the message was scheduled or held must not shorten the page's lifetime.
         accepted_ms: now_ms(),
         release_ms: 0,
-        ..resolved(letter.envelope.clone().unwrap_or_default(), recipients)
+        ..resolved(original, recipients)
     };
     if states_of(letter, groups)
         .iter()

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
 use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
+use postino_proto::outcome::REDIRECT_FAILED;
 use postino_proto::store::v1::NewLetter;
 use postino_rules::Stage;
 use postino_types::{EnhancedStatus, Reply, ReversePath};
@@ -153,6 +154,7 @@ pub(crate) async fn resubmit(
         let aged_from_ms = history(letter, index).accepted_ms.min(now_ms());
         envelope.accepted_ms = envelope.accepted_ms.max(aged_from_ms);
     }
+    envelope.first_queue_id = envelope.first_id(&id.to_string());
     let mut envelope = resolved(envelope, recipients);
     evaluator.annotate(&mut envelope, Stage::Resolved).await?;
     new.queue_id = child_id(parent, "resolved", indexes, &envelope.recipients)?.to_string();
@@ -209,10 +211,7 @@ fn is_own(script: &ScriptOrigin, target: &Recipient) -> bool {
 
 /// The result of a redirect that failed, when the account keeps the message.
 fn kept(script: &ScriptOrigin, refusal: &Reply) -> Reply {
-    let text = format!(
-        "kept by {}, since the redirect failed: {refusal}",
-        script.address
-    );
+    let text = format!("kept by {}, {REDIRECT_FAILED}: {refusal}", script.address);
     Reply::new(250, EnhancedStatus::success(0, 0), text)
 }
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use postino_clock::now_ms;
-use postino_proto::store::v1::Letter;
+use postino_proto::mail::v1::TraceContext;
+use postino_proto::outcome::Outcome;
+use postino_proto::store::v1::{Letter, TrackingEvent};
 use postino_telemetry::mark;
 use postino_telemetry::propagate::{self, RemoteSpan};
 use postino_types::{EmailAddress, QueueId};
@@ -15,6 +17,7 @@ use tracing::field::Empty;
 
 use crate::group::{Group, recipient};
 use crate::outcome::{Attempted, Decision, Reason};
+use crate::record::worst;
 use crate::schedule::millis;
 use crate::sites::Postponed;
 
@@ -28,7 +31,7 @@ fn letter_span(letter: &Letter) -> RemoteSpan {
 
 /// Tells of the span that a letter's record names what the record says, since ingress may have left its
 /// trace out.
-fn recall(span: &RemoteSpan, id: QueueId, letter: &Letter) {
+fn recall(span: &RemoteSpan, id: &str, letter: &Letter) {
     let Some(envelope) = &letter.envelope else {
         return;
     };
@@ -36,7 +39,7 @@ fn recall(span: &RemoteSpan, id: QueueId, letter: &Letter) {
         let origin = envelope.origin.as_ref();
         let client = origin.and_then(|it| it.client_address.parse::<SocketAddr>().ok());
         let known = [
-            ("mail.queue_id", Some(id.to_string())),
+            ("mail.queue_id", Some(id.to_owned())),
             ("email.message_id", Some(envelope.message_id.clone())),
             (
                 "mail.sender_domain",
@@ -48,6 +51,17 @@ fn recall(span: &RemoteSpan, id: QueueId, letter: &Letter) {
         let known = known.into_iter();
         known.filter_map(|(key, it)| Some((key, it?))).collect()
     });
+}
+
+/// The span name of a step that delivers nothing itself.
+fn step_name(letter: &Letter, group: &Group) -> Option<&'static str> {
+    let is_unresolved = letter.envelope.iter().any(|it| it.is_unresolved());
+    match group {
+        Group::Remote { .. } if is_unresolved => Some("mail.resolve"),
+        Group::Local { shard: 0, .. } => Some("mail.expand_group"),
+        Group::Treated { .. } => Some("mail.apply_rules"),
+        _ => None,
+    }
 }
 
 /// The span of an attempt: part of the letter's trace for the first one and while that trace is
@@ -63,11 +77,15 @@ pub(crate) fn attempt_span(
     let state = states.find(|state| group.recipients().contains(&state.recipient));
     let (attempts, due_ms) = state.map_or((0, now), |s| (s.attempts, s.next_attempt_ms));
     let envelope = letter.envelope.as_ref();
+    let own_id = id.to_string();
+    let first_id = envelope.map(|envelope| envelope.first_id(&own_id));
+    let first_id = first_id.unwrap_or(own_id);
     let span = tracing::info_span!(
         parent: None,
         "process mail.queue",
+        otel.name = step_name(letter, group),
         otel.kind = "consumer",
-        mail.queue_id = %id,
+        mail.queue_id = %first_id,
         email.message_id = envelope.map(|envelope| envelope.message_id.as_str()),
         mail.sender_domain = envelope.and_then(|envelope| domain_of(&envelope.reverse_path)),
         mail.attempt = attempts.saturating_add(1),
@@ -90,13 +108,26 @@ pub(crate) fn attempt_span(
         // It was deferred before: that is a story to be told to its end.
         _ => letter_span(letter).exported(),
     };
-    recall(&letter_span, id, letter);
+    recall(&letter_span, &first_id, letter);
     let accepted_ms = envelope.map_or(0, |envelope| envelope.accepted_ms);
     if attempts == 0 || now.saturating_sub(accepted_ms) < millis(one_trace) {
         letter_span.adopt(&span);
     }
     letter_span.link(&span);
     span
+}
+
+/// Records the worst outcome of the current attempt's recipients, given their tracking events.
+pub(crate) fn record_outcome(decisions: &[Decision], events: &[TrackingEvent]) {
+    let outcome = match events.iter().filter_map(Outcome::of).min() {
+        Some(outcome) => outcome.name(),
+        // A recipient that has moved to another message has no event.
+        None => match worst(decisions) {
+            "delivered" => Outcome::Forwarded.name(),
+            other => other,
+        },
+    };
+    Span::current().record("mail.outcome", outcome);
 }
 
 /// Records on the current attempt's span why its worst outcome came about, and the earliest retry.
@@ -162,5 +193,18 @@ pub(crate) fn notification_span(about: &Letter, to: &EmailAddress, recipients: u
     );
     mark::addresses(&span, "mail.recipient", [to]);
     letter_span(about).exported().link(&span);
+    span
+}
+
+/// The span of the commit that has spooled a DSN, in the DSN's own trace.
+pub(crate) fn spooled_span(trace: &TraceContext, accepted: &TrackingEvent) -> Span {
+    let span = tracing::info_span!(
+        parent: None,
+        "send mail.queue",
+        otel.kind = "producer",
+        mail.queue_id = accepted.queue_id.as_str(),
+        email.message_id = accepted.message_id.as_str(),
+    );
+    propagate::from_record(&trace.traceparent, &trace.tracestate).adopt(&span);
     span
 }

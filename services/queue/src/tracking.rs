@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use postino_client::Tracker;
-use postino_proto::mail::v1::{Envelope, Recipient, TreatmentKind};
+use postino_client::{Tracker, outcome_spans};
+use postino_proto::mail::v1::{Envelope, Recipient, TraceContext, TreatmentKind};
 use postino_proto::store::v1::{FilterReport, Letter, NewLetter, TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 
@@ -11,6 +11,7 @@ use crate::outcome::{Attempted, Decision};
 use crate::record::history;
 use crate::remote::Parcel;
 use crate::resubmit::QUEUED_AS;
+use crate::spans::spooled_span;
 use crate::treatment::is_handed_on;
 
 /// Whether a message continues its parent's timeline. The sender knows only the parent's queue id.
@@ -23,11 +24,16 @@ fn about(queue_id: &str, envelope: &Envelope) -> TrackingEvent {
     let origin = envelope.origin.as_ref();
     let client = origin.and_then(|origin| origin.client_address.parse::<SocketAddr>().ok());
     let client = client.map(|client| client.ip().to_canonical().to_string());
+    let queue_id = match continues_parent(envelope) {
+        true => envelope.child_of.clone(),
+        false => queue_id.to_owned(),
+    };
     TrackingEvent {
-        queue_id: match continues_parent(envelope) {
-            true => envelope.child_of.clone(),
-            false => queue_id.to_owned(),
+        first_queue_id: match envelope.first_queue_id == queue_id {
+            true => String::new(),
+            false => envelope.first_queue_id.clone(),
         },
+        queue_id,
         client: client.unwrap_or_default(),
         sender: Some(envelope.reverse_path.clone()),
         message_id: envelope.message_id.clone(),
@@ -39,14 +45,14 @@ fn mailbox(envelope: &Envelope) -> &'static str {
     if envelope.spam { "Junk" } else { "INBOX" }
 }
 
-/// Records one event for each recipient of an attempt.
+/// One event for each recipient of an attempt.
 pub(crate) fn attempted(
-    tracker: &Tracker,
     letter: &Letter,
     results: &[Attempted],
     decisions: &[Decision],
     filtered: &[FilterReport],
-) {
+) -> Vec<TrackingEvent> {
+    let mut events = Vec::with_capacity(results.len());
     let (no_envelope, unknown) = (Envelope::default(), Recipient::default());
     let envelope = letter.envelope.as_ref().unwrap_or(&no_envelope);
     for (result, decision) in results.iter().zip(decisions) {
@@ -94,8 +100,9 @@ pub(crate) fn attempted(
             }
             event.describe_filter(report);
         }
-        tracker.record(event);
+        events.push(event);
     }
+    events
 }
 
 /// Records a failed TLS handshake with a remote host.
@@ -118,6 +125,10 @@ pub(crate) struct Notice {
     id: QueueId,
     event: TrackingEvent,
     targets: Vec<Recipient>,
+    trace: TraceContext,
+    /// The queue id that spans show.
+    first_id: String,
+    quarantined: Vec<String>,
 }
 
 impl Notice {
@@ -134,7 +145,11 @@ impl Notice {
             .iter()
             .filter(|to| !envelope.is_journal(to));
         let addresses = addresses.map(|to| to.address.clone());
+        let flow = envelope.flow.as_deref();
         Some(Self {
+            trace: trace.cloned().unwrap_or_default(),
+            first_id: envelope.first_id(&notification.queue_id),
+            quarantined: flow.map_or_else(Vec::new, |it| it.quarantined(&envelope.recipients)),
             id: notification.queue_id.parse().ok()?,
             event: TrackingEvent {
                 trace_id: trace_id.unwrap_or_default().to_owned(),
@@ -160,6 +175,10 @@ impl Notice {
     }
 
     pub(crate) fn record(self, tracker: &Tracker) {
+        outcome_spans::quarantined(&self.first_id, &self.quarantined);
+        // A local sender's DSN may be delivered already, which belongs in the DSN's trace.
+        let is_local = self.targets.iter().any(|to| to.local.is_some());
+        let _entered = is_local.then(|| spooled_span(&self.trace, &self.event).entered());
         tracker.record_accepted(self.event, self.id.shard(), &self.targets, "INBOX");
     }
 }

@@ -256,6 +256,7 @@ pub(crate) fn child_envelope(id: QueueId, parent: &Envelope, indexes: &[u32]) ->
             .map(|it| fields(it).unwrap_or_default())
             .collect(),
         child_of: id.to_string(),
+        first_queue_id: parent.first_id(&id.to_string()),
         expanded_from: String::new(),
         accepted_ms: now_ms(),
         release_ms: 0,

@@ -27,13 +27,13 @@ use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
 use crate::reclaim;
-use crate::record::{all_legal, history, is_reported, outcome_of, worst};
+use crate::record::{all_legal, history, is_reported, outcome_of};
 use crate::remote::{Prefetched, Remote};
 use crate::resubmit::resubmit;
 use crate::schedule::{Notice, Schedule, millis};
 use crate::settle::{NotSettled, Settler};
 use crate::sites::Postponed;
-use crate::spans::{attempt_span, record_failure, record_postponed};
+use crate::spans::{attempt_span, record_failure, record_outcome, record_postponed};
 use crate::tracking;
 use crate::treatment::{is_handed_on, is_reportable};
 use crate::untried::{expired, suspended, unanswered};
@@ -323,7 +323,8 @@ impl Desk {
             all_legal(job.letter, &results, &decisions),
             "see the table in state.rs"
         );
-        Span::current().record("mail.outcome", worst(&decisions));
+        let events = tracking::attempted(job.letter, &results, &decisions, &filtered);
+        record_outcome(&decisions, &events);
         let tracker = &self.remote.tracker;
         let notices = notifications.iter();
         let notices: Vec<_> = notices
@@ -343,7 +344,7 @@ impl Desk {
             notifications,
         };
         if tried || !is_repetition(job.letter, &outcome) {
-            tracking::attempted(tracker, job.letter, &results, &decisions, &filtered);
+            events.into_iter().for_each(|event| tracker.record(event));
         }
         let span = tracing::info_span!("settle mail.queue", mail.queue_id = %job.id);
         match job.settler.settle(outcome).instrument(span).await {

@@ -188,6 +188,12 @@ fn keys(span: &Span) -> Option<&'static str> {
             "email.message_id mail.outcome mail.queue_id mail.recipients mail.size server.address \
              server.port smtp.reply_code smtp.reply_text tls.protocol.version"
         }
+        "mail.delivery" if span.get("mail.outcome") == Some("delivered") => {
+            "mail.outcome mail.outcome_detail mail.queue_id mail.recipient mail.recipient_domain"
+        }
+        "mail.delivery" => {
+            "mail.outcome mail.queue_id mail.reason mail.recipient mail.recipient_domain"
+        }
         "mail.sign" => "dkim.domain dkim.selectors",
         "settle mail.queue" => "mail.queue_id",
         "create mail.dsn" => {
@@ -295,6 +301,7 @@ smtp.transaction (server ingress) accepted 250 -> smtp.session
   send mail.queue (producer ingress)
     Spool/Accept (server store)
       raft.commit (internal store)
+  mail.delivery (internal ingress) example.org delivered
 ";
     expect(&receiver, &trace, expected).await?;
     let pushed = async || {
@@ -347,7 +354,7 @@ smtp.transaction (server ingress) refused 550 -> smtp.session
 fn assert_deferral(receiver: &Receiver, reply: &str) {
     let mut spans = receiver.spans();
     spans.retain(|span| span.get("mail.outcome") == Some("deferred"));
-    assert_eq!(spans.len(), 2, "{spans:?}");
+    assert_eq!(spans.len(), 3, "{spans:?}");
     for span in &spans {
         let text = span.get("smtp.reply_text").or(span.get("mail.reason"));
         assert_eq!(text, Some(reply), "{span:?}");
@@ -385,8 +392,10 @@ smtp.transaction (server ingress) accepted 250 -> smtp.session
     process mail.queue (consumer queue) local 1 delivered -> send mail.queue
       MailStore/Deliver (server store)
         raft.commit (internal store)
+      mail.delivery (internal queue) example.org delivered
       settle mail.queue (internal queue)
         raft.commit (internal store)
+  mail.delivery (internal ingress) example.org delivered
 ";
     expect(&receiver, &trace, expected).await?;
     let mut commits = receiver.spans();
@@ -421,6 +430,7 @@ async fn letters_for_other_servers() -> Result<()> {
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) delivered 250
         mail.sign (internal queue)
+      mail.delivery (internal queue) remote.test delivered
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -429,12 +439,14 @@ async fn letters_for_other_servers() -> Result<()> {
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) deferred 451 failed
         mail.sign (internal queue)
+      mail.delivery (internal queue) remote.test deferred
       settle mail.queue (internal queue)
         raft.commit (internal store)
     process mail.queue (consumer queue) remote.test 2 delivered -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) delivered 250
         mail.sign (internal queue)
+      mail.delivery (internal queue) remote.test delivered
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -445,6 +457,7 @@ async fn letters_for_other_servers() -> Result<()> {
       smtp.deliver (client queue) refused 550 failed
         mail.sign (internal queue)
       Routing/Resolve (server routing) example.org accepted
+      mail.delivery (internal queue) remote.test bounced
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -467,7 +480,11 @@ async fn letters_for_other_servers() -> Result<()> {
     // The commit that settles the letter files the notification.
     let domain = ("mail.recipient_domain", "example.org");
     let trace = trace_with(&receiver, "create mail.dsn", domain.0, domain.1).await?;
-    let notification = "create mail.dsn (producer queue) example.org -> send mail.queue\n";
+    let notification = "\
+create mail.dsn (producer queue) example.org -> send mail.queue
+  send mail.queue (producer queue)
+    mail.delivery (internal queue) example.org delivered
+";
     expect(&receiver, &trace, notification).await?;
     let around_log_in = async || {
         let spans = receiver.spans();
@@ -500,6 +517,7 @@ create mail.dsn (producer queue) remote.test -> send mail.queue
     mx.lookup (internal routing) remote.test
     smtp.deliver (client queue) delivered 250
       mail.sign (internal queue)
+    mail.delivery (internal queue) remote.test delivered
     settle mail.queue (internal queue)
       raft.commit (internal store)
 ";
@@ -537,6 +555,7 @@ async fn what_fails_is_exported_though_the_ratio_leaves_everything_out() -> Resu
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) deferred 451 failed
         mail.sign (internal queue)
+      mail.delivery (internal queue) remote.test deferred
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -547,6 +566,7 @@ process mail.queue (consumer queue) remote.test 2 delivered -> send mail.queue
   mx.lookup (internal routing) remote.test
   smtp.deliver (client queue) delivered 250
     mail.sign (internal queue)
+  mail.delivery (internal queue) remote.test delivered
   settle mail.queue (internal queue)
     raft.commit (internal store)
 ";

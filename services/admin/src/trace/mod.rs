@@ -1,6 +1,7 @@
 //! `postino trace`: the story of a letter from the store's own records.
 
 mod event;
+mod outcomes;
 mod rules;
 mod search;
 mod stopped;
@@ -19,6 +20,7 @@ use super::queue::{HELD, trace_id};
 use super::target::Target;
 use super::{AdminError, output};
 use event::Event;
+use outcomes::RecipientOutcome;
 pub use search::{SearchArgs, search};
 
 /// The arguments of `postino trace`.
@@ -48,6 +50,8 @@ struct Story {
     /// "queued", "settled", "filed", "given up" or "forgotten".
     state: &'static str,
     events: Vec<Event>,
+    /// From the tracking history; also of redirects and group members.
+    outcomes: Vec<RecipientOutcome>,
 }
 
 /// Runs `postino trace`.
@@ -72,7 +76,9 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
             "no message was accepted as {id}; the log of the ingress process lists the accepted ones"
         ))
     })?;
-    let matched = rules::matched(id, &known, &target).await;
+    let tracked = outcomes::timelines(id, &target).await.unwrap_or_default();
+    story.outcomes = tracked.iter().flat_map(outcomes::of).collect();
+    let matched = rules::matched(id, &known, &tracked);
     let place = story.events.len().min(1);
     story.events.splice(place..place, matched);
     add_resubmitted(&mut story, &known, &target).await?;
@@ -86,6 +92,9 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     }
     let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
     output::rows(false, &COLUMNS, &events);
+    for outcome in &story.outcomes {
+        output::line(&output::harmless(&outcome.to_string()));
+    }
     if is_held {
         output::aside(&HELD);
     }
@@ -141,6 +150,7 @@ fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
         trace_id,
         state,
         events,
+        outcomes: Vec::new(),
     };
     if let Some(letter) = &known.letter {
         let mut events = event::of_queue(id, letter, &known.story);

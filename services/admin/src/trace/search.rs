@@ -8,10 +8,12 @@ use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use postino_client::{EventJson, TRACKING_DELAY};
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
+use postino_proto::outcome::Outcome;
 use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 use serde::Serialize;
 
+use super::outcomes::{self, RecipientOutcome};
 use super::stopped::{self, Present, Stopped};
 use crate::events::summary;
 use crate::target::Target;
@@ -60,6 +62,7 @@ struct Found<'a> {
     events: Vec<EventJson<'a>>,
     /// The recipients that are held, suspended or removed now.
     stopped: &'a [Stopped],
+    outcomes: Vec<RecipientOutcome>,
 }
 
 /// Runs a search.
@@ -92,6 +95,7 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
         let now = present.get(&first.queue_id);
         let state = now
             .and_then(Present::state)
+            .or_else(|| is_removed(timeline).then_some("removed"))
             .unwrap_or_else(|| state(&timeline.events));
         let stopped = now.map_or(&[][..], |now| now.stopped.as_slice());
         match target.json {
@@ -102,6 +106,7 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
                 truncated: timeline.truncated,
                 events: timeline.events.iter().map(EventJson::from).collect(),
                 stopped,
+                outcomes: outcomes::of(timeline),
             }),
             false => print(first, state, timeline, stopped),
         }
@@ -120,6 +125,13 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
         output::aside(&"earlier matches are left out: raise --limit, or use --until");
     }
     Ok(())
+}
+
+/// Whether an operator has removed the last waiting recipient, also from a child message.
+fn is_removed(timeline: &Timeline) -> bool {
+    let all = timeline.outcomes();
+    let has = |wanted: Outcome| all.iter().any(|(_, outcome)| *outcome == wanted);
+    has(Outcome::Removed) && !has(Outcome::Queued) && !has(Outcome::Deferred)
 }
 
 /// Whether a timeline is of a message with a recipient that is neither delivered nor bounced.
@@ -210,6 +222,9 @@ fn print(first: &TrackingEvent, state: &str, timeline: &Timeline, stopped: &[Sto
             output::time(event.at_ms),
             summary(&event)
         ));
+    }
+    for outcome in outcomes::of(timeline) {
+        line(format!("  {outcome}"));
     }
     for Stopped { recipient, state } in stopped {
         line(format!("  now {state}: <{recipient}>"));

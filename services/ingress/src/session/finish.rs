@@ -81,6 +81,9 @@ impl Finish<'_> {
             span.record("email.message_id", message_id);
         }
         mark::addresses(span, "mail.recipient", accepted);
+        if self.spam {
+            mark::text(span, "spam.verdict", "junk");
+        }
     }
 
     fn envelope(&self, accepted_ms: u64) -> Envelope {

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use postino_client::Tracker;
+use postino_client::{Tracker, outcome_spans};
 use postino_message::{AddressItem, addresses, first_field, message_ids};
 use postino_net::{TlsError, Unserved};
 use postino_proto::mail::v1::RuleMatch;
@@ -127,6 +127,9 @@ impl Session {
         };
         let mailbox = if finish.spam { "Junk" } else { "INBOX" };
         let (tracker, targets) = (&self.server.tracker, &finish.transaction.targets);
+        if let Some(flow) = &finish.transaction.ruling.flow {
+            outcome_spans::quarantined(&event.queue_id, &flow.quarantined(targets));
+        }
         // The queue delivers a scheduled message, and records that.
         let targets = if self.release_ms() > 0 {
             &[][..]

@@ -20,6 +20,8 @@ mod lane;
 mod link;
 mod local;
 mod names;
+#[doc(hidden)]
+pub mod outcome_spans;
 mod queue;
 mod retry;
 mod routing;

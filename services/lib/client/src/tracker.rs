@@ -15,7 +15,7 @@ use postino_telemetry::{Registry, Role};
 use postino_types::ShardId;
 use tokio::sync::Notify;
 
-use crate::StoreClient;
+use crate::{StoreClient, outcome_spans};
 use buffer::Buffer;
 pub use json::EventJson;
 use saver::Saver;
@@ -49,9 +49,11 @@ impl Tracker {
         }))
     }
 
-    /// Logs an event and buffers it. Sets its time, and its trace id unless it has one.
+    /// Logs an event and buffers it. Sets its time, and its trace id unless it has one. A recipient's
+    /// outcome also becomes a span of the current trace.
     pub fn record(&self, mut event: TrackingEvent) {
         line::prepare(&mut event);
+        outcome_spans::event(&event);
         self.record_prepared(event);
     }
 

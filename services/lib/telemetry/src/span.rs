@@ -22,6 +22,13 @@ pub const NAMES: &[&str] = &[
     "raft.commit",
     // CONSUMER. One attempt of a letter at one site.
     "process mail.queue",
+    // CONSUMER. Steps of the queue that deliver nothing: carrying out a rule or a release, expanding a
+    // group, and resolving the targets of a redirect, a reply or an invitation.
+    "mail.apply_rules",
+    "mail.expand_group",
+    "mail.resolve",
+    // The outcome of one recipient; without duration.
+    "mail.delivery",
     // Hosts for a domain.
     "mx.lookup",
     // The TLS requirements of a domain: its configured level, DANE and MTA-STS.
@@ -78,8 +85,13 @@ pub const KEYS: &[&str] = &[
     // The set of hosts that the attempt goes to.
     "mail.site",
     // What became of it: accepted, refused, abandoned, delivered, deferred, bounced, postponed; of a
-    // host, also unavailable; of a log-in: accepted, rejected, unavailable.
+    // host, also unavailable; of a log-in: accepted, rejected, unavailable; of a recipient, also
+    // quarantined, discarded, cancelled, forwarded.
     "mail.outcome",
+    // Of `mail.delivery`: inbox, junk, folder, remote; filter, quarantine; sender, operator.
+    "mail.outcome_detail",
+    // "junk" if that is the verdict of all spam checks together.
+    "spam.verdict",
     // The signing domain and the selectors of DKIM signatures.
     "dkim.domain",
     "dkim.selectors",

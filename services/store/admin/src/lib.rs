@@ -186,6 +186,7 @@ impl AdminServices {
                 everywhere: parts.everywhere,
                 placement: parts.placement,
                 history,
+                queue: queue.clone(),
                 flows: Arc::default(),
             },
             nodes: NodeAdmin {

@@ -3,6 +3,7 @@
 mod progress;
 mod release;
 
+use postino_client::outcome_spans;
 use postino_clock::now_ms;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::command::Kind;
@@ -20,7 +21,7 @@ use postino_store_state::model::spool::LONGEST_DELAY_MS;
 use postino_types::{QueueId, ShardId};
 use tonic::{Request, Response, Status};
 
-use super::{SpoolService, letter};
+use super::{SpoolService, letter, trace};
 
 /// Messages of one `TrackMessages`.
 const MAX_TRACKED: usize = 100;
@@ -69,13 +70,22 @@ impl Outbox for SpoolService {
         let letter = self.shards.read(&group, move |snapshot, space| {
             letter::read(snapshot, space, &id).map_err(broken)
         });
-        let envelope = letter.await?.and_then(|letter| letter.envelope);
-        if envelope.is_some_and(|envelope| progress::is_of(&envelope, account)) {
+        let letter = letter.await?.unwrap_or_default();
+        if let Some(envelope) = letter.envelope.filter(|it| progress::is_of(it, account)) {
             let command = Kind::EndSchedule(EndScheduleCommand {
                 queue_id,
                 cancel: true,
             });
             self.shards.propose(&group, command, None).await?;
+            let context = letter.trace.unwrap_or_default();
+            if !context.traceparent.is_empty() && letter.recipients.iter().any(|it| it.scheduled) {
+                // The release may have come first.
+                let history = self.shards.read(&group, move |snapshot, space| {
+                    trace::story(snapshot, space, &id).map_err(broken)
+                });
+                let history = history.await.unwrap_or_default().story;
+                outcome_spans::removed(&letter.queue_id, &envelope, &context, &history);
+            }
         }
         Ok(Response::new(OutboxMessageResponse {}))
     }

@@ -53,12 +53,23 @@ pub(crate) struct Timeline {
     message_id: String,
     size: u64,
     state: MessageState,
+    /// Unlike `state`, they also show the quarantine, cancellations and Junk.
+    outcomes: Vec<RecipientOutcome>,
     trace_id: String,
     /// The trace in Jaeger. Null without `web.jaeger_url`, and for domain administrators.
     trace_url: Option<String>,
     /// Some events are left out.
     truncated: bool,
     events: Vec<Event>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct RecipientOutcome {
+    recipient: String,
+    /// queued, deferred, delivered, bounced, quarantined, discarded, cancelled or forwarded.
+    outcome: String,
+    /// inbox, junk, folder or remote; filter or quarantine; sender or operator.
+    detail: Option<String>,
 }
 
 /// A message has the first of these that applies to one of its recipients.
@@ -182,6 +193,12 @@ fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
     let mut seen = HashSet::new();
     let recipients = named.flat_map(|event| &event.recipients);
     let recipients = recipients.filter(|to| seen.insert(*to)).cloned().collect();
+    let outcomes = found.outcomes().into_iter();
+    let outcomes = outcomes.map(|(recipient, outcome)| RecipientOutcome {
+        recipient: recipient.to_owned(),
+        outcome: outcome.name().to_owned(),
+        detail: outcome.detail().map(str::to_owned),
+    });
     Timeline {
         queue_id: first(|event| &event.queue_id),
         started_at: events.first().map_or(0, |event| event.at_ms),
@@ -191,6 +208,7 @@ fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
         message_id: first(|event| &event.message_id),
         size: events.iter().map(|event| event.size).max().unwrap_or(0),
         state: state(events),
+        outcomes: outcomes.collect(),
         trace_url: has_link
             .then(|| format!("{}/trace/{trace_id}", jaeger_url.trim_end_matches('/'))),
         trace_id,
@@ -259,17 +277,27 @@ pub(crate) async fn get_message(
     Admin(admin): Admin,
     Named(queue_id): Named,
 ) -> Reply<Timeline> {
-    let query = SearchQuery {
-        queue_id,
-        ..SearchQuery::default()
-    };
-    let mut found = find(&console, &admin, query).await?;
-    if let Some(shard) = found.unavailable_shards.first() {
-        let detail = format!("Shard {shard} does not answer, so the timeline may be incomplete.");
-        return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
+    // The search also finds the message's redirects and its pages of group members.
+    let mut after = String::new();
+    loop {
+        let query = SearchQuery {
+            queue_id: queue_id.clone(),
+            after,
+            ..SearchQuery::default()
+        };
+        let found = find(&console, &admin, query).await?;
+        if let Some(shard) = found.unavailable_shards.first() {
+            let detail =
+                format!("Shard {shard} does not answer, so the timeline may be incomplete.");
+            return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
+        }
+        let mut items = found.items.into_iter();
+        if let Some(own) = items.find(|it| it.queue_id.eq_ignore_ascii_case(&queue_id)) {
+            return Ok(Json(own));
+        }
+        let missing = || Problem::not_found("The tracking history has no such message.");
+        after = found.next.ok_or_else(missing)?;
     }
-    let missing = || Problem::not_found("The tracking history has no such message.");
-    found.items.pop().map(Json).ok_or_else(missing)
 }
 
 #[cfg(test)]

@@ -22,6 +22,10 @@ pub(crate) struct Queue {
     destinations: Vec<Destination>,
     /// A shard did not answer.
     incomplete: bool,
+    /// Quarantined messages, up to 100.
+    quarantined: u64,
+    /// There may be more quarantined messages.
+    more_quarantined: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -158,6 +162,8 @@ pub(crate) async fn count_queue(Admin(admin): Admin) -> Reply<Queue> {
         age_minutes: QUEUE_AGE_MINUTES.into(),
         destinations: converted(counts.destinations),
         incomplete: counts.incomplete,
+        quarantined: counts.quarantined,
+        more_quarantined: counts.more_quarantined,
     }))
 }
 

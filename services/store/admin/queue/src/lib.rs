@@ -6,5 +6,6 @@ pub mod quarantine;
 pub mod queue_control;
 pub mod queue_survey;
 pub mod removal;
+mod stopped;
 pub mod trace;
 pub mod tracking;

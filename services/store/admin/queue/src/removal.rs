@@ -15,6 +15,8 @@ use postino_store_spool::letter_filter::LetterFilter;
 use postino_types::ShardId;
 use tonic::Status;
 
+use crate::stopped;
+
 #[postino_boxed::boxed]
 pub async fn remove(
     context: &QueueAdmin,
@@ -131,11 +133,17 @@ pub async fn propose(
     let command = Kind::RemoveLetters(RemoveLettersCommand { letters, bounce });
     let committed = context.shards.propose_anywhere(shard, command).await?;
     match committed.answer {
-        Answer::Removed(removed) => Ok(RemoveLettersResponse {
-            queue_ids: removed.queue_ids,
-            recipients: removed.recipients,
-            next_after: String::new(),
-        }),
+        Answer::Removed(removed) => {
+            // The queue records a bounce.
+            if !bounce {
+                stopped::trace_removals(context, &removed.queue_ids).await;
+            }
+            Ok(RemoveLettersResponse {
+                queue_ids: removed.queue_ids,
+                recipients: removed.recipients,
+                next_after: String::new(),
+            })
+        }
         answer => unexpected(&answer),
     }
 }

@@ -67,7 +67,7 @@ pub async fn tell(
 }
 
 /// Has the leader of a shard look for marks.
-async fn ask(
+pub(crate) async fn ask(
     context: &QueueAdmin,
     group: &Group,
     queue_id: &str,

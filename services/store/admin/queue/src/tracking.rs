@@ -12,6 +12,7 @@ use postino_proto::admin::v1::tracking_client::TrackingClient;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
 use postino_proto::store::v1::{EventPage, ReadEventsRequest};
+use postino_store_admin_base::admin_queue::QueueAdmin;
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::Shards;
 use postino_store_placement::Placement;
@@ -33,6 +34,7 @@ pub struct TrackingAdmin {
     pub everywhere: StoreClient,
     pub placement: Arc<Placement>,
     pub history: History,
+    pub queue: QueueAdmin,
     pub flows: Arc<flow::Flows>,
 }
 

@@ -108,6 +108,7 @@ impl Planner<'_, '_> {
             forward_path: String::new(),
             script: Some(script),
             child_of: String::new(),
+            first_queue_id: old.first_id(&self.delivery.id.to_string()),
             ..old.clone()
         };
         if let Some(flow) = &mut envelope.flow {

@@ -97,8 +97,10 @@ impl History {
         let mut lists: Vec<_> = lists.map(|(_, it)| it.timelines.into_iter()).collect();
         let timelines = hits.iter().map_while(|hit| {
             if hit.queue_id.is_empty() {
-                let (events, truncated) = (vec![hit.clone()], false);
-                return Some(Timeline { events, truncated });
+                return Some(Timeline {
+                    events: vec![hit.clone()],
+                    ..Timeline::default()
+                });
             }
             let parts: Option<Vec<_>> = lists.iter_mut().map(Iterator::next).collect();
             parts.map(joined)
@@ -119,7 +121,11 @@ fn joined(parts: Vec<ShardTimeline>) -> Timeline {
         bytes <= TIMELINE_BYTES
     });
     let truncated = is_cut || bytes > TIMELINE_BYTES;
-    Timeline { events, truncated }
+    Timeline {
+        events,
+        truncated,
+        stopped: Vec::new(),
+    }
 }
 
 /// Calls `each` with the batches of a range of segments, each segment's latest batch first.

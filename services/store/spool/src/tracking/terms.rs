@@ -55,6 +55,7 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
         (MESSAGE_ID, &event.message_id),
         (CLIENT, &event.client),
         (QUEUE_ID, &event.queue_id),
+        (QUEUE_ID, &event.first_queue_id),
     ];
     let others = others.into_iter().filter(|(_, value)| !value.is_empty());
     terms.extend(others.map(|(field, value)| term(field, value)));

@@ -1464,6 +1464,13 @@ export interface components {
             destinations: components["schemas"]["Destination"][];
             /** @description A shard did not answer. */
             incomplete: boolean;
+            /** @description There may be more quarantined messages. */
+            moreQuarantined: boolean;
+            /**
+             * Format: int64
+             * @description Quarantined messages, up to 100.
+             */
+            quarantined: number;
             /**
              * Format: int64
              * @description Pending recipients.
@@ -1536,6 +1543,13 @@ export interface components {
             codeWait: number;
             /** @description Newest first: at most 10 entries for logins, and 10 for failures. */
             logins: components["schemas"]["RecentLogin"][];
+        };
+        RecipientOutcome: {
+            /** @description inbox, junk, folder or remote; filter or quarantine; sender or operator. */
+            detail?: string | null;
+            /** @description queued, deferred, delivered, bounced, quarantined, discarded, cancelled or forwarded. */
+            outcome: string;
+            recipient: string;
         };
         /** @enum {string} */
         RecipientState: "waiting" | "deferred" | "held" | "suspended";
@@ -1865,6 +1879,8 @@ export interface components {
             /** @description The address in the From field, which anyone can forge. Empty if it is the same as `sender`. */
             headerFrom: string;
             messageId: string;
+            /** @description Unlike `state`, they also show the quarantine, cancellations and Junk. */
+            outcomes: components["schemas"]["RecipientOutcome"][];
             /** @description Empty for a refusal. */
             queueId: string;
             recipients: string[];

@@ -31,6 +31,8 @@ use crate::Session;
 
 /// Destinations in one answer.
 const DESTINATIONS: usize = 1000;
+/// Quarantined messages that are counted. The quarantine may be far larger than the queue.
+const QUARANTINED: usize = 100;
 /// Shards that are counted at once.
 const CONCURRENCY: usize = 16;
 /// How long a shard has for each page of a count.
@@ -95,10 +97,18 @@ impl Session {
         let recipients = destinations.iter().map(total).sum();
         destinations.sort_by_key(|count| Reverse(total(count)));
         destinations.truncate(DESTINATIONS);
+        let mut search = self.quarantine(None)?;
+        let counted = timeout(TIMEOUT, search.count(QUARANTINED)).await;
+        let (quarantined, more_quarantined) = match counted {
+            Ok(Ok(counted)) => counted,
+            _ => (0, true),
+        };
         Ok(QueueCounts {
             destinations,
             recipients,
             incomplete,
+            quarantined: quarantined as u64,
+            more_quarantined,
         })
     }
 

@@ -14,7 +14,10 @@ use tonic::Status;
 use crate::Session;
 
 impl Session {
-    fn quarantine(&self, filter: Option<QuarantineFilter>) -> Result<Search<'_>, Status> {
+    pub(super) fn quarantine(
+        &self,
+        filter: Option<QuarantineFilter>,
+    ) -> Result<Search<'_>, Status> {
         if let Some(filter) = filter.as_ref().filter(|it| !it.domain.is_empty()) {
             self.own_domain(&filter.domain)?;
         }

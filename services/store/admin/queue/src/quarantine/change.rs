@@ -21,6 +21,7 @@ use tonic::Status;
 
 use super::search::{Found, Search};
 use crate::quarantine::QuarantineAdmin;
+use crate::stopped;
 
 impl Search<'_> {
     /// Takes a step for the named messages, or for a page of those that match.
@@ -55,6 +56,9 @@ impl Search<'_> {
                 ..QuarantineCommand::default()
             };
             propose(self.admin, shard, command, &mut changes).await?;
+        }
+        if step == QuarantineStep::Delete {
+            stopped::trace_removals(&self.admin.queue, &changes.queue_ids).await;
         }
         Ok(changes)
     }

@@ -108,6 +108,14 @@ impl<'a> Search<'a> {
         Ok(QuarantinePage { messages, next })
     }
 
+    /// The number of messages, up to `limit`, and whether there may be more.
+    #[postino_boxed::boxed]
+    pub async fn count(&mut self, limit: usize) -> Result<(usize, bool), Status> {
+        self.shows_headlines = false;
+        let (found, next) = self.page("", limit).await?;
+        Ok((found.len(), !next.is_empty()))
+    }
+
     /// One message. One outside the scope is reported like one that does not exist.
     #[postino_boxed::boxed]
     pub async fn named(&self, text: &str) -> Result<Found, Status> {

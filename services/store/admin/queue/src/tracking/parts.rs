@@ -24,6 +24,7 @@ use tonic::{Request, Response, Status};
 
 use super::browse::Browse;
 use super::{TrackingAdmin, flow};
+use crate::stopped;
 
 impl TrackingAdmin {
     /// The timelines of the latest messages that match.
@@ -51,6 +52,7 @@ impl TrackingAdmin {
         let more = timelines.len() < hits.len();
         timelines.retain(|timeline| !timeline.events.is_empty());
         timelines.sort_by_key(|timeline| timeline.events.first().map(|it| (it.at_ms, it.cursor)));
+        stopped::annotate(&self.queue, &View::default(), &mut timelines).await;
         Ok(SearchHistoryResponse {
             timelines,
             more,
@@ -86,9 +88,11 @@ impl TrackingAdmin {
             .history
             .timelines(hits, &mut unavailable_shards)
             .await?;
+        let mut page = browse.page(&found, timelines);
+        stopped::annotate(&self.queue, &view, &mut page.timelines).await;
         Ok(TimelinePage {
             unavailable_shards,
-            ..browse.page(&found, timelines)
+            ..page
         })
     }
 

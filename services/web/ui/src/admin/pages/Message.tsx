@@ -2,14 +2,16 @@ import { ExternalLink } from "lucide-preact";
 import type { JSX } from "preact";
 import { dateTime, size } from "../../shared/format";
 import { messages } from "../../shared/i18n";
+import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
 import { useGet, useRefresh } from "../api";
 import { Facts } from "../Figures";
 import { text } from "../messages";
+import { recipientState } from "../outcome";
 import { Page } from "../Page";
 import { State } from "../State";
 import type { Timeline, TrackingEvent } from "../types";
-import { exactTime } from "./Messages";
+import { exactTime, MessageState } from "./Messages";
 
 export const own = messages("messagePage", {
   title: "Message",
@@ -24,6 +26,7 @@ export const own = messages("messagePage", {
   remote: "Remote server",
   mailbox: "Mailbox",
   reason: "Reply",
+  related: "Show its redirects and group members",
   truncated: "This message has more events than are shown.",
 });
 
@@ -52,6 +55,21 @@ function Step({ event }: { event: TrackingEvent }): JSX.Element {
   );
 }
 
+function Outcomes({ timeline: { queueId, outcomes } }: { timeline: Timeline }): JSX.Element | null {
+  if (!outcomes?.length) return null;
+  return (
+    <>
+      <h2>{text.recipients}</h2>
+      <div class="card">
+        <Facts facts={outcomes.map((one) => [one.recipient, <State key="state" name={recipientState(one)} />])} />
+        {outcomes.some(({ outcome }) => outcome === "forwarded") && (
+          <a href={href(["messages"], { queueId })}>{own.related}</a>
+        )}
+      </div>
+    </>
+  );
+}
+
 export function Message({ id }: { id: string }): JSX.Element {
   const message = useRefresh(useGet<Timeline>(["messages", id]), 2);
   const trace = message.data?.traceUrl;
@@ -69,7 +87,7 @@ export function Message({ id }: { id: string }): JSX.Element {
             <div class="card">
               <Facts
                 facts={[
-                  [text.state, <State key="state" name={timeline.state} />],
+                  [text.state, <MessageState key="state" timeline={timeline} />],
                   [text.sender, timeline.sender === "" ? "<>" : timeline.sender],
                   [text.headerFrom, timeline.headerFrom],
                   [text.recipients, timeline.recipients.join(", ")],
@@ -80,6 +98,7 @@ export function Message({ id }: { id: string }): JSX.Element {
                 ]}
               />
             </div>
+            <Outcomes timeline={timeline} />
             <h2>{own.timeline}</h2>
             {timeline.truncated && <Notice tone="warning">{own.truncated}</Notice>}
             <ol class="card timeline" aria-label={own.timeline}>

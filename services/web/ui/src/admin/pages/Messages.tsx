@@ -3,9 +3,10 @@ import { formatTime } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
 import { Notice } from "../../shared/Status";
-import { type Query, usePaged, useRefresh } from "../api";
+import { may, type Query, usePaged, useRefresh } from "../api";
 import { Filters, filters, Period, period, since } from "../Filters";
 import { text } from "../messages";
+import { messageState } from "../outcome";
 import { Page } from "../Page";
 import { State } from "../State";
 import { type Column, PagedTable } from "../Table";
@@ -28,6 +29,20 @@ export function exactTime(at: number): string {
   return formatTime(at, { dateStyle: "medium", timeStyle: "medium" });
 }
 
+/** A message's state. A quarantined one links to the page that releases it. */
+export function MessageState({ timeline }: { timeline: Timeline }): JSX.Element {
+  const name = messageState(timeline);
+  if (name !== "quarantined") return <State name={name} />;
+  return (
+    <a href={href(may() ? ["quarantine", timeline.queueId] : ["quarantine"])}>
+      <State name={name} />
+    </a>
+  );
+}
+
+/** The states that the last event's reply explains. */
+const EXPLAINED: string[] = ["refused", "tlsFailed", "deferred", "queued", "bounced", "discarded"];
+
 export function timelineColumns(): Column<Timeline>[] {
   return [
     {
@@ -47,15 +62,15 @@ export function timelineColumns(): Column<Timeline>[] {
     },
     {
       title: text.recipients,
-      cell: ({ recipients, state, events }) => (
+      cell: ({ recipients, events, ...rest }) => (
         <>
           {recipients.slice(0, 3).join(", ")}
           {recipients.length > 3 && own.others(recipients.length - 3)}
-          {state !== "delivered" && <p class="muted">{events.at(-1)?.reason}</p>}
+          {EXPLAINED.includes(messageState(rest)) && <p class="muted">{events.at(-1)?.reason}</p>}
         </>
       ),
     },
-    { title: text.state, kind: "short", cell: ({ state }) => <State name={state} /> },
+    { title: text.state, kind: "short", cell: (timeline) => <MessageState timeline={timeline} /> },
   ];
 }
 

@@ -22,6 +22,7 @@ export const own = messages("overviewPage", {
   bounced: "Bounced",
   refused: "Refused",
   queued: "In the queue",
+  quarantined: "Quarantined",
   latest: "Latest messages",
 });
 
@@ -55,6 +56,12 @@ export function Overview(): JSX.Element {
     own.queued,
     <a key="queue" href={href(["queue"])}>
       {queue.data ? count(queue.data.recipients) : "–"}
+    </a>,
+  ]);
+  figures.push([
+    own.quarantined,
+    <a key="quarantine" href={href(["quarantine"])}>
+      {queue.data ? `${count(queue.data.quarantined ?? 0)}${queue.data.moreQuarantined ? "+" : ""}` : "–"}
     </a>,
   ]);
   if (isGlobal()) figures.push([text.cluster, <ClusterHealth key="cluster" />]);

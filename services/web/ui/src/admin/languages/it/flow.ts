@@ -13,6 +13,7 @@ export const messagePage: ConsoleTexts["messagePage"] = {
   remote: "Server remoto",
   mailbox: "Cartella",
   reason: "Risposta",
+  related: "Mostra i suoi inoltri e i membri dei gruppi",
   truncated: "Questo messaggio ha più eventi di quelli mostrati.",
 };
 

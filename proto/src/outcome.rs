@@ -1,0 +1,231 @@
+//! The outcome of each recipient. Spans, `postino trace` and the console all take it from here.
+
+use std::collections::BTreeMap;
+
+use crate::CANCELED_BY_SENDER;
+use crate::admin::v1::{StopCause, Timeline};
+use crate::mail::v1::Envelope;
+use crate::store::v1::{TrackingEvent, TrackingKind};
+
+/// Part of the reply for a redirect's target that was refused, if the account keeps the message.
+pub const REDIRECT_FAILED: &str = "since the redirect failed";
+
+/// What has become of a recipient. Of several, the least describes their attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outcome {
+    /// Failed permanently.
+    Bounced,
+    /// Failed temporarily.
+    Deferred,
+    /// No attempt has ended yet.
+    Queued,
+    /// Waits for an administrator.
+    Quarantined,
+    /// Delivered to INBOX.
+    Inbox,
+    /// Delivered to Junk.
+    Junk,
+    /// Delivered to another folder.
+    Folder,
+    /// Accepted by another server.
+    Remote,
+    /// Dropped by a filter, a script or a rule.
+    Discarded,
+    /// Deleted from the quarantine.
+    Deleted,
+    /// Cancelled by its sender.
+    Cancelled,
+    /// Removed from the queue by an operator.
+    Removed,
+    /// A group or a redirect. Its targets have outcomes of their own.
+    Forwarded,
+}
+
+impl Outcome {
+    /// The value of `mail.outcome`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Bounced => "bounced",
+            Self::Deferred => "deferred",
+            Self::Queued => "queued",
+            Self::Quarantined => "quarantined",
+            Self::Inbox | Self::Junk | Self::Folder | Self::Remote => "delivered",
+            Self::Discarded | Self::Deleted => "discarded",
+            Self::Cancelled | Self::Removed => "cancelled",
+            Self::Forwarded => "forwarded",
+        }
+    }
+
+    /// The value of `mail.outcome_detail`.
+    pub const fn detail(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Inbox => "inbox",
+            Self::Junk => "junk",
+            Self::Folder => "folder",
+            Self::Remote => "remote",
+            Self::Discarded => "filter",
+            Self::Deleted => "quarantine",
+            Self::Cancelled => "sender",
+            Self::Removed => "operator",
+            Self::Bounced | Self::Deferred | Self::Queued | Self::Quarantined | Self::Forwarded => {
+                return None;
+            }
+        })
+    }
+
+    /// The outcome that an event gives its recipients.
+    pub fn of(event: &TrackingEvent) -> Option<Self> {
+        match event.kind() {
+            TrackingKind::Accepted => Some(Self::Queued),
+            TrackingKind::Deferred => Some(Self::Deferred),
+            TrackingKind::Bounced => Some(Self::Bounced),
+            TrackingKind::Discarded => Some(Self::Discarded),
+            TrackingKind::Delivered => Some(Self::of_delivery(event)),
+            TrackingKind::Refused | TrackingKind::TlsFailed | TrackingKind::Unspecified => None,
+        }
+    }
+
+    /// Released processes record every success as `delivered`, so the other fields decide.
+    fn of_delivery(event: &TrackingEvent) -> Self {
+        let (mailboxes, reason) = (event.mailbox.as_str(), event.reason.as_str());
+        let has = |name: &str| mailboxes.split(", ").any(|it| it == name);
+        // The Junk folder may have another name.
+        let is_junk = event.spam.starts_with("junk") && !reason.contains("fileinto ");
+        match mailboxes {
+            _ if !event.remote.is_empty() => Self::Remote,
+            "" if reason.contains(REDIRECT_FAILED) => Self::Bounced,
+            // A script has discarded it, and sent a reply or a notification.
+            "" if reason.starts_with("250 2.1.5") && !reason.contains("redirect ") => {
+                Self::Discarded
+            }
+            "" => Self::Forwarded,
+            _ if has("INBOX") => Self::Inbox,
+            _ if has("Junk") || is_junk => Self::Junk,
+            _ => Self::Folder,
+        }
+    }
+
+    /// The outcome of a recipient that has no event for it.
+    pub const fn of_stop(cause: StopCause) -> Option<Self> {
+        match cause {
+            StopCause::Unspecified => None,
+            StopCause::Quarantined => Some(Self::Quarantined),
+            StopCause::Deleted => Some(Self::Deleted),
+            StopCause::Cancelled => Some(Self::Cancelled),
+            StopCause::Removed => Some(Self::Removed),
+        }
+    }
+}
+
+/// Why a recipient has the status "removed", by the fixed reply that apply has given it.
+pub fn removal_cause(reply: &str) -> StopCause {
+    match reply {
+        CANCELED_BY_SENDER => StopCause::Cancelled,
+        _ if reply.ends_with(" the quarantine") => StopCause::Deleted,
+        _ => StopCause::Removed,
+    }
+}
+
+impl Timeline {
+    /// Each recipient with its latest outcome, ordered by address. An alias's targets replace the alias.
+    #[doc(hidden)]
+    pub fn outcomes(&self) -> Vec<(&str, Outcome)> {
+        let mut steps: Vec<(&str, &str, Outcome)> = Vec::new();
+        for event in &self.events {
+            if let Some(outcome) = Outcome::of(event) {
+                let original = event.original_recipient.as_str();
+                steps.extend(
+                    event
+                        .recipients
+                        .iter()
+                        .map(|to| (to.as_str(), original, outcome)),
+                );
+            }
+        }
+        for one in &self.stopped {
+            if let Some(outcome) = Outcome::of_stop(one.cause()) {
+                steps.push((one.address.as_str(), one.original.as_str(), outcome));
+            }
+        }
+        let mut latest: BTreeMap<String, (&str, Outcome)> = BTreeMap::new();
+        for (address, original, outcome) in steps {
+            let original = original.to_lowercase();
+            if matches!(latest.get(&original), Some((_, Outcome::Queued))) {
+                latest.remove(&original);
+            }
+            latest.insert(address.to_lowercase(), (address, outcome));
+        }
+        latest.into_values().collect()
+    }
+
+    /// Whether a recipient may have an outcome that only the queue's records show.
+    #[doc(hidden)]
+    pub fn may_be_stopped(&self) -> bool {
+        let is_open = |it: &(&str, Outcome)| matches!(it.1, Outcome::Queued | Outcome::Deferred);
+        // The acceptance does not list an alias's other targets.
+        let has_alias = self
+            .events
+            .iter()
+            .any(|it| !it.original_recipient.is_empty());
+        has_alias || self.outcomes().iter().any(is_open)
+    }
+}
+
+impl Envelope {
+    /// The queue id that the client got, for a message whose own id is `queue_id`.
+    #[doc(hidden)]
+    pub fn first_id(&self, queue_id: &str) -> String {
+        if !self.first_queue_id.is_empty() {
+            self.first_queue_id.clone()
+        } else if !self.child_of.is_empty() && !self.is_journal_copy() {
+            self.child_of.clone()
+        } else {
+            queue_id.to_owned()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::v1::StoppedRecipient;
+
+    #[test]
+    fn a_delivered_event_is_a_delivery_only_with_a_mailbox_or_a_host() {
+        for (mailbox, spam, reason, expected) in [
+            ("Bills, INBOX", "", "250 2.1.5 keep", Outcome::Inbox),
+            ("Spam", "junk; score=9", "250 2.1.5 ok", Outcome::Junk),
+            ("Lists", "junk", "250 2.1.5 fileinto x", Outcome::Folder),
+            ("", "", "250 2.1.5 redirect a@b", Outcome::Forwarded),
+            ("", "", "250 2.1.5 discard; vacation", Outcome::Discarded),
+            ("", "", "250 2.0.0 group expanded", Outcome::Forwarded),
+            ("", "", REDIRECT_FAILED, Outcome::Bounced),
+        ] {
+            let event = TrackingEvent {
+                kind: TrackingKind::Delivered.into(),
+                mailbox: mailbox.to_owned(),
+                spam: spam.to_owned(),
+                reason: reason.to_owned(),
+                ..TrackingEvent::default()
+            };
+            assert_eq!(Outcome::of(&event), Some(expected), "{reason}");
+        }
+    }
+
+    #[test]
+    fn a_stopped_target_replaces_its_alias() {
+        let mut timeline = Timeline::default();
+        timeline.events.push(TrackingEvent {
+            kind: TrackingKind::Accepted.into(),
+            recipients: vec!["Info@a".to_owned()],
+            ..TrackingEvent::default()
+        });
+        assert!(timeline.may_be_stopped());
+        timeline.stopped.push(StoppedRecipient {
+            address: "bob@a".to_owned(),
+            original: "info@a".to_owned(),
+            cause: removal_cause("expired in the quarantine").into(),
+        });
+        assert_eq!(timeline.outcomes(), [("bob@a", Outcome::Deleted)]);
+    }
+}
