@@ -10,6 +10,7 @@ import threading
 import unittest
 
 import chart
+import ports
 
 # Answers `cluster status --json` of each endpoint from a file of its name, which may be there from the second call on
 # (NAME.later); `upgrade check` from another one; and notes any other call.
@@ -147,6 +148,30 @@ class Cluster(Played):
             thread.join(10)
         self.assertEqual(done.returncode, 0, done.stdout)
 
+    def test_the_check_retries_a_refused_connection(self):
+        port, = ports.reserve(1)
+        greets = f"smtp=127.0.0.1:{port}=220"
+        done, _ = self.run_script("check", {"a": member("c1", 1)}, GREETS=greets, PATIENCE="0")
+        self.assertEqual(done.returncode, 1, done.stdout)
+
+        # The server starts once the script pauses.
+        paused = f"{self.scratch}/paused"
+        os.mkfifo(paused)
+        os.remove(f"{self.scratch}/sleep")
+        with open(f"{self.scratch}/sleep", "w") as file:
+            file.write(f"#!/usr/bin/env bash\nread -r <{paused}\n")
+        os.chmod(f"{self.scratch}/sleep", 0o755)
+
+        def greet():
+            with open(paused, "w") as pause, socket.create_server(("127.0.0.1", port)) as server:
+                pause.close()
+                with server.accept()[0] as client:
+                    client.sendall(b"220 mail.example.org\r\n")
+
+        threading.Thread(target=greet, daemon=True).start()
+        done, _ = self.run_script("check", {"a": member("c1", 1)}, GREETS=greets)
+        self.assertEqual(done.returncode, 0, done.stdout)
+
     def test_what_is_not_healthy_is_said(self):
         for wrong, says in {
             NOWHERE: "b belongs to no cluster",
@@ -252,6 +277,18 @@ class Backups(Played):
         done, calls = self.run_script("backup", {"a": NOWHERE})
         self.assertEqual((done.returncode, calls), (1, ""))
         self.assertIn("no member of a cluster answers", done.stderr)
+
+    def test_it_waits_for_a_member_until_its_timeout(self):
+        settings = {"PLAY": self.scratch, "STORES": "a", "INCREMENTS": "6", "KEEP_COUNT": "14", "KEEP_DAYS": "0", "VERIFY": "yes"}
+        done = script("backup", self.scratch, PATIENCE="0", **settings)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("no member of a cluster answers", done.stderr)
+        with open(f"{self.scratch}/a.later", "w") as file:
+            file.write(member("c1", 1))
+        done = script("backup", self.scratch, **settings)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        with open(f"{self.scratch}/calls") as file:
+            self.assertIn("backup create /backups", file.read())
 
     def test_it_restores_one_mailbox(self):
         _, calls = self.backup(RESTORE="20260102T021700Z", ACCOUNT="a@example.org", MAILBOX="Old mail", KEY_FILES="/key")

@@ -10,6 +10,7 @@
 # WITH_OBJECTS yes: the bodies in object storage are copied into the backup
 # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
 # KEY_FILES    the master keys, separated by spaces; the current one is first
+# PATIENCE     seconds for a member of the cluster to answer [60]
 #
 # With RESTORE (a backup's name) and ACCOUNT, it restores that account instead; with MAILBOX, only that mailbox.
 set -euo pipefail
@@ -23,12 +24,22 @@ for file in ${KEY_FILES:-}; do
     flag=--previous-key-file
 done
 
-member=
-for store in ${STORES:?}; do
-    if answer=$(postino cluster status --json --endpoint "$store") && [[ $answer == *'"cluster":'* ]]; then
-        member=$store
-        break
-    fi
+find_member() {
+    member='' silent=''
+    for store in ${STORES:?}; do
+        if ! answer=$(postino cluster status --json --endpoint "$store"); then
+            silent=yes
+        elif [[ $answer == *'"cluster":'* ]]; then
+            member=$store
+            return
+        fi
+    done
+}
+find_member
+# Some network plugins admit a new pod only after a few seconds. A retry of the Job would be a new pod again.
+while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
+    sleep 1
+    find_member
 done
 [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
 

@@ -3,7 +3,7 @@
 # protocol greets through its Service. On a standby: every store follows the archive.
 #
 # STORES   the stores' gRPC endpoints, separated by spaces
-# PATIENCE seconds in which a store may get well: leads move, and machines are busy [60]
+# PATIENCE seconds for the stores to become healthy, and for the Services to accept a connection [60]
 # GREETS   NAME=HOST:PORT=GREETING, separated by spaces; "_" stands for a space
 #
 # Where pods are among the networks whose connections start with a PROXY header, they are not greeted without one.
@@ -47,7 +47,11 @@ done
 # greeting HOST PORT [HEADER]: sets "line" to the first line that a server sends.
 greeting() {
     line=
-    { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null || return 0
+    # Each node's network policy admits a new pod at its own time.
+    until { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null; do
+        [ $SECONDS -lt "${PATIENCE:-60}" ] || return 0
+        sleep 1
+    done
     [ -z "${3:-}" ] || printf '%s\r\n' "$3" >&3
     read -r -t 10 line <&3 || true
     exec 3>&-

@@ -1776,6 +1776,7 @@ data:
     # WITH_OBJECTS yes: the bodies in object storage are copied into the backup
     # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
     # KEY_FILES    the master keys, separated by spaces; the current one is first
+    # PATIENCE     seconds for a member of the cluster to answer [60]
     #
     # With RESTORE (a backup's name) and ACCOUNT, it restores that account instead; with MAILBOX, only that mailbox.
     set -euo pipefail
@@ -1789,12 +1790,22 @@ data:
         flag=--previous-key-file
     done
     
-    member=
-    for store in ${STORES:?}; do
-        if answer=$(postino cluster status --json --endpoint "$store") && [[ $answer == *'"cluster":'* ]]; then
-            member=$store
-            break
-        fi
+    find_member() {
+        member='' silent=''
+        for store in ${STORES:?}; do
+            if ! answer=$(postino cluster status --json --endpoint "$store"); then
+                silent=yes
+            elif [[ $answer == *'"cluster":'* ]]; then
+                member=$store
+                return
+            fi
+        done
+    }
+    find_member
+    # Some network plugins admit a new pod only after a few seconds. A retry of the Job would be a new pod again.
+    while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
+        sleep 1
+        find_member
     done
     [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
     
@@ -1823,7 +1834,7 @@ data:
     # protocol greets through its Service. On a standby: every store follows the archive.
     #
     # STORES   the stores' gRPC endpoints, separated by spaces
-    # PATIENCE seconds in which a store may get well: leads move, and machines are busy [60]
+    # PATIENCE seconds for the stores to become healthy, and for the Services to accept a connection [60]
     # GREETS   NAME=HOST:PORT=GREETING, separated by spaces; "_" stands for a space
     #
     # Where pods are among the networks whose connections start with a PROXY header, they are not greeted without one.
@@ -1867,7 +1878,11 @@ data:
     # greeting HOST PORT [HEADER]: sets "line" to the first line that a server sends.
     greeting() {
         line=
-        { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null || return 0
+        # Each node's network policy admits a new pod at its own time.
+        until { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null; do
+            [ $SECONDS -lt "${PATIENCE:-60}" ] || return 0
+            sleep 1
+        done
         [ -z "${3:-}" ] || printf '%s\r\n' "$3" >&3
         read -r -t 10 line <&3 || true
         exec 3>&-
