@@ -119,6 +119,7 @@ volumes:
 {{- $store := include "postino.tier" (list . "store") | fromJson -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+{{ include "postino.dnsConfig" . }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}

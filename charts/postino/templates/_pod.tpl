@@ -42,6 +42,16 @@ seccompProfile:
   type: RuntimeDefault
 {{- end -}}
 
+{{/*
+With Kubernetes' ndots of 5, a wildcard in the node's search domain would capture SERVICE.NAMESPACE.svc.cluster.local.
+A final dot would change the endpoints that the cluster has stored. SERVICE.NAMESPACE.svc is still searched first.
+*/}}
+{{- define "postino.dnsConfig" -}}
+dnsConfig:
+  options:
+    - {name: ndots, value: "3"}
+{{- end -}}
+
 {{- define "postino.containerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -130,6 +140,7 @@ spec:
   automountServiceAccountToken: false
   # Nothing is configured by the variables that Kubernetes would make of the services.
   enableServiceLinks: false
+  {{- include "postino.dnsConfig" $ | nindent 2 }}
   {{- with $.Values.image.pullSecrets }}
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}

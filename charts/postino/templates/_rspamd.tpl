@@ -40,6 +40,7 @@ secretKeyRef: {name: {{ include "postino.rspamd.secret" . | quote }}, key: {{ .V
 serviceAccountName: {{ include "postino.serviceAccount" . }}
 automountServiceAccountToken: false
 enableServiceLinks: false
+{{ include "postino.dnsConfig" . }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}

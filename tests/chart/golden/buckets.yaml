@@ -1609,6 +1609,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1755,6 +1758,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1901,6 +1907,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2042,6 +2051,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2195,6 +2207,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2493,7 +2508,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-8c627177
+  name: mail-postino-cluster-init-c8d398b9
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -2520,6 +2535,9 @@ spec:
       serviceAccountName: mail-postino-backup
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2640,6 +2658,9 @@ spec:
           serviceAccountName: mail-postino-backup
           automountServiceAccountToken: false
           enableServiceLinks: false
+          dnsConfig:
+            options:
+              - {name: ndots, value: "3"}
           securityContext:
             runAsNonRoot: true
             runAsUser: 10001
@@ -3003,6 +3024,9 @@ spec:
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001
@@ -3085,6 +3109,9 @@ spec:
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001

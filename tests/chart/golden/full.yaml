@@ -2931,6 +2931,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       priorityClassName: mail
@@ -3086,6 +3089,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       priorityClassName: mail
@@ -3244,6 +3250,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       priorityClassName: mail
@@ -3416,6 +3425,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       priorityClassName: mail
@@ -3665,6 +3677,9 @@ spec:
       serviceAccountName: postman
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       tolerations:
@@ -3791,6 +3806,9 @@ spec:
       serviceAccountName: postman
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       tolerations:
@@ -4114,6 +4132,10 @@ spec:
           name: grpc
           readOnly: true
         workingDir: /var/lib/postino
+      dnsConfig:
+        options:
+        - name: ndots
+          value: "3"
       enableServiceLinks: false
       imagePullSecrets:
       - name: pull
@@ -4190,7 +4212,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-715f5846
+  name: mail-postino-cluster-init-c24997d3
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -4218,6 +4240,9 @@ spec:
       serviceAccountName: postman
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       securityContext:
@@ -4289,7 +4314,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-backup-claim-e6a6c813
+  name: mail-postino-backup-claim-dc38a6ed
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -4316,6 +4341,9 @@ spec:
       serviceAccountName: postman
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       imagePullSecrets:
         - name: pull
       securityContext:
@@ -4395,6 +4423,9 @@ spec:
           serviceAccountName: postman
           automountServiceAccountToken: false
           enableServiceLinks: false
+          dnsConfig:
+            options:
+              - {name: ndots, value: "3"}
           imagePullSecrets:
             - name: pull
           securityContext:
@@ -5815,6 +5846,9 @@ spec:
   serviceAccountName: postman
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   imagePullSecrets:
     - name: pull
   securityContext:
@@ -5906,6 +5940,9 @@ spec:
   serviceAccountName: postman
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   imagePullSecrets:
     - name: pull
   securityContext:

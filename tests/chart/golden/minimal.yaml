@@ -1501,6 +1501,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1647,6 +1650,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1793,6 +1799,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1934,6 +1943,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2087,6 +2099,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2358,7 +2373,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-ee1aac98
+  name: mail-postino-cluster-init-99bd1f04
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -2385,6 +2400,9 @@ spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2726,6 +2744,9 @@ spec:
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001
@@ -2808,6 +2829,9 @@ spec:
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001

@@ -1524,6 +1524,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1669,6 +1672,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1816,6 +1822,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1965,6 +1974,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2171,6 +2183,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2442,7 +2457,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-mta-cluster-init-6258d68a
+  name: mail-mta-cluster-init-2f7b3097
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -2469,6 +2484,9 @@ spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -2576,6 +2594,9 @@ spec:
           serviceAccountName: mail-mta
           automountServiceAccountToken: false
           enableServiceLinks: false
+          dnsConfig:
+            options:
+              - {name: ndots, value: "3"}
           securityContext:
             runAsNonRoot: true
             runAsUser: 10001
@@ -2669,6 +2690,9 @@ spec:
   serviceAccountName: mail-mta
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001
@@ -2751,6 +2775,9 @@ spec:
   serviceAccountName: mail-mta
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001

@@ -727,6 +727,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -863,6 +866,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -999,6 +1005,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1137,6 +1146,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1288,6 +1300,9 @@ spec:
       automountServiceAccountToken: false
       # Nothing is configured by the variables that Kubernetes would make of the services.
       enableServiceLinks: false
+      dnsConfig:
+        options:
+          - {name: ndots, value: "3"}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -1433,6 +1448,9 @@ spec:
   serviceAccountName: default
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001
@@ -1504,6 +1522,9 @@ spec:
   serviceAccountName: default
   automountServiceAccountToken: false
   enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
   securityContext:
     runAsNonRoot: true
     runAsUser: 10001
