@@ -51,7 +51,7 @@ grpc:
     # The trust domain of the SPIFFE IDs in the certificates.
     trustDomain: postino.internal
   # No TLS and no authentication: anyone who can reach port 2090 can read all mail and change any password. Use it only
-  # where the network provides both, as a service mesh does.
+  # where the network provides both. See "Service meshes" in README.md.
   insecure: false
 
 # ---- Mail -------------------------------------------------------------------------------------
@@ -239,7 +239,9 @@ serviceAccount:
 podDefaults:
   annotations: {}
   labels: {}
+  # For the five tiers. commonPodAnnotations reaches the other pods too.
   podAnnotations: {}
+  # For every pod. Jobs and hooks also get store.podLabels.
   podLabels: {}
   nodeSelector: {}
   tolerations: []
@@ -252,6 +254,9 @@ podDefaults:
   extraEnvFrom: []
   extraVolumes: []
   extraVolumeMounts: []
+
+# Annotations of every pod, including Jobs, hooks, Jaeger, rspamd and Valkey. A tier's podAnnotations win.
+commonPodAnnotations: {}
 
 store:
   # 1, or any number from 3. To reduce it, see "Scale" in README.md.

@@ -258,6 +258,7 @@ RULES = {
     "prometheusRule.backupAge": LENGTH,
     "prometheusRule.pinAge": {"type": "string", "pattern": r"^([0-9]+(h|m|s))*$"},
     "dashboards.labels": TEXTS,
+    "commonPodAnnotations": TEXTS,
     "extraObjects": OBJECTS,
     "patches": {"type": "array", "items": {
         "type": "object", "additionalProperties": False, "required": ["merge"],

@@ -2,6 +2,7 @@
 
 import re
 import unittest
+from collections.abc import Iterator
 from typing import Any
 
 import chart
@@ -20,6 +21,14 @@ def everything(values: Values) -> str:
         return str(chart.template(chart.values_of("full"), "-f", path))
 
 
+def pod_metadata(manifests: str) -> Iterator[tuple[str, Values]]:
+    for one in chart.objects(manifests):
+        if one["kind"] == "Pod":
+            yield one["metadata"]["name"], one["metadata"]
+        elif one["kind"] in ("StatefulSet", "Deployment", "Job", "CronJob"):
+            yield one["metadata"]["name"], one["spec"].get("jobTemplate", one)["spec"]["template"]["metadata"]
+
+
 class Names(unittest.TestCase):
     def test_the_chart_s_names_are_resolved_before_the_search_list(self) -> None:
         for domain in ("cluster.local", "k8s"):
@@ -32,3 +41,21 @@ class Names(unittest.TestCase):
                     options = {option["name"]: option["value"] for option in pod["dnsConfig"]["options"]}
                     self.assertLessEqual(int(options["ndots"]), min(host.count(".") for host in hosts), name)
                     self.assertGreater(int(options["ndots"]), "minio.storage.svc".count("."), name)
+
+
+class Mesh(unittest.TestCase):
+    def test_every_pod_can_opt_out_of_sidecars(self) -> None:
+        labels = {"sidecar.istio.io/inject": "false", "app.kubernetes.io/component": "other"}
+        values = {"podDefaults": {"podLabels": labels}, "commonPodAnnotations": {"linkerd.io/inject": "disabled"}}
+        components = set()
+        for name, metadata in pod_metadata(everything(values)):
+            self.assertEqual(metadata["labels"].get("sidecar.istio.io/inject"), "false", name)
+            self.assertEqual(metadata.get("annotations", {}).get("linkerd.io/inject"), "disabled", name)
+            components.add(metadata["labels"]["app.kubernetes.io/component"])
+        others = {"cluster-init", "provision", "backup", "check", "jaeger", "rspamd", "valkey"}
+        self.assertLessEqual({*chart.ROLES, *others}, components)
+
+    def test_a_tier_s_annotations_win(self) -> None:
+        values = {"commonPodAnnotations": {"a": "common"}, "queue": {"podAnnotations": {"a": "own"}}}
+        for name, metadata in pod_metadata(everything(values)):
+            self.assertEqual(metadata["annotations"]["a"], "own" if name.endswith("-queue") else "common", name)

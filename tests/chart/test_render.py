@@ -469,7 +469,7 @@ class Render(unittest.TestCase):
             if one["kind"] in ("Pod", "Job", "CronJob"):
                 text = json.dumps(one)
                 self.assertNotIn("linkerd.io", text, one["metadata"]["name"])
-                self.assertEqual('"team": "mail"' in text, one["kind"] != "Pod", one["metadata"]["name"])
+                self.assertIn('"team": "mail"', text, one["metadata"]["name"])
 
     def test_backups_stay_when_the_chart_no_longer_makes_their_volume(self):
         """As when one of them is restored from there. For Argo CD, Helm's word counts only when all is deleted."""

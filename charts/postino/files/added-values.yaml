@@ -57,6 +57,7 @@ values:
   cluster:
     restoreAt: ''
     restoreSkipDamaged: false
+  commonPodAnnotations: {}
   console:
     enabled: false
     from: []

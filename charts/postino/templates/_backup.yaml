@@ -24,8 +24,7 @@ spec:
       activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
       template:
         metadata:
-          labels:
-            {{- include "postino.jobLabels" (list . "backup") | nindent 12 }}
+          {{- include "postino.jobMetadata" (list . "backup") | nindent 10 }}
         spec:
           {{- include "postino.command" (dict
                 "at" . "name" "backup" "restart" "Never" "resources" $backup.resources "backups" true "env" (dict
@@ -76,8 +75,7 @@ The Job whose pod is the first to name that volume. Many classes make one only t
 activeDeadlineSeconds: 600
 template:
   metadata:
-    labels:
-      {{- include "postino.jobLabels" (list . "backup") | nindent 6 }}
+    {{- include "postino.jobMetadata" (list . "backup") | nindent 4 }}
   spec:
     restartPolicy: Never
     serviceAccountName: {{ include "postino.serviceAccount" . }}

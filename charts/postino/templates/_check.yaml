@@ -12,12 +12,7 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "postino.metadata" (list . (printf "%s-check" $full) "check") | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # As for the guard.
-    openshift.io/required-scc: restricted-v2
+  {{- include "postino.hookMetadata" (list . (printf "%s-check" $full) "check" (dict "helm.sh/hook" "test")) | nindent 2 }}
 spec:
   {{- include "postino.command" (dict "at" . "name" "check" "restart" "Never" "env" (dict
         "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")

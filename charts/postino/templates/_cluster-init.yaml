@@ -26,8 +26,7 @@ backoffLimit: 10
 activeDeadlineSeconds: {{ int $.Values.cluster.initDeadlineSeconds }}
 template:
   metadata:
-    labels:
-      {{- include "postino.jobLabels" (list $ "cluster-init") | nindent 6 }}
+    {{- include "postino.jobMetadata" (list $ "cluster-init") | nindent 4 }}
   spec:
     {{- $backup := ternary $.Values.cluster.restore "" $found -}}
     {{- $time := ternary $.Values.cluster.restoreAt "" $found -}}

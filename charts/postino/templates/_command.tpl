@@ -154,8 +154,25 @@ has its name. Tools that only render have but one revision, so that patches of a
 {{- $text | sha256sum | trunc 8 -}}
 {{- end -}}
 
-{{/* Labels of a Job's pod, with those that store pods are given: (list $ "backup"). */}}
-{{- define "postino.jobLabels" -}}
+{{/*
+Labels and annotations of a Job's pod: (list $ "backup"). It gets the labels of the store pods, but not their
+annotations, which may inject a sidecar that never exits.
+*/}}
+{{- define "postino.jobMetadata" -}}
 {{- $store := include "postino.tier" (list (index . 0) "store") | fromJson -}}
-{{- merge (include "postino.podLabels" . | fromYaml) $store.podLabels | toYaml -}}
+{{- include "postino.podMetadata" (concat . (list $store.podLabels dict)) -}}
+{{- end -}}
+
+{{/*
+The same for a hook's pod, with its name: (list $ NAME "check" ANNOTATIONS). OpenShift would admit a pod that an
+administrator creates under another SCC, with which it could not read its certificate.
+*/}}
+{{- define "postino.hookMetadata" -}}
+{{- $ := index . 0 -}}
+{{- $store := include "postino.tier" (list $ "store") | fromJson -}}
+{{ include "postino.metadata" (list $ (index . 1) (index . 2) $store.podLabels) }}
+annotations:
+  {{- merge (dict) (index . 3) (dict
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
+        "openshift.io/required-scc" "restricted-v2") ($.Values.commonPodAnnotations | default dict) | toYaml | nindent 2 }}
 {{- end -}}

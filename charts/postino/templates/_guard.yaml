@@ -17,17 +17,10 @@ installation, and knows no rollbacks: it never runs them.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $full }}-guard-{{ $event }}
-  namespace: {{ $.Release.Namespace | toYaml }}
-  labels:
-    # The network policies that are there before the upgrade let this component through.
-    {{- include "postino.labels" (list $ "check") | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-{{ $event }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-    # As other pods have it in OpenShift: what an administrator makes by himself could not read its certificate.
-    openshift.io/required-scc: restricted-v2
+  {{- /* The network policies that are there before the upgrade let the component "check" through. */}}
+  {{- include "postino.hookMetadata" (list $ (printf "%s-guard-%s" $full $event) "check" (dict
+        "helm.sh/hook" (print "pre-" $event)
+        "helm.sh/hook-output-log-policy" "hook-failed")) | nindent 2 }}
 spec:
   {{- include "postino.command" (dict "at" $ "name" "guard" "restart" "Never" "inline" true "env" (dict
         "STORES" (include "postino.storeEndpoints" $ | fromJsonArray | join " ")

@@ -13,10 +13,8 @@ spec:
       app.kubernetes.io/component: jaeger
   template:
     metadata:
-      labels:
-        {{- include "postino.podLabels" (list . "jaeger") | nindent 8 }}
-      annotations:
-        checksum/config: {{ .Values.jaeger.maxTraces | toString | sha256sum }}
+      {{- include "postino.podMetadata" (list . "jaeger" .Values.podDefaults.podLabels (dict
+            "checksum/config" (.Values.jaeger.maxTraces | toString | sha256sum))) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

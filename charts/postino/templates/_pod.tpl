@@ -29,6 +29,16 @@
 {{- concat $all $own | toJson -}}
 {{- end -}}
 
+{{/* Labels and annotations of a pod that is no tier's: (list $ "jaeger" LABELS ANNOTATIONS). The chart's own win. */}}
+{{- define "postino.podMetadata" -}}
+labels:
+  {{- merge (include "postino.podLabels" . | fromYaml) (index . 2 | default dict) | toYaml | nindent 2 }}
+{{- with merge (dict) (index . 3) ((index . 0).Values.commonPodAnnotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
 {{- define "postino.podSecurity" -}}
 runAsNonRoot: true
 {{- /* OpenShift gives each namespace users and groups of its own, and refuses pods that want others. */}}
@@ -132,7 +142,7 @@ metadata:
     {{- end }}
     {{- /* Otherwise the Cluster Autoscaler would never remove the pod's node. */}}
     {{- $evictable := ternary (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "postino-tmp") dict $tmp }}
-    {{- with mergeOverwrite $evictable ($tier.podAnnotations | default dict) }}
+    {{- with mergeOverwrite $evictable ($.Values.commonPodAnnotations | default dict) ($tier.podAnnotations | default dict) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:

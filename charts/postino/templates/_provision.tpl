@@ -58,8 +58,7 @@ backoffLimit: 6
 activeDeadlineSeconds: {{ int .Values.cluster.initDeadlineSeconds }}
 template:
   metadata:
-    labels:
-      {{- include "postino.jobLabels" (list . "provision") | nindent 6 }}
+    {{- include "postino.jobMetadata" (list . "provision") | nindent 4 }}
   spec:
     {{- include "postino.command" (dict "at" . "name" "provision" "restart" "Never" "inline" true "sources" $sources "env" (dict
           "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")

@@ -43,10 +43,8 @@ spec:
       app.kubernetes.io/component: rspamd
   template:
     metadata:
-      labels:
-        {{- include "postino.podLabels" (list . "rspamd") | nindent 8 }}
-      annotations:
-        checksum/config: {{ list $rspamd.config $overrides $password | toJson | sha256sum }}
+      {{- include "postino.podMetadata" (list . "rspamd" .Values.podDefaults.podLabels (dict
+            "checksum/config" (list $rspamd.config $overrides $password | toJson | sha256sum))) | nindent 6 }}
     spec:
       {{- include "postino.rspamd.pod" . | nindent 6 }}
       affinity:
@@ -150,10 +148,8 @@ spec:
       app.kubernetes.io/component: valkey
   template:
     metadata:
-      labels:
-        {{- include "postino.podLabels" (list . "valkey") | nindent 8 }}
-      annotations:
-        checksum/password: {{ $password | sha256sum }}
+      {{- include "postino.podMetadata" (list . "valkey" .Values.podDefaults.podLabels (dict
+            "checksum/password" (sha256sum $password))) | nindent 6 }}
     spec:
       {{- include "postino.rspamd.pod" . | nindent 6 }}
       containers:

@@ -3588,6 +3588,7 @@ spec:
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.4.0
+        team: mail
       annotations:
         checksum/config: 60734f174b2035e5b2ba85fef8c648cc0cb18c5995b419d3cd1c025c5b09d0c7
     spec:
@@ -3671,6 +3672,7 @@ spec:
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.4.0
+        team: mail
       annotations:
         checksum/config: 13a33b6c76583d942ca980edb684f15973907808156ca12f364dfcace8cb9b0e
     spec:
@@ -3800,6 +3802,7 @@ spec:
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.4.0
+        team: mail
       annotations:
         checksum/password: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
     spec:
@@ -5829,17 +5832,17 @@ metadata:
   name: mail-postino-check
   namespace: post
   labels:
-    app.kubernetes.io/name: postino
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
+    team: mail
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # As for the guard.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -5921,19 +5924,18 @@ metadata:
   name: mail-postino-guard-rollback
   namespace: post
   labels:
-    # The network policies that are there before the upgrade let this component through.
-    app.kubernetes.io/name: postino
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
+    team: mail
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
-    # As other pods have it in OpenShift: what an administrator makes by himself could not read its certificate.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never

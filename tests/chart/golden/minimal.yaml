@@ -2727,17 +2727,16 @@ metadata:
   name: mail-postino-check
   namespace: post
   labels:
-    app.kubernetes.io/name: postino
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # As for the guard.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -2810,19 +2809,17 @@ metadata:
   name: mail-postino-guard-rollback
   namespace: post
   labels:
-    # The network policies that are there before the upgrade let this component through.
-    app.kubernetes.io/name: postino
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
-    # As other pods have it in OpenShift: what an administrator makes by himself could not read its certificate.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never

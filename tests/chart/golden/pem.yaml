@@ -2673,17 +2673,16 @@ metadata:
   name: mail-mta-check
   namespace: post
   labels:
-    app.kubernetes.io/name: mta
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # As for the guard.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -2756,19 +2755,17 @@ metadata:
   name: mail-mta-guard-rollback
   namespace: post
   labels:
-    # The network policies that are there before the upgrade let this component through.
-    app.kubernetes.io/name: mta
-    app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.4.0
     helm.sh/chart: postino-0.4.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
-    # As other pods have it in OpenShift: what an administrator makes by himself could not read its certificate.
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
