@@ -30,6 +30,8 @@ mod options;
 pub mod outcome;
 pub mod packed;
 mod past_holders;
+#[doc(hidden)]
+pub mod probe;
 mod quarantine;
 mod reason;
 mod records;

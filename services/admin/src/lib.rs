@@ -22,6 +22,8 @@ pub mod log_archive;
 #[doc(hidden)]
 pub mod organisation;
 mod private_file;
+#[doc(hidden)]
+pub mod probe;
 pub mod provision;
 #[doc(hidden)]
 pub mod quarantine;

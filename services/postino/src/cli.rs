@@ -23,6 +23,7 @@ use postino_admin::hold::HoldAction;
 use postino_admin::log_archive::ArchiveAction;
 use postino_admin::migrate::MigrateCommand;
 use postino_admin::organisation::OrganisationAction;
+use postino_admin::probe::ProbeArgs;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::quarantine::QuarantineAction;
 use postino_admin::reports::ReportsArgs;
@@ -232,6 +233,8 @@ pub(crate) enum Command {
     Trace(TraceArgs),
     /// Print tracking events as they happen: acceptances, refusals, deliveries, deferrals and bounces.
     Events(EventsArgs),
+    /// Send a test message through ingress, the queue and IMAP, and print the time of each step.
+    Probe(ProbeArgs),
     /// Show the DMARC and TLS reports that other mail systems have sent about the hosted domains.
     Reports(ReportsArgs),
     /// Export an account's mail to files that other programs can read.

@@ -89,6 +89,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             None => (target.json, admin::trace::search(search, target).await),
         },
         Command::Events(arguments) => (arguments.target.json, admin::events::run(arguments).await),
+        Command::Probe(arguments) => (arguments.target.json, admin::probe::run(arguments).await),
         Command::Reports(arguments) => {
             (arguments.target.json, admin::reports::run(arguments).await)
         }

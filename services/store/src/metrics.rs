@@ -3,6 +3,7 @@
 //! then how replicas and the cluster are, and what waits in the queue.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use postino_clock::now_ms;
 use postino_store_db::{Db, Family};
@@ -58,6 +59,7 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
     queue(context, to);
     backup(db, to);
     erasure(context, to);
+    probes(context, to);
 }
 
 fn count(count: usize) -> u64 {
@@ -324,6 +326,13 @@ fn queue(context: &Jobs, to: &mut Exposition) {
 /// Seconds, to the millisecond.
 fn seconds(millis: u64) -> String {
     format!("{}.{:03}", millis / 1000, millis % 1000)
+}
+
+fn probes(context: &Jobs, to: &mut Exposition) {
+    let passed = context.accounts.probes_passed.load(Ordering::Relaxed);
+    let help = "Runs of postino probe that have passed";
+    to.counter("postino_store_probes_passed", help)
+        .put(&[], passed);
 }
 
 /// When the last backup was taken; 0: never.

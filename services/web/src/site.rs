@@ -69,6 +69,7 @@ pub struct Site {
     mail: Option<MailAccess>,
     has_console: bool,
     is_console_only: bool,
+    jaeger_url: String,
 }
 
 impl Site {
@@ -86,6 +87,7 @@ impl Site {
             mail: None,
             has_console: false,
             is_console_only: false,
+            jaeger_url: config.jaeger_url.clone(),
         }
     }
 
@@ -126,6 +128,7 @@ impl Site {
                 Some(MailAccess::Local(url)) => url.clone(),
                 _ => String::new(),
             },
+            jaeger_url: self.jaeger_url.clone(),
         };
         refresh(store, WEB_SITE, site.encode_to_vec()).await
     }

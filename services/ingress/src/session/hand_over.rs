@@ -86,6 +86,10 @@ impl Session {
             self.track_discarded(first);
             return Ok(first);
         }
+        if self.is_probe() {
+            // A filter may refuse it, but not copy it elsewhere, or send it to Junk or the quarantine.
+            outcome = Outcome::default();
+        }
         let chunk = self.server.config.chunk.as_usize();
         if letter.sent > 0 {
             let flushed = letter.flush(chunk, 1).await;

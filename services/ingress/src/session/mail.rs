@@ -104,6 +104,9 @@ impl Session {
             span.record("mail.sender_domain", address.domain().as_str());
             mark::addresses(&span, "mail.sender", [address]);
         }
+        if self.is_probe() {
+            mark::probe(&span);
+        }
         self.track_transaction(&span, &mail.reverse_path);
         let began = Instant::now();
         let account = self.user.as_ref().map(|user| user.account);

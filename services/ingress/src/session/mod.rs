@@ -19,6 +19,7 @@ mod options;
 mod originals;
 mod outbound;
 mod private;
+mod probe;
 mod rcpt;
 mod readdress;
 mod replace;

@@ -14,7 +14,7 @@ use tracing::Instrument;
 
 use super::mail::Transaction;
 use super::private::not_hosted;
-use super::{Session, unavailable};
+use super::{Session, probe, unavailable};
 use crate::server::Port;
 
 /// What routing said of a recipient.
@@ -68,13 +68,14 @@ impl Session {
             self.track_dead_targets(&recipient, &answer.dead_targets);
         }
         let limit = self.server.config.max_targets;
+        let is_probe = self.is_probe();
         let (Some(transaction), Some(checks)) = (&mut self.transaction, &mut self.checks) else {
             return;
         };
         if answer.as_ref().is_ok_and(|answer| answer.has_forwarding) {
             transaction.forwarded.push(recipient.clone());
         }
-        let refusal = match verdict(answer) {
+        let refusal = match verdict(answer).and_then(|targets| probe::confine(is_probe, targets)) {
             Ok(targets) if self.port == Port::Lmtp && targets.iter().any(is_foreign) => {
                 Err(not_hosted())
             }

@@ -8,6 +8,7 @@ use postino_message::rewrite::HeaderEdits;
 use postino_proto::mail::v1::{
     Assessment, Envelope, Flow, Origin, Path, Recipient as Target, Screening, TreatmentKind,
 };
+use postino_proto::probe;
 use postino_rules::{Message, Stage};
 use postino_types::Reply;
 
@@ -84,7 +85,9 @@ impl Session {
         arrival: Arrival<'_>,
     ) -> Result<(), Reply> {
         let rules = self.server.clients.store.cached_global_rules().await;
-        if rules.map_err(unreadable)?.is_some() || arrival.quarantine.is_some() {
+        let has_rules = rules.map_err(unreadable)?.is_some();
+        let is_exempt = self.is_probe() && probe::is_only_recipient(&transaction.targets);
+        if !is_exempt && (has_rules || arrival.quarantine.is_some()) {
             return Box::pin(self.evaluate(transaction, arrival)).await;
         }
         for target in &mut transaction.targets {

@@ -130,8 +130,8 @@ impl Session {
         if let Some(flow) = &finish.transaction.ruling.flow {
             outcome_spans::quarantined(&event.queue_id, &flow.quarantined(targets));
         }
-        // The queue delivers a scheduled message, and records that.
-        let targets = if self.release_ms() > 0 {
+        // The queue delivers a scheduled message or a probe's, and records that.
+        let targets = if self.release_ms() > 0 || self.is_probe() {
             &[][..]
         } else {
             &targets[..]

@@ -118,6 +118,10 @@ impl Tracker {
 
     fn record_prepared(&self, mut event: TrackingEvent) {
         line::log(&event);
+        // The history feeds the webhook, and the console's lists and counts.
+        if postino_proto::probe::owns(&event) {
+            return;
+        }
         if event.recipients.len() <= RECIPIENTS {
             return self.push(event);
         }

@@ -27,6 +27,15 @@ pub fn discard(span: &Span) {
     with_record(span, |_, record| record.is_discarded = true);
 }
 
+/// Exports the trace of a probe's message whatever the ratio says, as [`failed`] does without a failure.
+/// Only an operator can cause such a trace.
+#[doc(hidden)]
+pub fn probe(span: &Span) {
+    with_record(span, |recorder, record| {
+        recorder.undecided.keep(recorder.context(record).trace_id());
+    });
+}
+
 /// Addresses as an attribute of a span, separated by a comma and a space; nothing unless
 /// `telemetry.addresses` is on.
 pub fn addresses<A: Display>(

@@ -30,6 +30,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Mail flow",
         &[
             "events",
+            "probe",
             "quarantine",
             "queue",
             "reports",

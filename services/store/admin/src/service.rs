@@ -9,8 +9,8 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::domains_server::Domains;
 use postino_proto::store::v1::*;
-use postino_store_admin_base::admin_queue;
 use postino_store_admin_base::directory::{credential, page_size};
+use postino_store_admin_base::{admin_queue, probe};
 use postino_store_admin_people::{PeopleAdmin, aliases};
 use postino_store_admin_queue::removal;
 use postino_store_admin_queue::trace;
@@ -89,11 +89,15 @@ impl Admin for GeneralAdmin {
             }
             let mut page = ListDomainsResponse::default();
             let visited = snapshot.visit(Family::Directory, &range, &mut |key, _| {
+                let name = rows::parse_domain(space, key)?;
+                if name == postino_proto::probe::DOMAIN {
+                    return Ok(Flow::Continue(()));
+                }
                 page.more = page.domains.len() >= limit;
                 if page.more {
                     return Ok(Flow::Break(()));
                 }
-                page.domains.push(rows::parse_domain(space, key)?);
+                page.domains.push(name);
                 Ok(Flow::Continue(()))
             });
             visited.map_err(broken)?;
@@ -427,6 +431,29 @@ impl Admin for GeneralAdmin {
     ) -> Result<Response<ReleaseQueueResponse>, Status> {
         let letters = admin_queue::release(&self.queue).await?;
         Ok(Response::new(ReleaseQueueResponse { letters }))
+    }
+
+    async fn begin_probe(
+        &self,
+        request: Request<BeginProbeRequest>,
+    ) -> Result<Response<BeginProbeResponse>, Status> {
+        let (group, _) = control_or_forward!(self, request, admin_at.begin_probe);
+        let begun = probe::begin(&self.people.directory, &group, self.credential_cost).await?;
+        Ok(Response::new(begun))
+    }
+
+    async fn end_probe(
+        &self,
+        request: Request<EndProbeRequest>,
+    ) -> Result<Response<EndProbeResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.end_probe);
+        let queue_id = request.queue_id.clone();
+        probe::end(&self.people.directory, &group, request).await?;
+        // Without a message or its history there is no trace, which is no failure of the probe.
+        let known = trace::tell(&self.queue, &group, queue_id).await;
+        let known = known.unwrap_or_default();
+        let trace = known.letter.and_then(|it| it.trace).or(known.trace);
+        Ok(Response::new(EndProbeResponse { trace }))
     }
 }
 

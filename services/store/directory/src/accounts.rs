@@ -1,6 +1,7 @@
 //! What creates, removes and moves accounts: `saga`, `mover` and `transfer` work with this.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -16,6 +17,8 @@ pub struct Accounts {
     pub(crate) shards: Shards,
     /// The progress of account moves.
     pub mover: Arc<Mover>,
+    /// The runs of `postino probe` that have reported success to this node.
+    pub probes_passed: Arc<AtomicU64>,
     /// Wakes the reapers after an account is dropped.
     pub(crate) reaper: Arc<Notify>,
     pub(crate) settle: Option<super::departures::Settle>,
@@ -30,6 +33,7 @@ impl Accounts {
             shards,
             reaper,
             settle: None,
+            probes_passed: Arc::default(),
         }
     }
 

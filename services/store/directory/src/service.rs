@@ -196,7 +196,9 @@ fn oldest_account(rows: &impl Rows, space: Space) -> Result<Option<AccountEntry>
     let range = directory::accounts(space);
     rows.visit(Family::Directory, &range, &mut |key, _| {
         let entry = account_entry(rows, space, last_u64(key)?)?;
-        oldest = entry.filter(|entry| entry.state() == AccountState::Active);
+        oldest = entry.filter(|entry| {
+            entry.state() == AccountState::Active && entry.address != postino_proto::probe::ADDRESS
+        });
         Ok(match oldest {
             None => Flow::Continue(()),
             Some(_) => Flow::Break(()),

@@ -552,6 +552,7 @@ fn letter_command(
             && envelope.expanded_from.is_empty()
             && envelope.child_of.is_empty()
             && !is_treated
+            && !postino_proto::probe::has_sent(&envelope)
         {
             local.push(DeliverTarget {
                 recipient,

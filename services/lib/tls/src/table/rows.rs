@@ -57,6 +57,8 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Admin/RetryQueue", &[ADMIN]),
     ("/postino.admin.v1.Admin/RemoveLetters", &[ADMIN]),
     ("/postino.admin.v1.Admin/ReleaseQueue", &[ADMIN]),
+    ("/postino.admin.v1.Admin/BeginProbe", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Admin/EndProbe", &[ADMIN, STORE]),
     ("/postino.admin.v1.Administrators/GrantAdministrator", &[ADMIN, STORE]),
     ("/postino.admin.v1.Administrators/GrantRole", &[ADMIN, STORE]),
     ("/postino.admin.v1.Administrators/RevokeAdministrator", &[ADMIN, STORE]),

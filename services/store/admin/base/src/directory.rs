@@ -181,7 +181,9 @@ impl DirectoryAdmin {
             let mut accounts = Vec::new();
             let visited = snapshot.visit(Family::Directory, &range, &mut |_, value| {
                 let row: AddressRow = decode(bytes::Bytes::copy_from_slice(value))?;
-                accounts.extend(account_entry(snapshot, space, row.account)?);
+                if row.address != postino_proto::probe::ADDRESS {
+                    accounts.extend(account_entry(snapshot, space, row.account)?);
+                }
                 Ok(match accounts.len() <= limit {
                     true => Flow::Continue(()),
                     false => Flow::Break(()),

@@ -8,4 +8,5 @@ pub mod audit;
 pub mod console;
 pub mod directory;
 pub mod gate;
+pub mod probe;
 pub mod suspensions;

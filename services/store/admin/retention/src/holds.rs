@@ -51,6 +51,10 @@ impl LegalHolds for RetentionAdmin {
     ) -> Result<Response<AddHoldResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, holds_at.add_hold);
         let entry = lookup::find_account(&self.shards, &group, &request.address).await?;
+        if entry.address == postino_proto::probe::ADDRESS {
+            let why = "the probe's account keeps no mail, and cannot be put on hold";
+            return Err(Status::failed_precondition(why));
+        }
         let hold = ChangeAccountStatusCommand {
             reason: reason(&request.reason)?,
             ..command(entry.account, StatusChange::Hold)

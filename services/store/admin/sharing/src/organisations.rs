@@ -73,6 +73,7 @@ fn unseparated(rows: &impl Rows, space: Space) -> Result<Vec<String>, DbError> {
     for (key, value) in rows.page(Family::Directory, &directory::domains(space), usize::MAX)? {
         let domain = directory::parse_domain(space, &key)?;
         if decode::<DomainRow>(value)?.alias_of.is_empty()
+            && domain != postino_proto::probe::DOMAIN
             && organisations::of_domain(rows, space, &domain)?.is_empty()
         {
             loose.push(domain);

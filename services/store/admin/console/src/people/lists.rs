@@ -75,7 +75,9 @@ impl Addresses {
                 let row: AddressRow = decode(Bytes::copy_from_slice(value))?;
                 examined += 1;
                 last = (examined == self.examined).then(|| row.address.clone());
-                found.extend(select(row)?);
+                if row.address != postino_proto::probe::ADDRESS {
+                    found.extend(select(row)?);
+                }
                 Ok(match last {
                     Some(_) => Flow::Break(()),
                     None => until_past(found.len(), self.limit),
@@ -184,7 +186,10 @@ impl Session {
             let mut domains = Vec::new();
             let visited = snapshot.visit(Family::Directory, &range, &mut |key, value| {
                 let name = directory::parse_domain(space, key)?;
-                if scope.covers(&name) && name.contains(&text) {
+                if scope.covers(&name)
+                    && name.contains(&text)
+                    && name != postino_proto::probe::DOMAIN
+                {
                     let row = decode(Bytes::copy_from_slice(value))?;
                     domains.push(domain_entry(&scope, name, row));
                 }

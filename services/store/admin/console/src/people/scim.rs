@@ -91,8 +91,10 @@ fn all_ids(
     let mut ids = Vec::new();
     for range in ranges {
         rows.visit(Family::Directory, &range, &mut |_, row| {
-            let id = decode::<AddressRow>(Bytes::copy_from_slice(row))?.account;
+            let row: AddressRow = decode(Bytes::copy_from_slice(row))?;
+            let id = row.account;
             if id != 0
+                && row.address != postino_proto::probe::ADDRESS
                 && groups.contains(&id) == (kind == ExternalKind::Group)
                 && (!shared.contains(&id) || is_provisioned(rows, space, id)?)
             {

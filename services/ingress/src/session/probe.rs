@@ -1,0 +1,25 @@
+//! The message of `postino probe`. Mail flow rules skip it, so its account may write only to itself.
+
+use postino_proto::mail::v1::Recipient as Target;
+use postino_proto::probe::{ADDRESS, is_only_recipient};
+use postino_types::{EnhancedStatus, Reply};
+
+use super::Session;
+
+impl Session {
+    /// Whether the client has logged in as the probe.
+    pub(super) fn is_probe(&self) -> bool {
+        let user = self.user.as_ref();
+        user.is_some_and(|user| user.address.folded() == ADDRESS)
+    }
+}
+
+/// Refuses a recipient unless both or neither of the client and the targets are the probe. An alias that
+/// has other targets too is ordinary mail.
+pub(super) fn confine(is_probe: bool, targets: Vec<Target>) -> Result<Vec<Target>, Reply> {
+    if is_probe == is_only_recipient(&targets) {
+        return Ok(targets);
+    }
+    let text = "The probe's account exchanges mail only with itself";
+    Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text))
+}
