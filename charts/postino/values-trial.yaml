@@ -18,6 +18,7 @@ provision:
   administrators:
     - {address: alice@example.org, global: true}
 console: {enabled: true}
+probe: {test: true, periodic: true}
 
 cluster: {shards: 4}
 preStopSeconds: 2

@@ -441,6 +441,18 @@ encryption:
   # The names of earlier master keys in the same Secret.
   previousKeys: []
 
+# ---- The mail probe --------------------------------------------------------------------------
+
+# `postino probe` sends a message through ingress, the queue and IMAP. It needs services.submission and services.imap.
+# A standby never runs it.
+probe:
+  # Run it in `helm test`.
+  test: false
+  # Run it from a CronJob. With prometheusRule.enabled, an alert fires if no run passes for four intervals.
+  periodic: false
+  # A divisor of 60, up to 30.
+  intervalMinutes: 5
+
 # ---- Backups ---------------------------------------------------------------------------------
 
 # A CronJob that backs up the running cluster to a volume or a bucket. README.md shows how to restore.

@@ -817,6 +817,18 @@ tests:
           - {exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-2}}
       - {eval_time: 1470m, alertname: PostinoBucketNotAdopted}
 
+  - name: the probe passes, fails once, and then keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_probes_passed_total{namespace="post",pod="mail-postino-store-0"}', values: 0x4 1x4 2x9 3x40}
+      - {series: 'postino_store_probes_passed_total{namespace="post",pod="mail-postino-store-1"}', values: "0x60"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: PostinoProbeFails}
+      - {eval_time: 35m, alertname: PostinoProbeFails}
+      - eval_time: 45m
+        alertname: PostinoProbeFails
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+
   - name: no store is encrypted
     interval: 5m
     evaluation_interval: 30m

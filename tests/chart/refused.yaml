@@ -60,6 +60,9 @@
 - {values: {rspamd: {config: {actions.conf: {reject: 20}}}}, says: "at '/rspamd/config/actions.conf'"}
 - {values: {rspamd: {valkey: {maxMemory: 512Mi}}}, says: "at '/rspamd/valkey/maxMemory'"}
 - {values: {outboundCa: {existingConfigMap: cas}, config: {outbound: {ca_file: /ca.pem}}}, says: sets config.outbound.ca_file}
+# The mail probe.
+- {values: {probe: {test: true}, services: {imap: {enabled: false}}}, says: need services.imap}
+
 # Declared accounts and the trial.
 - {values: {provision: {accounts: [{address: a@example.org}, {address: A@example.org}]}}, says: A@example.org is declared twice}
 - {values: {provision: {accounts: [{address: a@example.org, password: secret}]}}, says: additional properties 'password' not allowed}

@@ -216,6 +216,7 @@ RULES = {
     "archive.encryption.existingSecret": OBJECT_NAME,
     "archive.encryption.key": FILE,
     "archive.encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
+    "probe.intervalMinutes": {"type": "integer", "enum": [1, 2, 3, 4, 5, 6, 10, 12, 15, 20, 30]},
     "backup.schedule": {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"},
     "backup.increments": {"type": "integer", "minimum": 0},
     "backup.keep.count": {"type": "integer", "minimum": 1},

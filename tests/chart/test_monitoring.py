@@ -17,6 +17,7 @@ PROMTOOL = os.environ["PROMTOOL"]
 DASHBOARDS = f"{chart.CHART}/files/dashboards"
 # With every alert. The certificates between the pods live for a day, and backups are old after two hours.
 EVERY = {"prometheusRule": {"enabled": True, "backupAge": "2h"}, "backup": {"enabled": True},
+         "probe": {"periodic": True},
          "grpc": {"tls": {"certManager": {"duration": "24h", "renewBefore": "8h"}}}}
 
 

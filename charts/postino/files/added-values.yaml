@@ -110,6 +110,10 @@ values:
   outboundCa:
     existingConfigMap: ''
     key: ca.crt
+  probe:
+    intervalMinutes: 5
+    periodic: false
+    test: false
   prometheusRule:
     pinAge: ''
   provision:

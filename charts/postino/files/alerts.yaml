@@ -476,6 +476,17 @@ groups:
           runbook_url: '{{ $runbooks }}/PostinoRecipientLimitReached.md'
   - name: postino-clients
     rules:
+      {{- if and .Values.probe.periodic (not .Values.archive.standby) }}
+      - alert: PostinoProbeFails
+        {{- $twoRuns := printf "%dm" (mul 2 .Values.probe.intervalMinutes) }}
+        expr: sum by (namespace) (increase(postino_store_probes_passed_total{ {{- $pods -}} }[{{ $twoRuns }}])) == 0
+        for: {{ $twoRuns }}
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'test messages do not pass through ingress, the queue and IMAP'
+          description: 'The log of the last probe Job names the step that failed.'
+          runbook_url: '{{ $runbooks }}/PostinoProbeFails.md'
+      {{- end }}
       - alert: PostinoIngressRefusesTemporarily
         # A transaction without an accepted recipient is not counted as a message.
         expr: |

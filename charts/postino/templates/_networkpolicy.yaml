@@ -15,6 +15,7 @@
 {{- if .Values.services.web.enabled }}{{- $calls = set $calls "access" (list "store" "routing" "ingress") }}{{- end -}}
 {{- if .Values.backup.enabled }}{{- $calls = set $calls "backup" (list "store") }}{{- end -}}
 {{- if include "postino.provision.enabled" . }}{{- $calls = set $calls "provision" (list "store") }}{{- end -}}
+{{- if include "postino.probe.enabled" . }}{{- $calls = set $calls "probe" (list "store") }}{{- end -}}
 {{- /* The chart's rspamd: each client to the pods that it connects to, and their port. */ -}}
 {{- $scans := dict -}}
 {{- if .Values.rspamd.enabled -}}
@@ -37,7 +38,7 @@
 {{- $resolver = list (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) -}}
 {{- end -}}
 {{- /* Those that serve nothing. */ -}}
-{{- $commands := list "cluster-init" "check" "backup" "provision" -}}
+{{- $commands := list "cluster-init" "check" "probe" "backup" "provision" -}}
 {{- /*
 Name servers. Many are no pods to a policy, and at addresses that nobody can tell here: a cache on the node, the
 cloud's (GKE, EKS Auto Mode). Those that are pods may listen elsewhere than their Service: at 5353 in OpenShift, at
@@ -90,7 +91,9 @@ spec:
 {{- if $clients }}
 {{- if $policy.clientsFrom }}
 {{- $test := dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" "check") $selector)) }}
-{{- $in = append $in (dict "from" (append $policy.clientsFrom $test) "ports" $clients) }}
+{{- $from := append $policy.clientsFrom $test }}
+{{- if $calls.probe }}{{- $from = append $from (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" "probe") $selector))) }}{{- end }}
+{{- $in = append $in (dict "from" $from "ports" $clients) }}
 {{- else }}
 {{- $in = append $in (dict "ports" $clients) }}
 {{- end }}
@@ -208,8 +211,8 @@ spec:
 {{- $out = append $out (dict "to" $internet "ports" $ports) }}
 {{- end }}
 {{- if eq $role "queue" }}{{- $out = concat $out (include "postino.socks.egress" $ | fromJsonArray) }}{{- end }}
-{{- /* helm test greets every protocol. */ -}}
-{{- if eq $role "check" }}
+{{- /* helm test greets every protocol, and the probe is a mail client. */ -}}
+{{- if has $role (list "check" "probe") }}
 {{- range $front := list "ingress" "access" }}
 {{- $ports := list }}
 {{- range $number := values (include "postino.clientPorts" (list $ $front) | fromJson) | sortAlpha }}{{- $ports = append $ports (dict "protocol" "TCP" "port" (int $number)) }}{{- end }}

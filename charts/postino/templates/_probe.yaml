@@ -1,0 +1,60 @@
+{{- if include "postino.probe.enabled" . }}
+{{- $full := include "postino.fullname" . -}}
+{{- $arguments := list -}}
+{{- range $name := list "submission" "imap" -}}
+{{- $service := index $.Values.services $name -}}
+{{- /* Each port has a flag of its name. */ -}}
+{{- $port := ternary $name (printf "%ss" $name) (empty (index $service.ports (printf "%ss" $name))) -}}
+{{- if not (and $service.enabled (index $service.ports $port)) -}}
+{{- fail (printf "\n\nprobe.test and probe.periodic need services.%s, with a port" $name) -}}
+{{- end -}}
+{{- $arguments = append $arguments (printf "--%s=%s-%s.%s:%d" $port $full $name (include "postino.domain" $) (int (index $service.ports $port))) -}}
+{{- end -}}
+{{- with dig "web" "jaeger_url" "" .Values.config }}{{- $arguments = append $arguments (printf "--jaeger-url=%s" .) }}{{- end -}}
+{{- $pod := include "postino.command" (dict "at" . "name" "probe" "restart" "Never" "inline" true "env" (dict
+      "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")
+      "ARGUMENTS" (join " " $arguments))) -}}
+{{- if .Values.probe.test }}
+apiVersion: v1
+kind: Pod
+metadata:
+  {{- include "postino.metadata" (list . (printf "%s-probe" $full) "probe") | nindent 2 }}
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # As for the guard.
+    openshift.io/required-scc: restricted-v2
+spec:
+  {{- $pod | nindent 2 }}
+{{- end }}
+{{- if .Values.probe.periodic }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  {{- include "postino.metadata" (list . (printf "%s-probe" $full) "probe") | nindent 2 }}
+spec:
+  schedule: "*/{{ int .Values.probe.intervalMinutes }} * * * *"
+  concurrencyPolicy: Forbid
+  # A late run is of no use: the next one is due soon.
+  startingDeadlineSeconds: 60
+  successfulJobsHistoryLimit: 1
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      activeDeadlineSeconds: 360
+      # Otherwise a failed Job would stay until the next failure.
+      ttlSecondsAfterFinished: 3600
+      template:
+        metadata:
+          labels:
+            {{- include "postino.jobLabels" (list . "probe") | nindent 12 }}
+        spec:
+          {{- $pod | nindent 10 }}
+{{- end }}
+{{- end }}
+
+{{- /* Non-empty if the release has pods that run `postino probe`. A standby takes no mail. */ -}}
+{{- define "postino.probe.enabled" -}}
+{{- if and (or .Values.probe.test .Values.probe.periodic) (not .Values.archive.standby) }}yes{{ end -}}
+{{- end -}}
