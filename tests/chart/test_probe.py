@@ -31,7 +31,9 @@ def arguments(objects: Objects) -> str:
 def peers(rules: list[dict[str, Any]], side: str, port: int) -> set[str]:
     """The components that these rules name for a port."""
     found = [peer for rule in rules if {"protocol": "TCP", "port": port} in rule["ports"] for peer in rule[side]]
-    return {peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"] for peer in found if "podSelector" in peer}
+    return {
+        peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"] for peer in found if "podSelector" in peer
+    }
 
 
 class Probe(unittest.TestCase):
@@ -63,6 +65,8 @@ class Probe(unittest.TestCase):
             given = {"PATH": f"{scratch}:{os.environ['PATH']}", "ARGUMENTS": "--imap=i:1 --json", "PATIENCE": "0"}
             for stores, code, said in (("a b", 7, "probe --endpoint b --imap=i:1 --json"), ("a", 1, "no member")):
                 script = ["bash", f"{chart.CHART}/files/probe.sh"]
-                done = subprocess.run(script, env=given | {"STORES": stores}, capture_output=True, text=True, check=False)
+                done = subprocess.run(
+                    script, env=given | {"STORES": stores}, capture_output=True, text=True, check=False
+                )
                 self.assertEqual(done.returncode, code)
                 self.assertIn(said, done.stdout)

@@ -18,12 +18,7 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "postino.metadata" (list . (printf "%s-probe" $full) "probe") | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # As for the guard.
-    openshift.io/required-scc: restricted-v2
+  {{- include "postino.hookMetadata" (list . (printf "%s-probe" $full) "probe" (dict "helm.sh/hook" "test")) | nindent 2 }}
 spec:
   {{- $pod | nindent 2 }}
 {{- end }}
@@ -43,12 +38,11 @@ spec:
     spec:
       backoffLimit: 0
       activeDeadlineSeconds: 360
-      # Otherwise a failed Job would stay until the next failure.
+      # A failed Job would otherwise stay until the next failure.
       ttlSecondsAfterFinished: 3600
       template:
         metadata:
-          labels:
-            {{- include "postino.jobLabels" (list . "probe") | nindent 12 }}
+          {{- include "postino.jobMetadata" (list . "probe") | nindent 10 }}
         spec:
           {{- $pod | nindent 10 }}
 {{- end }}
