@@ -72,6 +72,9 @@ impl Merge<'_> {
     ) -> Result<(), AdminError> {
         let mut receivers = Vec::new();
         for (id, saved) in &mail.accounts {
+            if saved.address == postino_proto::probe::ADDRESS {
+                continue;
+            }
             summary.omit(&saved.address, "held", saved.held.len(), HELD);
             let Some(live) = self.accounts.get(id) else {
                 summary.omit(&saved.address, "all", saved.messages.len(), NO_ACCOUNT);

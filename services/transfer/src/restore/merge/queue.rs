@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::admin::v1::MergeMailRequest;
 use postino_proto::mail::v1::Envelope;
+use postino_proto::probe;
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::{MergedMessage, RecipientStatus};
 use postino_store::backup::LaterMail;
@@ -33,6 +34,10 @@ impl Merge<'_> {
     ) -> Result<(), AdminError> {
         let mut lacking = BTreeSet::new();
         for (position, message) in (0..).zip(&mail.queued) {
+            // Nobody waits for a probe's message, and `accounts` lacks its account.
+            if Envelope::decode(message.envelope.clone()).is_ok_and(|it| probe::has_sent(&it)) {
+                continue;
+            }
             let check = MergedMessage {
                 queue_id: message.queue_id.clone(),
                 check: true,
