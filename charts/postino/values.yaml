@@ -681,7 +681,7 @@ networkPolicy:
     except: []
   # Peers that may read /metrics. Empty: all pods if podMonitor is enabled, otherwise none.
   metricsFrom: []
-  # The peers of telemetry.otlpEndpoint. Empty: its port anywhere.
+  # The trace collector of telemetry.otlpEndpoint or extraEnv, as NetworkPolicy peers. Empty: its port anywhere.
   otlpTo: []
 
 # The identity servers that routing pods may reach. `postino directory add` and `postino sso add` connect a domain to

@@ -59,3 +59,32 @@ class Mesh(unittest.TestCase):
         values = {"commonPodAnnotations": {"a": "common"}, "queue": {"podAnnotations": {"a": "own"}}}
         for name, metadata in pod_metadata(everything(values)):
             self.assertEqual(metadata["annotations"]["a"], "own" if name.endswith("-queue") else "common", name)
+
+
+class Collector(unittest.TestCase):
+    def test_the_policies_open_the_port_that_a_tier_s_variables_name(self) -> None:
+        peers = [{"ipBlock": {"cidr": "192.0.2.0/24"}}]
+
+        def opened(values: Values) -> dict[str, list[int]]:
+            objects = chart.rendered(values | {"networkPolicy": {"otlpTo": peers}})
+            rules = {role: chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["egress"] for role in chart.ROLES}
+            return {
+                role: [port["port"] for rule in egress if rule.get("to") == peers for port in rule["ports"]]
+                for role, egress in rules.items()
+            }
+
+        def endpoint(name: str = "ENDPOINT", **source: Any) -> Values:
+            return {"extraEnv": [{"name": f"OTEL_EXPORTER_OTLP_{name}", **source}]}
+
+        values = {
+            "podDefaults": endpoint(value="http://[$(NODE_IP)]:14317"),
+            "routing": endpoint("TRACES_ENDPOINT", value="https://collector/v1/a:1"),
+            "queue": endpoint(valueFrom={"secretKeyRef": {"name": "otlp", "key": "url"}}),
+            "ingress": endpoint(value="http://collector"),
+            "access": endpoint(value=""),
+        }
+        wanted = {"store": [14317], "routing": [443], "queue": [4317, 4318], "ingress": [80], "access": []}
+        self.assertEqual(opened(values), wanted)
+        # The setting wins over the variables.
+        setting = {"telemetry": {"otlpEndpoint": "http://collector:1234"}}
+        self.assertEqual(opened(values | setting), dict.fromkeys(chart.ROLES, [1234]))

@@ -122,11 +122,12 @@ spec:
 {{- if not (has $role $commands) }}
 {{- if and $.Values.jaeger.enabled (not $.Values.telemetry.otlpEndpoint) }}
 {{- $out = append $out (dict "to" (list (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" "jaeger") $selector)))) "ports" (list (dict "protocol" "TCP" "port" 4317))) }}
-{{- else if $.Values.telemetry.otlpEndpoint }}
-{{- $port := regexFind ":[0-9]+" (urlParse $.Values.telemetry.otlpEndpoint).host | trimPrefix ":" | default "443" }}
+{{- else }}
+{{- range $port := include "postino.collectorPorts" (list $ $role) | fromJsonArray }}
 {{- $rule := dict "ports" (list (dict "protocol" "TCP" "port" (int $port))) }}
 {{- with $policy.otlpTo }}{{- $rule = set $rule "to" . }}{{- end }}
 {{- $out = append $out $rule }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if eq $role "routing" }}{{- $out = concat $out $resolver }}{{- end }}
@@ -319,4 +320,26 @@ also after an IPv6 address without brackets, as the binary reads it.
         app.kubernetes.io/component: {{ index . 2 }}
 ports:
   - {protocol: TCP, port: {{ index . 3 }}}
+{{- end -}}
+
+{{- /*
+The ports of a tier's trace collector, as a JSON list: (list $ "queue"). The sources have the binary's order. If only the
+pod knows the port, the result has both ports of OTLP.
+*/ -}}
+{{- define "postino.collectorPorts" -}}
+{{- $urls := dict -}}
+{{- range (include "postino.tier" . | fromJson).extraEnv -}}
+{{- $urls = set $urls (toString .name) (ternary "$(valueFrom)" (.value | default "" | toString) (hasKey . "valueFrom")) -}}
+{{- end -}}
+{{- $url := coalesce (index . 0).Values.telemetry.otlpEndpoint $urls.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT $urls.OTEL_EXPORTER_OTLP_ENDPOINT | default "" -}}
+{{- $host := regexReplaceAll "^[a-z]+://|/.*$" $url "" -}}
+{{- if not $url -}}
+[]
+{{- else if regexMatch ":[0-9]+$" $host -}}
+[{{ regexFind "[0-9]+$" $host | atoi }}]
+{{- else if hasSuffix ")" $host -}}
+[4317, 4318]
+{{- else -}}
+[{{ ternary 80 443 (hasPrefix "http://" $url) }}]
+{{- end -}}
 {{- end -}}
