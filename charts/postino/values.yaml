@@ -161,7 +161,8 @@ cluster:
   init: true
   # The timeout of that Job, and of the Job for `provision`.
   initDeadlineSeconds: 900
-  # The backup to restore at the first install: its name on the backup volume, or below backup.bucket.url.
+  # The backup to restore at the first install: its name on the backup volume, or below backup.bucket.url. With Argo
+  # CD, remove it and restoreAt after the restore, or `provision` is never applied.
   restore: ""
   # Restore what is intact if the backup is damaged or objects are missing. The Job's log lists the losses.
   restoreSkipDamaged: false
@@ -200,7 +201,8 @@ drainSeconds: 20
 # How long a stopping ingress or access pod still accepts clients, until load balancers notice. Other tiers: 5 s at most.
 preStopSeconds: 30
 
-# Networks of load balancers that send a PROXY header (version 1 or 2). The header is required from these only.
+# Networks of load balancers that send a PROXY header (version 1 or 2). The header is required from these only,
+# also from pods in them: see "PROXY protocol" in README.md.
 proxyProtocol:
   trustedNetworks: []
 
