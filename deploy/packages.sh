@@ -100,7 +100,7 @@ case ${1:-} in
         unpacked=()
         ;;
     pods) wanted=("${build[@]}" "${pods[@]}") unpacked=(prometheus) ;;
-    jaeger) wanted=("${build[@]}" protobuf-compiler chromium) unpacked=() ;;
+    jaeger) wanted=("${build[@]}" chromium python3 python3-venv) unpacked=() ;;
     release) wanted=("${build[@]}" binutils ca-certificates dpkg-dev python3) unpacked=() ;;
     install) wanted=("${build[@]}" binutils buildah debootstrap git iproute2) unpacked=() ;;
     lint) wanted=(shellcheck python3 python3-venv ca-certificates "${node[@]}") unpacked=() ;;

@@ -15,7 +15,8 @@
 #   --compose  instead: runs deploy/compose.yaml in podman, and kills a node; two minutes, as root
 # What it needs is kept in $POSTINO_CHART_TOOLS (~/.cache/postino-chart); promtool comes with
 # deploy/packages.sh test. The programs of Kubernetes come from conda-forge, where there is a micromamba, and are kept
-# in $POSTINO_KUBERNETES (~/.cache/postino-kubernetes); others on the PATH win.
+# in $POSTINO_KUBERNETES (~/.cache/postino-kubernetes); others on the PATH win. The trial of --pods builds Jaeger once,
+# with Go (tests/jaeger/build.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -82,6 +83,12 @@ if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespace
     rm -rf "$scratch"
 fi
 export PATH=$PATH:$kubernetes/bin:$kubernetes/lib/cni:/usr/lib/cni:/opt/cni/bin
+# Only the trial has a Jaeger, and only Kubernetes runs the trial.
+if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespaces ]] && command -v kubelet >/dev/null &&
+    [[ $* != *--only* || $* == *trial* ]]; then
+    POSTINO_JAEGER=$(tests/jaeger/build.sh)
+    export POSTINO_JAEGER
+fi
 
 export UPDATE=$update
 export HELM=$tools/helm

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Starts Jaeger and a Postino, and sends four messages to look at: one delivered, one deferred, one
-# bounced and one refused.
+# Starts Jaeger 2 with the chart's configuration, and a Postino. Sends a delivered, a deferred, a bounced
+# and a refused message, and finds their traces by Jaeger's search. The first run builds Jaeger with Go.
 # usage: jaeger.sh                    until Ctrl-C, for a browser
 #        jaeger.sh --pictures FOLDER  saves screenshots of the search and of each trace, and exits
+# README.md's deploy/docs/pictures/trace.png is delivered.png.
 # POSTINO_BIN may name a postino that is already built.
 set -euo pipefail
 case $#:${1:-} in
@@ -13,12 +14,14 @@ esac
 cd "$(dirname "$0")/.."
 
 deploy/packages.sh jaeger
-settings=$(deploy/cargo-env.sh)
-eval "$settings"
+tests/chart.sh --install
+jaeger=$(tests/jaeger/build.sh)
+pages=$(tests/jaeger/pages.sh)
 POSTINO_BIN=${POSTINO_BIN:-$(deploy/build.sh)}
 # tests/jaeger uses modules of tests/chart.
 export POSTINO_BIN PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/tests/chart
-CARGO_TARGET_DIR=$CARGO_TARGET_DIR/jaeger cargo build --locked --manifest-path tests/jaeger/Cargo.toml
+tools=${POSTINO_CHART_TOOLS:-${HOME:-/tmp}/.cache/postino-chart}
+python=$tools/venv/bin/python3
 
 dir=$(mktemp -d)
 pids=()
@@ -30,23 +33,24 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-read -r otlp ui smtp < <(exec python3 tests/chart/ports.py 3)
+read -r otlp ui query smtp closed < <(exec python3 tests/chart/ports.py 5)
 pids+=($!)
 otlp=127.0.0.1:$otlp ui=127.0.0.1:$ui smtp=127.0.0.1:$smtp
-"$CARGO_TARGET_DIR/jaeger/debug/postino-jaeger" "$otlp" "$ui" &
+HELM=$tools/helm KUBECONFIG=/dev/null "$python" tests/jaeger/serve.py "$jaeger" "$pages" "$otlp" "$ui" "127.0.0.1:$query" &
 pids+=($!)
 flags=()
-for listener in submission submissions imap imaps pop3 pop3s http admin; do
+for listener in submission submissions imap imaps pop3 pop3s managesieve account web http admin; do
     flags+=("--$listener" 127.0.0.1:0)
 done
-# Nobody listens at port 1: what goes there is deferred. Its own port refuses to relay: what goes there
-# comes back.
+# Mail to the closed port is deferred. Postino's own port refuses to relay, so mail to it bounces.
 "$POSTINO_BIN" dev --data "$dir/data" --smtp "$smtp" "${flags[@]}" \
-    --route late.test=127.0.0.1:1 --route refused.test="$smtp" \
+    --route late.test="127.0.0.1:$closed" --route refused.test="$smtp" \
     --set "telemetry.otlp_endpoint=http://$otlp" --set queue.min_backoff=2s >"$dir/log" 2>&1 &
 pids+=($!)
-python3 tests/jaeger/letters.py "$dir/data/ports.json" "http://$ui" >"$dir/traces"
-cat "$dir/traces"
+"$python" tests/jaeger/letters.py "$dir/data/ports.json" "http://$ui" >"$dir/traces"
+while read -r name trace _; do
+    echo "$name http://$ui/trace/$trace"
+done <"$dir/traces"
 if [ -z "$folder" ]; then
     echo "Jaeger: http://$ui/search?service=postino-ingress   (Ctrl-C ends it)"
     wait
@@ -56,13 +60,15 @@ fi
 mkdir -p "$folder"
 chromium=(chromium --headless --disable-gpu --disable-quic --no-first-run --hide-scrollbars
     --disable-background-networking --disable-component-update --disable-sync
-    --user-data-dir="$dir/chromium" --window-size=1600,1000 --virtual-time-budget=15000)
+    --user-data-dir="$dir/chromium" --virtual-time-budget=15000)
 [ "$(id -u)" -ne 0 ] || chromium+=(--no-sandbox)
+# picture NAME PATH HEIGHT
 picture() {
-    "${chromium[@]}" --screenshot="$folder/$1.png" "http://$ui/$2" </dev/null 2>/dev/null
+    "${chromium[@]}" --window-size="1400,$3" --screenshot="$folder/$1.png" "http://$ui/$2" </dev/null 2>/dev/null
     echo "$folder/$1.png"
 }
-picture search 'search?service=postino-ingress&limit=20&lookback=1h'
-while read -r name trace; do
-    picture "$name" "trace/$trace"
+picture search 'search?service=postino-ingress&limit=20&lookback=1h' 1000
+while read -r name trace spans; do
+    # The page's header, and a row for each span.
+    picture "$name" "trace/$trace" $((400 + 29 * spans))
 done <"$dir/traces"

@@ -1,4 +1,4 @@
-"""Sends letters to a Postino and prints a line "NAME TRACE-ID" for each, once Jaeger has its trace.
+"""Sends letters to a Postino and prints a line "NAME TRACE-ID SPANS" for each, once Jaeger has its trace.
 
 usage: letters.py PORTS.JSON JAEGER-URL
 """
@@ -6,6 +6,7 @@ import json
 import os
 import smtplib
 import sys
+import urllib.parse
 import urllib.request
 
 from processes import until
@@ -43,34 +44,44 @@ def refuse(address):
         assert code == 550, code
 
 
-def traces(jaeger, service):
-    with urllib.request.urlopen(f"{jaeger}/api/traces?service={service}&limit=100", timeout=30) as answer:
-        return json.load(answer)["data"]
+def get(url):
+    with urllib.request.urlopen(url, timeout=30) as answer:
+        return json.load(answer)
+
+
+def is_up(jaeger):
+    try:
+        return get(f"{jaeger}/api/services")
+    except OSError:
+        return None
 
 
 def find(jaeger, service, tag, value, spans):
-    """The trace in which a tag has this value, once it has so many spans."""
-    for trace in traces(jaeger, service):
-        tags = [t for span in trace["spans"] for t in span["tags"]]
-        if len(trace["spans"]) >= spans and any(t["key"] == tag and t["value"] == value for t in tags):
-            return trace["traceID"]
+    """The trace that Jaeger's search finds by a tag, once it has this many spans and all their parents."""
+    query = urllib.parse.urlencode({"service": service, "tags": json.dumps({tag: value}), "limit": 100})
+    for trace in get(f"{jaeger}/api/traces?{query}")["data"]:
+        ids = {span["spanID"] for span in trace["spans"]}
+        references = [one for span in trace["spans"] for one in span["references"]]
+        if len(ids) >= spans and all(one["spanID"] in ids for one in references if one["traceID"] == trace["traceID"]):
+            return trace["traceID"], len(ids)
     return None
 
 
 def main():
     path, jaeger = sys.argv[1:]
     known = until("ports.json", lambda: ports(path))
+    until("Jaeger answers", lambda: is_up(jaeger))
     wanted = [
-        ("filed", "postino-ingress", "mail.queue_id", submit(known["submission"], BOB), 4),
+        ("delivered", "postino-ingress", "mail.queue_id", submit(known["submission"], BOB), 4),
         # Two attempts.
         ("deferred", "postino-ingress", "mail.queue_id", submit(known["submission"], "x@late.test"), 18),
-        ("returned", "postino-ingress", "mail.queue_id", submit(known["submission"], "x@refused.test"), 8),
+        ("bounced", "postino-ingress", "mail.queue_id", submit(known["submission"], "x@refused.test"), 8),
     ]
     refuse(known["smtp"])
     wanted.append(("refused", "postino-ingress", "mail.sender_domain", "stranger.test", 2))
     wanted.append(("notification", "postino-queue", "mail.recipient_domain", "example.org", 1))
     for name, *what in wanted:
-        print(name, until(f"the trace of what was {name}", lambda: find(jaeger, *what)))
+        print(name, *until(f"the trace of what was {name}", lambda: find(jaeger, *what)))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,8 @@
 """The images of a cluster: Postino's, and those of what every pod begins with and of CoreDNS, made of programs that are
 there."""
-import glob
 import os
 import re
 import shutil
-import sys
-import sysconfig
 
 import chart
 import engine
@@ -13,7 +10,6 @@ from shell import run, write
 
 # What holds a pod's namespaces.
 PAUSE = "#include <unistd.h>\nint main(void) { for (;;) pause(); }\n"
-GRPC = "grpcio==1.76.0"
 
 
 class Images:
@@ -35,7 +31,8 @@ class Images:
         run("buildah", "tag", tag, images["store"], env=self.environment)
         self.save(tag)
         self.save(images["store"])
-        self.build_jaeger(images["jaeger"])
+        if jaeger := os.environ.get("POSTINO_JAEGER"):
+            self.build_jaeger(jaeger, images["jaeger"])
         engine.layer(f"{self.scratch}/layer", tag)
         self.build_from(f"{self.scratch}/layer", successor)
         write(f"{self.scratch}/pause.c", PAUSE)
@@ -50,19 +47,16 @@ class Images:
         shutil.copy(program, f"{folder}/program")
         self.build_from(folder, f"localhost/{name}:pods")
 
-    def build_jaeger(self, tag):
-        """jaeger.py, with this machine's Python and the libraries that it links to."""
+    def build_jaeger(self, binary, tag):
+        """Jaeger's binary and the libraries that it links to, under the name of the chart's image."""
         folder = f"{self.scratch}/jaeger.context"
-        python, library = os.path.realpath(sys.executable), sysconfig.get_path("stdlib")
-        shutil.copytree(library, f"{folder}/root{library}", ignore=shutil.ignore_patterns("site-packages", "test", "config-*"),
-                        ignore_dangling_symlinks=True)
-        run(sys.executable, "-m", "pip", "install", "--quiet", "--target", f"{folder}/root/app", GRPC)
-        shutil.copy(f"{os.path.dirname(os.path.abspath(__file__))}/jaeger.py", f"{folder}/root/app")
-        linked = run("ldd", python, *glob.glob(f"{folder}/root/**/*.so", recursive=True, include_hidden=True))
-        for path in {python, *re.findall(r"(/\S+) \(0x", linked)}:
+        write(f"{folder}/Containerfile", 'FROM scratch\nCOPY root /\nENTRYPOINT ["/jaeger"]\n')
+        os.makedirs(f"{folder}/root")
+        shutil.copy(binary, f"{folder}/root/jaeger")
+        # ldd fails for a static binary.
+        for path in re.findall(r"(/\S+) \(0x", run("ldd", binary, check=False)):
             os.makedirs(os.path.dirname(f"{folder}/root{path}"), exist_ok=True)
             shutil.copy(path, f"{folder}/root{path}")
-        write(f"{folder}/Containerfile", f'FROM scratch\nCOPY root /\nENTRYPOINT ["{python}", "/app/jaeger.py"]\n')
         self.build_from(folder, tag)
 
     def build_from(self, folder, tag):

@@ -6,9 +6,10 @@ import re
 import signal
 import subprocess
 import tempfile
+import urllib.request
 
 import chart
-from shell import answers, say, until
+from shell import say, until
 
 RELEASE = "trial"
 # After the notes' commands, the shell and its port forwards stay until they are killed.
@@ -72,7 +73,18 @@ def follow(commands, environment):
             assert "It works." in printed(), f"the message was not read: {printed()}"
             urls = re.findall(r"(?m)^http://localhost:16686/trace/[0-9a-f]{32}$", printed())
             assert len(urls) == 1, f"not one trace: {printed()}"
-            until("the trace has arrived", lambda: answers(urls[0], 5), seen=printed)
+            wanted = {"postino-ingress", "postino-store"}
+            until("the trace has arrived", lambda: wanted <= services(urls[0]), seen=printed)
         finally:
             os.killpg(shell.pid, signal.SIGKILL)
             shell.wait()
+
+
+def services(page):
+    """The services that have spans in the trace of this page. Jaeger serves the page itself for any id."""
+    try:
+        with urllib.request.urlopen(page.replace("/trace/", "/api/traces/"), timeout=5) as response:
+            (trace,) = json.load(response)["data"]
+    except OSError:
+        return set()
+    return {process["serviceName"] for process in trace["processes"].values()}
