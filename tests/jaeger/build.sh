@@ -16,7 +16,8 @@ if [ ! -x "$cache/jaeger" ]; then
     package=github.com/jaegertracing/jaeger/cmd/jaeger
     go -C "$scratch" mod init postino-jaeger >&2
     go -C "$scratch" get -tool "$package@$version" >&2
-    go -C "$scratch" build -buildvcs=false -o jaeger "$package" >&2
+    # Static, for an image without libraries.
+    CGO_ENABLED=0 go -C "$scratch" build -buildvcs=false -o jaeger "$package" >&2
     mv "$scratch/jaeger" "$cache/jaeger"
 fi
 echo "$cache/jaeger"

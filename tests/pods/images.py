@@ -1,7 +1,6 @@
 """The images of a cluster: Postino's, and those of what every pod begins with and of CoreDNS, made of programs that are
 there."""
 import os
-import re
 import shutil
 
 import chart
@@ -32,7 +31,7 @@ class Images:
         self.save(tag)
         self.save(images["store"])
         if jaeger := os.environ.get("POSTINO_JAEGER"):
-            self.build_jaeger(jaeger, images["jaeger"])
+            self.build_of("jaeger", jaeger, images["jaeger"])
         engine.layer(f"{self.scratch}/layer", tag)
         self.build_from(f"{self.scratch}/layer", successor)
         write(f"{self.scratch}/pause.c", PAUSE)
@@ -40,24 +39,12 @@ class Images:
         self.build_of("pause", f"{self.scratch}/pause")
         self.build_of("coredns", shutil.which("coredns"))
 
-    def build_of(self, name, program):
+    def build_of(self, name, program, tag=None):
         """One with nothing else in it."""
         folder = f"{self.scratch}/{name}.context"
         write(f"{folder}/Containerfile", 'FROM scratch\nCOPY program /program\nENTRYPOINT ["/program"]\n')
         shutil.copy(program, f"{folder}/program")
-        self.build_from(folder, f"localhost/{name}:pods")
-
-    def build_jaeger(self, binary, tag):
-        """Jaeger's binary and the libraries that it links to, under the name of the chart's image."""
-        folder = f"{self.scratch}/jaeger.context"
-        write(f"{folder}/Containerfile", 'FROM scratch\nCOPY root /\nENTRYPOINT ["/jaeger"]\n')
-        os.makedirs(f"{folder}/root")
-        shutil.copy(binary, f"{folder}/root/jaeger")
-        # ldd fails for a static binary.
-        for path in re.findall(r"(/\S+) \(0x", run("ldd", binary, check=False)):
-            os.makedirs(os.path.dirname(f"{folder}/root{path}"), exist_ok=True)
-            shutil.copy(path, f"{folder}/root{path}")
-        self.build_from(folder, tag)
+        self.build_from(folder, tag or f"localhost/{name}:pods")
 
     def build_from(self, folder, tag):
         run("buildah", "build", "--tag", tag, folder, env=self.environment)
