@@ -721,7 +721,8 @@ telemetry:
 jaeger:
   enabled: false
   image: docker.io/jaegertracing/jaeger:2.17.0
-  maxTraces: 50000
+  # The oldest traces are dropped beyond this number. null: as many as fit the memory limit, or 50000 without one.
+  maxTraces: null
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 1Gi}

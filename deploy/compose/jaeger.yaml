@@ -8,7 +8,7 @@ extensions:
     http: {endpoint: "0.0.0.0:16686"}
   jaeger_storage:
     backends:
-      memory: {memory: {max_traces: 50000}}
+      memory: {memory: {max_traces: 19328}}
 receivers:
   otlp:
     protocols:

@@ -251,7 +251,7 @@ RULES = {
     "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^(http://[^/:]+:[0-9]+|https://[^/:]+(:[0-9]+)?)(/\S*)?$"},
     "telemetry.sampling": {"type": "number", "minimum": 0, "maximum": 1},
     "telemetry.logFormat": one_of("text", "json"),
-    "jaeger.maxTraces": {"type": "integer", "minimum": 1},
+    "jaeger.maxTraces": {"type": ["integer", "null"], "minimum": 1},
     "jaeger.resources": OBJECT,
     "podMonitor.labels": TEXTS,
     "prometheusRule.labels": TEXTS,

@@ -5,6 +5,7 @@ import unittest
 from pathlib import Path
 
 import chart
+import yaml
 
 
 class Jaeger(unittest.TestCase):
@@ -20,6 +21,22 @@ class Jaeger(unittest.TestCase):
         for name, pod in pods.items():
             for key in ("nodeSelector", "tolerations"):
                 self.assertEqual(pod.get(key), placement[key], name)
+
+    def test_its_heap_and_its_traces_follow_its_memory_limit(self) -> None:
+        for values, heap, traces in (
+            ({}, ["819MiB"], 19328),
+            ({"resources": {"limits": {"memory": "4Gi"}}}, ["3276MiB"], 82227),
+            ({"resources": {"requests": None, "limits": {"memory": "64Mi"}}}, ["51MiB"], 100),
+            ({"maxTraces": 2000000}, ["819MiB"], 2000000),
+            ({"resources": None}, [], 50000),
+        ):
+            with self.subTest(values=values):
+                objects = chart.rendered({"jaeger": {"enabled": True} | values})
+                (container,) = dict(chart.pods(objects))["mail-postino-jaeger"]["containers"]
+                self.assertEqual(container.get("env", []), [{"name": "GOMEMLIMIT", "value": one} for one in heap])
+                config = yaml.safe_load(chart.named(objects, "ConfigMap", "-jaeger")["data"]["jaeger.yaml"])
+                backend = config["extensions"]["jaeger_storage"]["backends"]["memory"]
+                self.assertEqual(backend, {"memory": {"max_traces": traces}})
 
     def test_it_finds_failed_spans_and_the_manual_names_the_versions(self) -> None:
         pod = dict(chart.pods(chart.rendered({"jaeger": {"enabled": True}})))["mail-postino-jaeger"]

@@ -1,5 +1,12 @@
 {{- if .Values.jaeger.enabled }}
 {{- $full := include "postino.fullname" . }}
+{{- /*
+Without GOMEMLIMIT, Go's heap grows to twice its live data. A trace gets 40 KiB of that limit, and the process itself
+64 MiB. Jaeger refuses a search for more traces than it keeps.
+*/}}
+{{- $heap := div (mul 4 (include "postino.memoryLimit" (list . "jaeger") | int64)) 5 }}
+{{- $fitting := ternary (div (mul (sub $heap 64) 1024) 40 | max 100) 50000 (gt $heap 0) }}
+{{- $maxTraces := .Values.jaeger.maxTraces | default $fitting | int }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -14,7 +21,7 @@ spec:
   template:
     metadata:
       {{- include "postino.podMetadata" (list . "jaeger" .Values.podDefaults.podLabels (dict
-            "checksum/config" (.Values.jaeger.maxTraces | toString | sha256sum))) | nindent 6 }}
+            "checksum/config" ($maxTraces | toString | sha256sum))) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -33,6 +40,10 @@ spec:
         - name: jaeger
           image: {{ .Values.jaeger.image | quote }}
           args: [--config, /etc/jaeger/jaeger.yaml]
+          {{- if gt $heap 0 }}
+          env:
+            - {name: GOMEMLIMIT, value: {{ $heap }}MiB}
+          {{- end }}
           securityContext:
             {{- include "postino.containerSecurity" . | nindent 12 }}
           ports:
@@ -77,7 +88,7 @@ data:
         backends:
           memory:
             memory:
-              max_traces: {{ int .Values.jaeger.maxTraces }}
+              max_traces: {{ $maxTraces }}
     receivers:
       otlp:
         protocols:

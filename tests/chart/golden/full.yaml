@@ -2347,7 +2347,7 @@ data:
         backends:
           memory:
             memory:
-              max_traces: 50000
+              max_traces: 19328
     receivers:
       otlp:
         protocols:
@@ -3590,7 +3590,7 @@ spec:
         app.kubernetes.io/version: 0.4.0
         team: mail
       annotations:
-        checksum/config: 60734f174b2035e5b2ba85fef8c648cc0cb18c5995b419d3cd1c025c5b09d0c7
+        checksum/config: ed14c5413b54db3e76b51062b0cc6bd1af318f494919358d4af3218813add2bb
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -3612,6 +3612,8 @@ spec:
         - name: jaeger
           image: "docker.io/jaegertracing/jaeger:2.17.0"
           args: [--config, /etc/jaeger/jaeger.yaml]
+          env:
+            - {name: GOMEMLIMIT, value: 819MiB}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
