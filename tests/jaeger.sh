@@ -3,7 +3,7 @@
 # and a refused message, and finds their traces by Jaeger's search. The first run builds Jaeger with Go.
 # usage: jaeger.sh                    until Ctrl-C, for a browser
 #        jaeger.sh --pictures FOLDER  saves screenshots of the search and of each trace, and exits
-# README.md's deploy/docs/pictures/trace.png is delivered.png.
+# The README's picture, deploy/docs/pictures/trace.png, is a copy of delivered.png.
 # POSTINO_BIN may name a postino that is already built.
 set -euo pipefail
 case $#:${1:-} in
