@@ -145,6 +145,15 @@ impl Family {
         }
     }
 
+    /// The memory tables of one column family at which RocksDB stops all writes. Uploads wait before
+    /// bodies reach it: see [`FLUSH_BACKLOG`].
+    const fn memory_tables(self) -> i32 {
+        match self {
+            Self::Bodies => 8,
+            _ => 3,
+        }
+    }
+
     /// Files of a journal's column family that lie side by side when some are merged, when writes are
     /// slowed down since merging lags, and when they wait. Bodies are nearly all that a store writes: the
     /// more files of them there may be, the fewer times each is written again.
@@ -204,7 +213,7 @@ impl Family {
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(0.01);
         }
-        options.set_max_write_buffer_number(3);
+        options.set_max_write_buffer_number(self.memory_tables());
         options.set_compression_type(DBCompressionType::Lz4);
         match self.layout() {
             Layout::Rows => {
@@ -240,6 +249,11 @@ impl Family {
         }
     }
 }
+
+/// The property that counts the memory tables that wait for a flush.
+pub(super) const FULL_TABLES: &str = "rocksdb.num-immutable-mem-table";
+/// The full memory tables of bodies, in all their column families, from which uploads wait for a flush.
+pub(super) const FLUSH_BACKLOG: u64 = 6;
 
 /// Whether files are merged in the background.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

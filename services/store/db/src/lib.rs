@@ -273,6 +273,13 @@ impl Db {
         Ok(sum)
     }
 
+    /// Whether bodies arrive faster than they are flushed. More of them would soon stop all writes.
+    #[doc(hidden)]
+    pub fn has_flush_backlog(&self) -> bool {
+        let full = self.property(Family::Bodies, family::FULL_TABLES);
+        matches!(full, Ok(Some(family::FLUSH_BACKLOG..)))
+    }
+
     /// Why a write or a sync failed, once one did, and not for damage. Groups whose write it was go no
     /// further, in this process.
     pub fn failure(&self) -> watch::Receiver<Option<String>> {

@@ -169,6 +169,15 @@ fn sorted_files_of_bodies_go_where_these_are_looked_for() {
 }
 
 #[test]
+fn the_flush_backlog_is_known_and_empty_at_rest() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = open(directory.path());
+    let full = db.property(Family::Bodies, crate::family::FULL_TABLES);
+    assert_eq!(full.unwrap(), Some(0));
+    assert!(!db.has_flush_backlog());
+}
+
+#[test]
 fn where_bodies_lie_is_golden() {
     let space = Space::new(ShardId::new(3), 1);
     let column = |index: u64| Family::Bodies.column(space.key().u64(index).u32(7).as_slice());

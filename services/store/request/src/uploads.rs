@@ -1,12 +1,19 @@
 //! The memory budget for message bodies in transit.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::shares::Shares;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep};
 use tonic::Status;
+
+/// How often a chunk looks at the flush backlog.
+const FLUSH_POLL: Duration = Duration::from_millis(10);
+/// The longest wait for a flush. After it, the proposal finds out whether the disk has failed.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state that all uploads of a node share. Clones share it too.
 #[derive(Clone)]
@@ -48,18 +55,28 @@ impl Uploads {
     }
 
     /// Waits for `bytes` of the memory, and of the account's share. A larger body takes all of it.
+    /// Then it waits for flushes, so that RocksDB does not stop the small writes of other users.
     pub(super) async fn charge(
         &self,
         account: Option<u64>,
         bytes: usize,
     ) -> Result<Charge, Status> {
-        self.memory.charge(account, bytes).await
+        let charge = self.memory.charge(account, bytes).await?;
+        wait_for_flushes(&|| self.shards.db().has_flush_backlog(), FLUSH_TIMEOUT).await;
+        Ok(charge)
     }
 
     /// The bytes of upload memory in use.
     pub fn used_memory(&self) -> usize {
         let free = self.memory.free.available_permits();
         self.memory.limit.saturating_sub(free)
+    }
+}
+
+async fn wait_for_flushes(has_backlog: &(dyn Fn() -> bool + Sync), limit: Duration) {
+    let deadline = Instant::now() + limit;
+    while has_backlog() && Instant::now() < deadline {
+        sleep(FLUSH_POLL).await;
     }
 }
 
@@ -95,8 +112,11 @@ impl Memory {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
     use futures::FutureExt as _;
     use futures::future::BoxFuture;
+    use tokio::time::timeout;
 
     use super::*;
 
@@ -111,6 +131,16 @@ mod tests {
         let mut waiting = memory.charge(Some(account), memory.limit).boxed();
         assert!(poll(&mut waiting).is_none());
         waiting
+    }
+
+    #[tokio::test]
+    async fn a_chunk_waits_for_flushes_but_not_for_a_hung_disk() {
+        let looks = AtomicU32::new(0);
+        let ends = || looks.fetch_add(1, Ordering::Relaxed) < 3;
+        wait_for_flushes(&ends, Duration::from_secs(600)).await;
+        assert_eq!(looks.into_inner(), 4);
+        let stays = wait_for_flushes(&|| true, FLUSH_POLL);
+        assert!(timeout(Duration::from_secs(60), stays).await.is_ok());
     }
 
     #[test]
