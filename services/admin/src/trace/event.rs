@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::{Envelope, Origin};
+use postino_proto::outcome::REDIRECT_FAILED;
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus, StoryEntry};
 use postino_types::QueueId;
 use serde::Serialize;
@@ -143,8 +144,8 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                     "removed".to_owned()
                 }
                 _ if is_page(end, envelope) => "members queued".to_owned(),
-                RecipientStatus::Delivered if envelope.is_unresolved_itip() => {
-                    "resolved".to_owned()
+                RecipientStatus::Delivered if is_resubmitted(envelope) => {
+                    resolved(envelope, &end.reply)
                 }
                 status => ended(end.attempt, status),
             };
@@ -168,7 +169,7 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 is_page(end, envelope) || ChildKind::named_by(&end.reply, &end.remote).is_some()
             };
             ends.any(|end| has_child(end) && end.reply.ends_with(id))
-                || (envelope.is_unresolved_itip() && entry.resubmitted() == Some(id))
+                || resubmitted(envelope, entry) == Some(id)
         };
         let notifications = entry.notifications.iter().filter(|id| !is_named(id));
         let what = |id: &String| match envelope.is_journal_copy() && !envelope.is_unresolved() {
@@ -178,6 +179,31 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
         events.extend(notifications.map(|id| Event::new(entry.at_ms, what(id))));
     }
     events
+}
+
+/// Whether the queue submits the message again instead of delivering it: a redirect, a vacation reply or a
+/// scheduling message.
+fn is_resubmitted(envelope: &Envelope) -> bool {
+    envelope.is_unresolved() && !envelope.is_journal_copy()
+}
+
+/// The queue id under which an entry has submitted such a message again.
+pub(super) fn resubmitted<'a>(envelope: &Envelope, entry: &'a StoryEntry) -> Option<&'a String> {
+    let id = entry.resubmitted().filter(|_| is_resubmitted(envelope))?;
+    // A redirect that only leads back to its account makes no message, so the id may be a DSN's.
+    let mut replies = entry.ends.iter().map(|end| end.reply.as_str());
+    let is_new = envelope.is_unresolved_itip()
+        || replies.any(|reply| reply.ends_with(id.as_str()) || reply.contains(REDIRECT_FAILED));
+    is_new.then_some(id)
+}
+
+/// What a successful reply means for a recipient of such a message.
+fn resolved(envelope: &Envelope, reply: &str) -> String {
+    match reply.strip_prefix("250 2.0.0 queued as ") {
+        _ if envelope.redirected_by().is_empty() => "resolved".to_owned(),
+        Some(id) => format!("forwarded as {id}"),
+        None => "not forwarded".to_owned(),
+    }
 }
 
 /// Whether an attempt has queued a page of a group's members.

@@ -78,6 +78,8 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     })?;
     let tracked = outcomes::timelines(id, &target).await.unwrap_or_default();
     story.outcomes = tracked.iter().flat_map(outcomes::of).collect();
+    let continued = outcomes::elsewhere(&known, &tracked, &target).await;
+    story.outcomes.extend(continued);
     let matched = rules::matched(id, &known, &tracked);
     let place = story.events.len().min(1);
     story.events.splice(place..place, matched);
@@ -102,8 +104,8 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     Ok(())
 }
 
-/// Continues a message's history with its children, and that of a scheduling message with the messages that the
-/// queue has made of it.
+/// Continues a message's history with its children, and that of a redirect or a scheduling message with the
+/// messages that the queue has made of it.
 async fn add_resubmitted(
     whole: &mut Story,
     known: &TraceLetterResponse,
@@ -127,14 +129,17 @@ async fn add_resubmitted(
     Ok(())
 }
 
+fn envelope_of(known: &TraceLetterResponse) -> Option<&postino_proto::mail::v1::Envelope> {
+    let queued = known.letter.as_ref().and_then(|it| it.envelope.as_ref());
+    queued.or(known.envelope.as_ref())
+}
+
 fn successors(known: &TraceLetterResponse) -> VecDeque<QueueId> {
-    let queued = known.letter.iter().flat_map(|it| &it.envelope);
-    let is_itip = queued
-        .chain(&known.envelope)
-        .any(|it| it.is_unresolved_itip());
+    let envelope = envelope_of(known);
     let mut ids = VecDeque::new();
     for entry in &known.story {
-        let resubmitted = entry.resubmitted().filter(|_| is_itip).map(String::as_str);
+        let resubmitted = envelope.and_then(|it| event::resubmitted(it, entry));
+        let resubmitted = resubmitted.map(String::as_str);
         let mut ends = entry.ends.iter();
         let child = ends.find_map(|end| ChildKind::named_by(&end.reply, &end.remote));
         let id = resubmitted.or(child.map(|(_, id)| id));

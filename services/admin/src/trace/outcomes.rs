@@ -4,11 +4,12 @@ use std::fmt;
 use std::time::Duration;
 
 use postino_client::TRACKING_DELAY;
-use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
+use postino_proto::admin::v1::{SearchHistoryRequest, Timeline, TraceLetterResponse};
 use postino_proto::outcome::Outcome;
 use postino_types::QueueId;
 use serde::Serialize;
 
+use super::{envelope_of, event};
 use crate::target::Target;
 
 /// A shard that does not answer must not hold up the history of a message on another.
@@ -44,6 +45,47 @@ pub(super) fn of(timeline: &Timeline) -> Vec<RecipientOutcome> {
             detail: outcome.detail(),
         })
         .collect()
+}
+
+/// The outcomes that `tracked` lacks because they are recorded under another queue id: a redirect's under
+/// the message that the queue has made of it, and a child's under its parent.
+pub(super) async fn elsewhere(
+    known: &TraceLetterResponse,
+    tracked: &[Timeline],
+    target: &Target,
+) -> Vec<RecipientOutcome> {
+    let mut found = Vec::new();
+    let Some(envelope) = envelope_of(known) else {
+        return found;
+    };
+    if !envelope.is_journal_copy() {
+        found = untracked(&envelope.child_of, tracked, target).await;
+        found.retain(|one| {
+            envelope
+                .recipients
+                .iter()
+                .any(|to| to.address == one.recipient)
+        });
+    }
+    for entry in &known.story {
+        if let Some(id) = event::resubmitted(envelope, entry) {
+            found.extend(untracked(id, tracked, target).await);
+        }
+    }
+    found
+}
+
+/// The outcomes under a queue id, unless it is empty or `tracked` has its timeline.
+async fn untracked(id: &str, tracked: &[Timeline], target: &Target) -> Vec<RecipientOutcome> {
+    let mut events = tracked.iter().flat_map(|timeline| &timeline.events);
+    let is_tracked = events.any(|it| it.queue_id == id);
+    match id.parse::<QueueId>() {
+        Ok(id) if !is_tracked => {
+            let found = timelines(id, target).await.unwrap_or_default();
+            found.iter().flat_map(of).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// The timelines of a message, of its redirects and of its pages of group members.

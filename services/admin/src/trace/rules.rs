@@ -11,8 +11,7 @@ pub(super) fn matched(
     known: &TraceLetterResponse,
     tracked: &[Timeline],
 ) -> Vec<Event> {
-    let queued = known.letter.as_ref().and_then(|it| it.envelope.as_ref());
-    let (at_ms, rules) = match queued.or(known.envelope.as_ref()) {
+    let (at_ms, rules) = match super::envelope_of(known) {
         Some(envelope) => (envelope.accepted_ms, envelope.rule_matches()),
         // A message that was delivered at acceptance leaves no envelope.
         None => {

@@ -226,6 +226,21 @@ async fn every_path_shows_every_outcome_alike_in_spans_trace_and_console() -> Re
         }
         let own = site.console(&format!("/messages/{id}")).await?;
         assert_eq!(own["queueId"], id);
+        if via.is_some() {
+            let own = own.to_string();
+            let (_, rest) = own.split_once("queued as ").context("the next id")?;
+            let next = &rest[..id.len()];
+            let traced = site.run(&format!("trace {next}")).await?;
+            assert!(
+                traced.contains("outcome for <x@shut.test>: bounced"),
+                "{traced}"
+            );
+            assert_eq!(
+                traced.contains("forwarded as "),
+                via == Some(HOP),
+                "{traced}"
+            );
+        }
         sent.push((id, expected));
     }
     assert_eq!(site.console("/queue").await?["quarantined"], PATHS.len());
@@ -251,7 +266,10 @@ async fn incoming_mail_goes_to_junk_or_is_deleted(site: &Site) -> Result<()> {
 
     let id = smtp::send(port, OUTSIDER, &[HELD], &message(OUTSIDER, "offer", "text")).await?;
     site.run(&format!("quarantine delete {id}")).await?;
-    site.expect(&id, &[(HELD, "discarded quarantine")]).await
+    site.expect(&id, &[(HELD, "discarded quarantine")]).await?;
+    let traced = site.run(&format!("trace --queue-id {id}")).await?;
+    assert!(traced.contains(">: discarded (quarantine)"), "{traced}");
+    Ok(())
 }
 
 async fn a_sender_cancels_and_sees_only_a_review(site: &Site) -> Result<()> {
@@ -285,6 +303,8 @@ async fn a_sender_cancels_and_sees_only_a_review(site: &Site) -> Result<()> {
     let undo = json!({"update": {&id: {"undoStatus": "canceled"}}});
     alice.call("EmailSubmission/set", undo).await?;
     site.expect(&id[1..], &[(BOB, "cancelled sender")]).await?;
+    let traced = site.run(&format!("trace {}", &id[1..])).await?;
+    assert!(traced.contains(">: cancelled (sender)"), "{traced}");
 
     let held = submit("1", &[HELD]).await?;
     let delivered = submit("1", &[BOB, FILER, DROPPER]).await?;
