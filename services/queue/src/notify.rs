@@ -355,7 +355,7 @@ impl Notifier {
             .collect();
         let report = Report {
             reporting_mta: &self.hostname,
-            queue_id: &facts.id.to_string(),
+            queue_id: &facts.envelope.first_id(&facts.id.to_string()),
             envelope_id: non_empty(&facts.envelope.envelope_id),
             arrival: seconds(facts.envelope.accepted_ms),
             now: seconds(facts.now_ms),
