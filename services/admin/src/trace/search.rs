@@ -134,15 +134,15 @@ fn is_removed(timeline: &Timeline) -> bool {
     has(Outcome::Removed) && !has(Outcome::Queued) && !has(Outcome::Deferred)
 }
 
-/// Whether a timeline is of a message with a recipient that is neither delivered nor bounced.
+/// Whether a timeline is of a message with a recipient that is not delivered, bounced or discarded.
 fn is_unfinished(events: &[TrackingEvent]) -> bool {
-    use TrackingKind::{Bounced, Delivered};
+    use TrackingKind::{Bounced, Delivered, Discarded};
     match state(events) {
         "deferred" | "queued" => true,
-        "delivered" | "bounced" => {
+        "delivered" | "bounced" | "discarded" => {
             let ends = events
                 .iter()
-                .filter(|event| matches!(event.kind(), Bounced | Delivered));
+                .filter(|event| matches!(event.kind(), Bounced | Delivered | Discarded));
             let names = ends.flat_map(|end| end.recipients.iter().chain([&end.original_recipient]));
             let ended: HashSet<String> = names.map(|name| name.to_lowercase()).collect();
             let mut named = events.iter().flat_map(|event| &event.recipients);
@@ -161,7 +161,8 @@ fn state(events: &[TrackingEvent]) -> &'static str {
         return only.kind().name();
     }
     let outcomes = events.iter();
-    let outcomes = outcomes.filter(|event| matches!(event.kind(), Bounced | Deferred | Delivered));
+    let outcomes =
+        outcomes.filter(|event| matches!(event.kind(), Bounced | Deferred | Delivered | Discarded));
     let (mut latest, mut tried) = (HashMap::new(), HashSet::new());
     for event in outcomes {
         latest.insert(&event.recipients, event.kind());
@@ -180,6 +181,8 @@ fn state(events: &[TrackingEvent]) -> &'static str {
         "queued"
     } else if has(Bounced) {
         "bounced"
+    } else if has(Discarded) {
+        "discarded"
     } else {
         "delivered"
     }

@@ -72,7 +72,7 @@ struct RecipientOutcome {
     detail: Option<String>,
 }
 
-/// A message has the first of these that applies to one of its recipients.
+/// A message has the first of these that applies to one of its recipients, but `discarded` ranks after `bounced`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 enum MessageState {
@@ -159,7 +159,10 @@ fn state(events: &[TrackingEvent]) -> MessageState {
     for event in events {
         let state = match event.kind() {
             TrackingKind::Refused => return MessageState::Refused,
-            TrackingKind::Discarded => return MessageState::Discarded,
+            TrackingKind::Discarded if event.recipients.is_empty() => {
+                return MessageState::Discarded;
+            }
+            TrackingKind::Discarded => MessageState::Discarded,
             TrackingKind::Accepted => MessageState::Queued,
             TrackingKind::Deferred => MessageState::Deferred,
             TrackingKind::Bounced => MessageState::Bounced,
@@ -175,7 +178,10 @@ fn state(events: &[TrackingEvent]) -> MessageState {
     }
     states
         .into_values()
-        .min()
+        .min_by_key(|state| match *state {
+            MessageState::Discarded => (MessageState::Bounced, true),
+            other => (other, false),
+        })
         .unwrap_or(MessageState::TlsFailed)
 }
 
@@ -302,13 +308,13 @@ pub(crate) async fn get_message(
 
 #[cfg(test)]
 mod tests {
-    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, TlsFailed};
+    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, Discarded, TlsFailed};
 
     use super::*;
 
     #[test]
     fn a_message_has_the_least_final_state_of_its_recipients() {
-        let table: [(&[(TrackingKind, &str)], MessageState); 6] = [
+        let table: [(&[(TrackingKind, &str)], MessageState); 8] = [
             (&[(Accepted, "a")], MessageState::Queued),
             (&[(Accepted, "a"), (TlsFailed, "a")], MessageState::Queued),
             (
@@ -317,6 +323,11 @@ mod tests {
             ),
             (&[(Deferred, "a"), (Bounced, "b")], MessageState::Deferred),
             (&[(Bounced, "a"), (Delivered, "b")], MessageState::Bounced),
+            (&[(Discarded, "a"), (Bounced, "b")], MessageState::Bounced),
+            (
+                &[(Discarded, "a"), (Delivered, "b")],
+                MessageState::Discarded,
+            ),
             (&[(TlsFailed, "")], MessageState::TlsFailed),
         ];
         for (events, expected) in table {

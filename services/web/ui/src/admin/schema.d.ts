@@ -810,7 +810,7 @@ export interface components {
             name: string;
         };
         /**
-         * @description A message has the first of these that applies to one of its recipients.
+         * @description A message has the first of these that applies to one of its recipients, but `discarded` ranks after `bounced`.
          * @enum {string}
          */
         MessageState: "refused" | "discarded" | "deferred" | "queued" | "bounced" | "delivered" | "tlsFailed";
