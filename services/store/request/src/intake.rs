@@ -170,7 +170,7 @@ impl Intake {
         while self.under_way.len() >= window {
             self.join_one().await?;
         }
-        let charge = self.context.charge(self.account, chunk.len()).await?;
+        let (charge, place) = self.context.charge_chunk(self.account, chunk.len()).await?;
         let command = UploadChunkCommand {
             upload_id: self.upload_id.clone(),
             number: self.chunks,
@@ -178,7 +178,8 @@ impl Intake {
         self.chunks += 1;
         let (context, group) = (self.context.clone(), self.group.clone());
         self.under_way.spawn(async move {
-            let sent = send_chunk(&context, &group, command, chunk, share).await;
+            let sending = send_chunk(&context, &group, command, chunk, share);
+            let sent = context.pace.commit(place, sending).await;
             drop(charge);
             sent
         });

@@ -14,6 +14,7 @@ pub mod lookup;
 pub mod names;
 #[doc(hidden)]
 pub mod outside;
+mod pace;
 pub mod pages;
 mod parts;
 pub mod principals;

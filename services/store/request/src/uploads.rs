@@ -10,6 +10,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
+use super::pace::Pace;
+
 /// How often a chunk looks at the flush backlog.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 /// The longest wait for a flush. After it, the proposal finds out whether the disk has failed.
@@ -21,6 +23,7 @@ pub struct Uploads {
     pub(super) config: Arc<StoreConfig>,
     pub(super) shards: Shards,
     memory: Arc<Memory>,
+    pub(super) pace: Arc<Pace>,
 }
 
 /// The upload memory, and the order in which uploads get it.
@@ -44,7 +47,9 @@ pub struct Charge {
 impl Uploads {
     /// Takes its limits from `store.upload_memory` and `store.upload_account_memory`.
     pub fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+        let chunks = config.upload_memory.as_usize() / config.chunk_size.as_usize().max(1);
         Self {
+            pace: Arc::new(Pace::new(chunks)),
             memory: Arc::new(Memory::new(
                 config.upload_memory.as_usize(),
                 config.upload_account_memory.as_usize(),
@@ -62,8 +67,24 @@ impl Uploads {
         bytes: usize,
     ) -> Result<Charge, Status> {
         let charge = self.memory.charge(account, bytes).await?;
-        wait_for_flushes(&|| self.shards.db().has_flush_backlog(), FLUSH_TIMEOUT).await;
+        self.flushes().await;
         Ok(charge)
+    }
+
+    /// The same for a chunk, with its place in the window. It takes no memory while it waits for that.
+    pub(super) async fn charge_chunk(
+        &self,
+        account: Option<u64>,
+        bytes: usize,
+    ) -> Result<(Charge, OwnedSemaphorePermit), Status> {
+        let charged = self.memory.charge_after(account, bytes, self.pace.enter());
+        let charged = charged.await?;
+        self.flushes().await;
+        Ok(charged)
+    }
+
+    async fn flushes(&self) {
+        wait_for_flushes(&|| self.shards.db().has_flush_backlog(), FLUSH_TIMEOUT).await;
     }
 
     /// The bytes of upload memory in use.
@@ -92,6 +113,16 @@ impl Memory {
     }
 
     async fn charge(&self, account: Option<u64>, bytes: usize) -> Result<Charge, Status> {
+        Ok(self.charge_after(account, bytes, async {}).await?.0)
+    }
+
+    /// Awaits `first` in the account's turn, and then the memory.
+    async fn charge_after<T>(
+        &self,
+        account: Option<u64>,
+        bytes: usize,
+        first: impl Future<Output = T>,
+    ) -> Result<(Charge, T), Status> {
         // The share comes first, so that an account that waits for it delays no other.
         // Accounts then take turns, however many uploads each has.
         let (share, _turn) = match account {
@@ -101,12 +132,14 @@ impl Memory {
             ),
             None => (None, None),
         };
+        let first = first.await;
         let permits = u32::try_from(bytes.min(self.limit)).unwrap_or(u32::MAX);
         let memory = self.free.clone().acquire_many_owned(permits).await;
-        Ok(Charge {
+        let charge = Charge {
             _memory: Some(memory.map_err(internal)?),
             _share: share,
-        })
+        };
+        Ok((charge, first))
     }
 }
 

@@ -1,0 +1,155 @@
+//! How many chunks a node has in replication at once.
+//!
+//! Every small commit and read waits behind those chunks, on all nodes. The window therefore grows while chunks
+//! commit almost as fast as the fastest recent one, and shrinks when they queue up. A distant peer or a slow
+//! sync delays the fastest chunk too, so it does not shrink the window.
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
+use tonic::Status;
+
+/// The smallest window, in chunks.
+const LEAST: usize = 3;
+/// How much longer than the fastest chunk another may take.
+const QUEUEING: Duration = Duration::from_millis(100);
+/// The fastest commit counts for one or two of these periods.
+const PERIOD: Duration = Duration::from_secs(300);
+/// A chunk leaves the window after this time, so that a stuck shard does not stop the others' uploads.
+const STUCK: Duration = Duration::from_secs(1);
+
+/// The window's size, from the times of commits.
+struct Window {
+    size: usize,
+    most: usize,
+    /// The fastest commits of this period and of the previous one.
+    fastest: [Duration; 2],
+    period_began: Instant,
+}
+
+impl Window {
+    fn new(most: usize, now: Instant) -> Self {
+        Self {
+            size: LEAST,
+            most,
+            fastest: [Duration::MAX; 2],
+            period_began: now,
+        }
+    }
+
+    /// Notes a commit, and returns how many chunks may follow it: 0, 1 or 2.
+    fn committed(&mut self, took: Duration, is_full: bool, now: Instant) -> usize {
+        if now >= self.period_began + PERIOD {
+            (self.fastest, self.period_began) = ([Duration::MAX, self.fastest[0]], now);
+        }
+        self.fastest[0] = self.fastest[0].min(took);
+        let has_queued = took > self.fastest[0].min(self.fastest[1]) + QUEUEING;
+        let following = match has_queued {
+            true if self.size > LEAST => 0,
+            false if is_full && self.size < self.most => 2,
+            _ => 1,
+        };
+        self.size = self.size + following - 1;
+        following
+    }
+}
+
+/// The window of a node.
+pub(super) struct Pace {
+    free: Arc<Semaphore>,
+    window: Mutex<Window>,
+}
+
+impl Pace {
+    /// The window never exceeds `most` chunks, unless that is below the smallest.
+    pub(super) fn new(most: usize) -> Self {
+        Self {
+            free: Arc::new(Semaphore::new(LEAST)),
+            window: Mutex::new(Window::new(most, Instant::now())),
+        }
+    }
+
+    /// Waits for a place in the window, in order of arrival.
+    pub(super) async fn enter(&self) -> OwnedSemaphorePermit {
+        let place = Arc::clone(&self.free).acquire_owned().await;
+        place.expect("the semaphore is never closed")
+    }
+
+    /// Awaits a chunk's commit in its place, and adjusts the window.
+    pub(super) async fn commit(
+        &self,
+        place: OwnedSemaphorePermit,
+        commit: impl Future<Output = Result<(), Status>>,
+    ) -> Result<(), Status> {
+        let (began, mut commit) = (Instant::now(), pin!(commit));
+        let Ok(outcome) = timeout(STUCK, &mut commit).await else {
+            drop(place);
+            return commit.await;
+        };
+        outcome?;
+        let is_full = self.free.available_permits() == 0;
+        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let following = window.committed(began.elapsed(), is_full, Instant::now());
+        place.forget();
+        self.free.add_permits(following);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    /// The window after many commits that take `base`, plus `each` for every chunk in the window.
+    fn settled(window: &mut Window, base: u64, each: u64, now: Instant) -> usize {
+        for _ in 0..200 {
+            let took = Duration::from_millis(base + each * window.size as u64);
+            window.committed(took, true, now);
+        }
+        window.size
+    }
+
+    #[test]
+    fn the_window_shrinks_for_a_queue_but_not_for_distance() {
+        let now = Instant::now();
+        assert_eq!(settled(&mut Window::new(32, now), 300, 0, now), 32);
+        assert!((5..=6).contains(&settled(&mut Window::new(32, now), 5, 40, now)));
+        assert_eq!(settled(&mut Window::new(1, now), 5, 0, now), LEAST);
+    }
+
+    #[test]
+    fn a_lasting_delay_becomes_the_new_normal() {
+        let now = Instant::now();
+        let mut window = Window::new(32, now);
+        assert_eq!(settled(&mut window, 5, 0, now), 32);
+        assert_eq!(settled(&mut window, 300, 0, now + PERIOD), LEAST);
+        assert_eq!(settled(&mut window, 300, 0, now + PERIOD * 2), 32);
+    }
+
+    #[test]
+    fn an_unused_window_does_not_grow() {
+        let now = Instant::now();
+        assert_eq!(Window::new(32, now).committed(QUEUEING, false, now), 1);
+    }
+
+    #[tokio::test]
+    async fn failed_and_stuck_chunks_give_up_their_places() {
+        let pace = Pace::new(32);
+        let failure = async { Err(Status::unavailable("no quorum")) };
+        assert!(pace.commit(pace.enter().await, failure).await.is_err());
+        let mut stuck = Vec::new();
+        for _ in 0..LEAST {
+            stuck.push(pace.commit(pace.enter().await, std::future::pending()));
+        }
+        assert!(pace.enter().now_or_never().is_none());
+        tokio::select! {
+            _ = futures::future::join_all(stuck) => panic!("a stuck chunk has ended"),
+            place = timeout(STUCK * 60, pace.enter()) => assert!(place.is_ok()),
+        }
+    }
+}
