@@ -70,5 +70,5 @@ picture() {
 picture search 'search?service=postino-ingress&limit=20&lookback=1h' 1000
 while read -r name trace spans; do
     # The page's header, and a row for each span.
-    picture "$name" "trace/$trace" $((400 + 29 * spans))
+    picture "$name" "trace/$trace" $((260 + 29 * spans))
 done <"$dir/traces"
