@@ -41,7 +41,7 @@ impl Window {
     }
 
     /// Notes a commit, and returns how many chunks may follow it: 0, 1 or 2.
-    fn committed(&mut self, took: Duration, is_full: bool, now: Instant) -> usize {
+    fn committed(&mut self, took: Duration, may_grow: bool, now: Instant) -> usize {
         if now >= self.period_began + PERIOD {
             (self.fastest, self.period_began) = ([Duration::MAX, self.fastest[0]], now);
         }
@@ -49,7 +49,7 @@ impl Window {
         let has_queued = took > self.fastest[0].min(self.fastest[1]) + QUEUEING;
         let following = match has_queued {
             true if self.size > LEAST => 0,
-            false if is_full && self.size < self.most => 2,
+            false if may_grow && self.size < self.most => 2,
             _ => 1,
         };
         self.size = self.size + following - 1;
@@ -86,16 +86,20 @@ impl Pace {
     ) -> Result<(), Status> {
         let (began, mut commit) = (Instant::now(), pin!(commit));
         let Ok(outcome) = timeout(STUCK, &mut commit).await else {
-            drop(place);
+            self.leave(place, STUCK);
             return commit.await;
         };
         outcome?;
-        let is_full = self.free.available_permits() == 0;
+        self.leave(place, began.elapsed());
+        Ok(())
+    }
+
+    fn leave(&self, place: OwnedSemaphorePermit, took: Duration) {
+        let may_grow = took < STUCK && self.free.available_permits() == 0;
         let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
-        let following = window.committed(began.elapsed(), is_full, Instant::now());
+        let following = window.committed(took, may_grow, Instant::now());
         place.forget();
         self.free.add_permits(following);
-        Ok(())
     }
 }
 

@@ -60,15 +60,14 @@ impl Uploads {
     }
 
     /// Waits for `bytes` of the memory, and of the account's share. A larger body takes all of it.
-    /// Then it waits for flushes, so that RocksDB does not stop the small writes of other users.
+    /// First it waits for flushes, so that RocksDB does not stop the small writes of other users.
     pub(super) async fn charge(
         &self,
         account: Option<u64>,
         bytes: usize,
     ) -> Result<Charge, Status> {
-        let charge = self.memory.charge(account, bytes).await?;
         self.flushes().await;
-        Ok(charge)
+        self.memory.charge(account, bytes).await
     }
 
     /// The same for a chunk, with its place in the window. It takes no memory while it waits for that.
@@ -77,10 +76,9 @@ impl Uploads {
         account: Option<u64>,
         bytes: usize,
     ) -> Result<(Charge, OwnedSemaphorePermit), Status> {
-        let charged = self.memory.charge_after(account, bytes, self.pace.enter());
-        let charged = charged.await?;
         self.flushes().await;
-        Ok(charged)
+        let place = self.pace.enter();
+        self.memory.charge_after(account, bytes, place).await
     }
 
     async fn flushes(&self) {
