@@ -46,8 +46,7 @@ pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;
 pub use store::{
     AccountLimits, BodyStream, CachedRules, Colleagues, DirectoryConfig, FetchPages,
-    ProcessReporter, StoreClient,
-    StoreClientConfig,
+    ProcessReporter, StoreClient, StoreClientConfig,
 };
 pub use subscriptions::{Subscriber, Subscriptions};
 pub use tracker::{EventJson, TRACKING_DELAY, Tracker};
