@@ -8,11 +8,14 @@ use postino_proto::store::v1::{
     WriteDocumentsRequest, WriteDocumentsResponse,
 };
 use postino_proto::{Fault, FaultKind};
-use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_cluster::shards::{broken, internal, unexpected};
+use postino_store_raft::Group;
 use postino_store_request::accounts::{self, read_account};
+use postino_store_request::user_changes::{IdentityChange, is_by_user};
 use postino_store_state::model::documents;
 use prost::Message;
 use tonic::{Request, Response, Status};
+use tracing::Instrument;
 
 use super::MailboxService;
 
@@ -55,6 +58,7 @@ impl Documents for MailboxService {
         &self,
         request: Request<WriteDocumentsRequest>,
     ) -> Result<Response<WriteDocumentsResponse>, Status> {
+        let is_by_user = is_by_user(&request);
         let request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         if request.encoded_len() > MAX_WRITE {
@@ -77,10 +81,64 @@ impl Documents for MailboxService {
             ));
         }
         let writes = request.writes;
-        let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
-        match self.shards.propose(&group, command, None).await?.answer {
-            Answer::Documents(response) => Ok(Response::new(response)),
+        let changes = match is_by_user {
+            true => self.identity_changes(&group, account, &writes).await?,
+            false => Vec::new(),
+        };
+        let user = (!changes.is_empty()).then_some(account);
+        let command = WriteDocumentsCommand { account, writes };
+        let Some(by) = self.filter.audit().admit(user, account).await? else {
+            let response = self.commit_documents(&group, command).await?;
+            return Ok(Response::new(response));
+        };
+        // The record must follow, also if the caller goes away.
+        let service = self.clone();
+        let write = async move {
+            let response = service.commit_documents(&group, command).await?;
+            if response.written {
+                by.record_identities(changes).await;
+            }
+            Ok::<_, Status>(Response::new(response))
+        };
+        let write = postino_task::spawn(write.in_current_span());
+        write.await.map_err(internal)?
+    }
+}
+
+impl MailboxService {
+    async fn commit_documents(
+        &self,
+        group: &Group,
+        command: WriteDocumentsCommand,
+    ) -> Result<WriteDocumentsResponse, Status> {
+        let command = Kind::WriteDocuments(command);
+        match self.shards.propose(group, command, None).await?.answer {
+            Answer::Documents(response) => Ok(response),
             answer => unexpected(&answer),
         }
+    }
+
+    /// The audited changes among the writes. Reads nothing unless an identity is written.
+    async fn identity_changes(
+        &self,
+        group: &Group,
+        account: u64,
+        writes: &[DocumentWrite],
+    ) -> Result<Vec<IdentityChange>, Status> {
+        let kind = DocumentKind::Identity;
+        let writes = Vec::from_iter(writes.iter().filter(|it| it.kind() == kind).cloned());
+        if writes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let read = read_account(&self.shards, group, account, move |snapshot, space| {
+            let mut changes = Vec::new();
+            for write in &writes {
+                let old = documents::find(snapshot, space, account, kind, &write.id);
+                let old = old.map_err(broken)?.unwrap_or_default();
+                changes.extend(IdentityChange::between(&old.value, &write.value));
+            }
+            Ok(changes)
+        });
+        read.await
     }
 }

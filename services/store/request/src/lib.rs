@@ -8,6 +8,8 @@ pub mod accounts;
 pub mod acls;
 pub mod body;
 pub mod convert;
+#[doc(hidden)]
+pub mod identities;
 pub mod intake;
 pub mod leadership;
 pub mod lookup;

@@ -31,7 +31,7 @@ pub(crate) struct SecuringReport {
 
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SecuringStep {
-    /// login, queue, forwarding, script, vacation, share or limit.
+    /// login, queue, forwarding, script, vacation, share, limit or identity.
     kind: String,
     action: String,
     /// The shell command that undoes it.

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use postino_tests::imap::Imap;
-use postino_tests::jmap::{http, text};
+use postino_tests::jmap::{Jmap, basic, http, text};
 use postino_tests::next_hop::Mode;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{BOB, smtp, totp};
@@ -67,6 +67,14 @@ async fn abuse(office: &Office) -> Result<()> {
     let away = json!({"update": {"singleton": {"isEnabled": true, "textBody": "Pay here"}}});
     jmap.call("VacationResponse/set", away).await?;
     office.schedule(EVE, EVE, 3600).await?;
+    let id = text(&jmap.call("Identity/get", json!({})).await?["list"][0]["id"])?;
+    let patch = json!({
+        "replyTo": [{"email": "reply@far.test"}],
+        "bcc": [{"email": "blind@far.test"}],
+        "textSignature": "Our bank has changed",
+    });
+    jmap.call("Identity/set", json!({"update": {id: patch}}))
+        .await?;
     submit(office, SECRET, &["a@far.test", "b@far.test"]).await?;
     let refusal = submit(office, SECRET, &["c@far.test"]).await.err();
     assert!(format!("{refusal:?}").contains("450"), "{refusal:?}");
@@ -81,6 +89,7 @@ async fn check_audit(office: &Office) -> Result<()> {
         "ChangeScripts set the vacation reply ",
         r#"SetRights rights on mailbox "INBOX": lr bob@example.org"#,
         "SetRights rights on calendar or address book",
+        "SetIdentity set Reply-To, set Bcc, set the signature reply@far.test blind@far.test",
     ];
     let mut lines = Vec::new();
     let recorded = until("the audit records", seconds(30), async || {
@@ -123,10 +132,18 @@ pub(super) async fn is_secured(office: &Office) -> Result<()> {
     assert_eq!(office.json(&format!("share list {EVE}")).await?, shares);
     imap.ok("NOOP").await?;
     let report = office.json(SECURE).await?;
-    let kinds =
-        "login login login login queue queue forwarding script vacation share share share limit";
+    let kinds = "login login login login queue queue forwarding script vacation share share share limit \
+         identity identity";
     for it in [&plan, &report] {
         assert_eq!(column(&it["steps"], "kind").join(" "), kinds, "{it}");
+        let printed = it.to_string();
+        for part in [
+            "reply@far.test from the Reply-To",
+            "blind@far.test from the Bcc",
+            "signatures stay",
+        ] {
+            assert!(printed.contains(part), "{printed}");
+        }
     }
     assert!(imap.ok(&format!("SETACL Sent {BOB} lr")).await.is_err());
     let headers = [("Cookie", cookie.as_str())];
@@ -181,6 +198,17 @@ pub(super) async fn is_secured(office: &Office) -> Result<()> {
         &["a@far.test", "b@far.test", "c@far.test"],
     )
     .await?;
+
+    let jmap = Jmap::connect(office.site.web, basic(EVE, password)).await?;
+    let identity = jmap.call("Identity/get", json!({})).await?["list"][0].take();
+    assert_eq!(
+        json!([
+            identity["replyTo"],
+            identity["bcc"],
+            identity["textSignature"]
+        ]),
+        json!([null, null, "Our bank has changed"])
+    );
 
     // No command names an address that the account has left.
     office.done(SECURE).await?;

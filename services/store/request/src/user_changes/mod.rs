@@ -1,9 +1,10 @@
-//! The audit records of users' changes to their filters and shares.
+//! The audit records of users' changes to their filters, shares and identities.
 //!
 //! A change is logged once it is made, and its rows follow: users do not wait for shard 0. The rows are bulk
 //! records, which never displace an operator's, and `budget` limits how many one user causes.
 
 mod budget;
+mod identities;
 mod shares;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,6 +27,7 @@ use tokio::time::{Instant, sleep};
 use tonic::{Request, Status};
 
 use budget::{Budgets, REGAINED, Verdict};
+pub use identities::IdentityChange;
 
 /// Starts the method of each record.
 pub const METHOD_PREFIX: &str = "User/";

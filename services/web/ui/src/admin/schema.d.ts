@@ -1734,7 +1734,7 @@ export interface components {
         };
         SecuringStep: {
             action: string;
-            /** @description login, queue, forwarding, script, vacation, share or limit. */
+            /** @description login, queue, forwarding, script, vacation, share, limit or identity. */
             kind: string;
             /** @description The shell command that undoes it. */
             restore?: string | null;

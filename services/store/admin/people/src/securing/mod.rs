@@ -3,6 +3,7 @@
 //! Each step reads what is left to do, so a run can be repeated. It notes an action before it takes it, and
 //! `account secure` stores those notes: a repeated run still lists what a failed one has removed.
 
+mod identities;
 mod logins;
 mod passing;
 mod queue;
@@ -141,6 +142,7 @@ impl<'a> Securing<'a> {
             ("forwarding", self.stop_forwarding().await),
             ("shares", self.remove_shares().await),
             ("removed grantees", self.remove_dormant_shares().await),
+            ("identities", self.clear_identities().await),
             ("recipient limit", self.reset_limit().await),
             // Last, so that it includes what the others have queued until now.
             ("queue", self.hold_queue().await),
