@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button } from "../shared/Button";
-import { distinct, formatAddress } from "./addresses";
+import { distinct, formatAddress, formatList } from "./addresses";
 import { swapSignature } from "./body";
 import { RECIPIENT_FIELDS } from "./content";
 import type { Draft } from "./Draft";
@@ -16,7 +16,7 @@ function changeIdentity(draft: Draft, identityId: string): void {
   draft.edit({ identityId, bcc, body: swapSignature(content, old, next) });
 }
 
-/** From, To, Cc, Bcc and Subject. */
+/** From, To, Cc, Bcc, the identity's Reply-To, and Subject. */
 export function HeaderFields({ draft }: { draft: Draft }): JSX.Element {
   const id = useId();
   const content = draft.content.value;
@@ -25,6 +25,7 @@ export function HeaderFields({ draft }: { draft: Draft }): JSX.Element {
   for (const field of RECIPIENT_FIELDS) if (content[field].length || field === added) shown.add(field);
   useLayoutEffect(() => document.getElementById(`${id}-${added}`)?.focus(), [added]);
   const hidden = RECIPIENT_FIELDS.filter((field) => !shown.has(field));
+  const replyTo = identities.value.length ? formatList(identityOf(content.identityId).replyTo ?? []) : "";
 
   return (
     <div class="header-fields">
@@ -61,6 +62,14 @@ export function HeaderFields({ draft }: { draft: Draft }): JSX.Element {
             ))}
         </div>
       ))}
+      {replyTo && (
+        <div class="header-field">
+          <label for={`${id}-reply-to`} class="long">
+            {t.replyTo}
+          </label>
+          <input id={`${id}-reply-to`} readOnly value={replyTo} />
+        </div>
+      )}
       <div class="header-field">
         <label for={`${id}-subject`}>{t.subject}</label>
         <input

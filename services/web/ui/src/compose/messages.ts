@@ -6,6 +6,7 @@ export const t = messages("compose", {
   to: "To",
   cc: "Cc",
   bcc: "Bcc",
+  replyTo: "Reply to",
   subject: "Subject",
   date: "Date",
   body: "Message",

@@ -7,6 +7,7 @@ export const compose: Texts["compose"] = {
   to: "An",
   cc: "Cc",
   bcc: "Bcc",
+  replyTo: "Antwort an",
   subject: "Betreff",
   date: "Datum",
   body: "Nachricht",

@@ -7,6 +7,7 @@ export const compose: Texts["compose"] = {
   to: "Para",
   cc: "Cc",
   bcc: "Cco",
+  replyTo: "Responder a",
   subject: "Asunto",
   date: "Fecha",
   body: "Mensaje",

@@ -7,6 +7,7 @@ export const compose: Texts["compose"] = {
   to: "À",
   cc: "Cc",
   bcc: "Cci",
+  replyTo: "Répondre à",
   subject: "Objet",
   date: "Date",
   body: "Message",

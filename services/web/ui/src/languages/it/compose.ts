@@ -6,6 +6,7 @@ export const compose: Texts["compose"] = {
   to: "A",
   cc: "Cc",
   bcc: "Ccn",
+  replyTo: "Rispondi a",
   subject: "Oggetto",
   date: "Data",
   body: "Messaggio",
