@@ -4,9 +4,10 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::RangeInclusive;
 
 use postino_message::text::{MAX_HEADER, Needle, TextScanner, passages};
-use postino_message::{Limits, Scanner, keep};
+use postino_message::{AddressItem, Limits, Scanner, addresses, fields, keep};
+use postino_types::EmailAddress;
 
-/// The fields that `--from` searches.
+/// The fields that `--from` and `--from-address` search.
 pub(super) const SENDER_FIELDS: &[&str] = &["From", "Sender", "Return-Path"];
 /// The fields that `--to` searches.
 pub(super) const RECIPIENT_FIELDS: &[&str] = &["To", "Cc", "Bcc", "Delivered-To", "X-Envelope-To"];
@@ -15,12 +16,19 @@ pub(super) const RECIPIENT_FIELDS: &[&str] = &["To", "Cc", "Bcc", "Delivered-To"
 pub(super) struct Matcher {
     /// In Unix milliseconds.
     pub(super) dates: RangeInclusive<i64>,
+    /// The folded address of `--from-address`.
+    pub(super) sender: Option<String>,
     pub(super) needles: Vec<Needle>,
 }
 
 impl Matcher {
     /// Whether a message with this header matches; `None` if that depends on the rest.
     pub(super) fn header(&self, header: &[u8]) -> Option<bool> {
+        if let Some(sender) = &self.sender
+            && !senders(header).contains(sender)
+        {
+            return Some(false);
+        }
         let mut scanner = text_scanner(self.needles.iter());
         scanner.header(header);
         match scanner.found().contains(&Some(false)) {
@@ -51,6 +59,27 @@ impl Matcher {
     }
 }
 
+/// The folded addresses in [`SENDER_FIELDS`], in that order.
+pub(super) fn senders(header: &[u8]) -> Vec<String> {
+    let mut all = Vec::new();
+    for name in SENDER_FIELDS {
+        let named = fields(header).filter(|it| it.is(name));
+        for item in named.flat_map(|it| addresses(&it.unfolded())) {
+            if let AddressItem::Mailbox(mailbox) = item
+                && let Some(domain) = mailbox.domain
+            {
+                let bytes = [mailbox.local, domain].join(&b'@');
+                let text = String::from_utf8_lossy(&bytes);
+                all.push(match text.parse::<EmailAddress>() {
+                    Ok(address) => address.folded(),
+                    Err(_) => text.to_ascii_lowercase(),
+                });
+            }
+        }
+    }
+    all
+}
+
 fn text_scanner<'a>(needles: impl Iterator<Item = &'a Needle>) -> TextScanner<'a> {
     TextScanner::from_iter(needles.map(|it| (it, None))).ignoring_spacing()
 }
@@ -77,6 +106,31 @@ pub(super) fn each_chunk(mut input: impl Read, mut each: impl FnMut(&[u8])) -> i
         match input.read(&mut buffer)? {
             0 => return Ok(()),
             length => each(&buffer[..length]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sender_address_matches_only_as_a_whole() {
+        let matcher = Matcher {
+            dates: 0..=0,
+            sender: Some("it@evil.test".to_owned()),
+            needles: Vec::new(),
+        };
+        for (header, matches) in [
+            ("From: Help\r\n <IT@Evil.test>", true),
+            ("Return-Path: <it@evil.test>\r\nFrom: a@b.test", true),
+            ("From: credit@evil.test", false),
+            ("From: it@evil.test.example", false),
+            ("From: \"it@evil.test\" <a@b.test>", false),
+            ("To: it@evil.test", false),
+        ] {
+            let header = format!("{header}\r\n\r\n");
+            assert_eq!(matcher.header(header.as_bytes()), Some(matches), "{header}");
         }
     }
 }

@@ -49,7 +49,7 @@ pub enum DiscoveryAction {
         query: Box<Query>,
     },
     /// Take those messages out of all mailboxes, where users cannot recover them. Queued copies go to the
-    /// quarantine. It needs --from, --to, --subject or --text.
+    /// quarantine. It needs --from-address, --from, --to, --subject or --text.
     #[non_exhaustive]
     Remove {
         /// The accounts and conditions.

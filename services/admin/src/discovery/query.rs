@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use postino_message::text::{Needle, Place};
 use postino_proto::admin::v1::{AuditArgument, DiscoveryRequest};
-use postino_types::Domain;
+use postino_types::{Domain, EmailAddress};
 
 use super::matcher::{Matcher, RECIPIENT_FIELDS, SENDER_FIELDS};
 use crate::archive::account::MailAccount;
@@ -43,6 +43,9 @@ pub struct Query {
     /// The sender's name or address contains this text, in any case.
     #[arg(long, value_name = "TEXT", value_parser = text)]
     from: Option<String>,
+    /// From, Sender or Return-Path has exactly this address, in any case.
+    #[arg(long, value_name = "ADDRESS")]
+    from_address: Option<EmailAddress>,
     /// A recipient's name or address contains this text, including Cc and Bcc.
     #[arg(long, value_name = "TEXT", value_parser = text)]
     to: Option<String>,
@@ -150,6 +153,7 @@ impl Query {
         );
         Ok(Matcher {
             dates: first..=last,
+            sender: self.from_address.as_ref().map(EmailAddress::folded),
             needles,
         })
     }
@@ -174,6 +178,7 @@ impl Query {
             named("since", self.since),
             named("until", self.until),
             named("from", &self.from),
+            named("from_address", &self.from_address),
             named("to", &self.to),
             named("subject", &self.subject),
             named("text", &self.text),

@@ -1,5 +1,8 @@
 //! `postino discovery remove` and `restore`.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use postino_client::AdminClient;
@@ -25,6 +28,8 @@ const BATCH: usize = 500;
 const AT_ONCE: usize = 16;
 /// A restore stops after this many accounts have failed, since each can take a timeout.
 const FAILURES: usize = 10;
+/// The senders that a summary lists.
+const SENDERS: usize = 20;
 
 /// One run of the command.
 #[derive(Debug, Clone, Copy)]
@@ -82,9 +87,8 @@ pub(super) async fn remove(
     target: &Target,
 ) -> Result<Unread, AdminError> {
     let (matcher, admin) = (query.matcher()?, target.admin()?);
-    if matcher.needles.is_empty() {
-        let why =
-            "a removal needs --from, --to, --subject or --text; otherwise all mail would match";
+    if matcher.needles.is_empty() && matcher.sender.is_none() {
+        let why = "a removal needs --from-address, --from, --to, --subject or --text; otherwise all mail would match";
         return Err(AdminError::Input(why.to_owned()));
     }
     let accounts = query.accounts(target).await?;
@@ -117,7 +121,9 @@ pub(super) async fn remove(
     let (queued, failures) = queued::quarantine(&scan, query, &accounts).await;
     let mut printed = dry_run.then(|| output::Pages::new(target.json, &COLUMNS));
     let (mut rows, mut messages, mut bytes) = (Vec::new(), 0, 0);
+    let mut senders = BTreeMap::<String, u64>::new();
     let mut note = |row: Row, _| {
+        *senders.entry(row.sender.clone()).or_default() += 1;
         messages += 1;
         bytes += row.bytes;
         if let Some(printed) = &mut printed {
@@ -132,11 +138,12 @@ pub(super) async fn remove(
     unread.lines.extend(failures);
     let searched = output::counted(accounts.len() as u64, "account", "accounts");
     let (amount, copies) = (usage::amount(messages, bytes), copies(queued));
+    let counts = by_sender(&senders);
     if let Some(mut printed) = printed {
         printed.add(&rows);
         printed.end();
         output::aside(&format_args!(
-            "dry run: searched {searched}: would remove {amount}, and quarantine {copies}"
+            "dry run: searched {searched}: would remove {amount}, and quarantine {copies}{counts}"
         ));
         return Ok(unread);
     }
@@ -146,9 +153,9 @@ pub(super) async fn remove(
     };
     let result = json!({
         "removal": id, "recoverable_until": until, "accounts": accounts.len(), "messages": messages,
-        "bytes": bytes, "queued": queued, "failures": unread.lines,
+        "bytes": bytes, "queued": queued, "senders": senders, "failures": unread.lines,
     });
-    output::done(target.json, &sentence, &result);
+    output::done(target.json, &format!("{sentence}{counts}"), &result);
     Ok(unread)
 }
 
@@ -158,6 +165,24 @@ async fn archives(admin: &AdminClient) -> Result<Vec<u64>, AdminError> {
     let actions = rules.iter().filter_map(|rule| rule.actions.as_ref());
     let targets = actions.flat_map(|it| &it.copy);
     Ok(targets.map(|it| it.principal).collect())
+}
+
+/// A line for each of the most frequent senders. Each starts with a line break.
+fn by_sender(senders: &BTreeMap<String, u64>) -> String {
+    let mut sorted = Vec::from_iter(senders);
+    sorted.sort_by_key(|(_, count)| Reverse(**count));
+    let mut lines = Vec::new();
+    for (sender, count) in sorted.iter().take(SENDERS) {
+        lines.push(match sender.is_empty() {
+            true => format!("\n  {count} without a sender address"),
+            false => format!("\n  {count} from {}", output::harmless(sender)),
+        });
+    }
+    if sorted.len() > SENDERS {
+        let rest: u64 = sorted[SENDERS..].iter().map(|(_, count)| **count).sum();
+        lines.push(format!("\n  {rest} from other senders"));
+    }
+    lines.concat()
 }
 
 fn copies(count: u64) -> String {

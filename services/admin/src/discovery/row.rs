@@ -5,6 +5,7 @@ use postino_proto::convert;
 use postino_proto::store::v1::{KeptMessage, KeptReason, MailboxState, MessageRow};
 use serde::Serialize;
 
+use super::matcher::senders;
 use crate::archive::account::MailAccount;
 use crate::output;
 
@@ -27,6 +28,9 @@ pub(super) struct Row {
     pub(super) bytes: u64,
     message_id: String,
     from: String,
+    /// The folded address in From, or else in Sender or Return-Path; empty if there is none.
+    #[serde(skip)]
+    pub(super) sender: String,
     to: String,
     cc: String,
     subject: String,
@@ -120,6 +124,7 @@ impl Listed {
             received: output::time(self.date_ms.try_into().unwrap_or(0)),
             message_id: field("Message-ID"),
             from: field("From"),
+            sender: senders(header).into_iter().next().unwrap_or_default(),
             to: field("To"),
             cc: field("Cc"),
             subject: field("Subject"),

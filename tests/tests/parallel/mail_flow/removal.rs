@@ -10,7 +10,7 @@ use postino_tests::{ALICE, BOB, Cluster, PASSWORD, smtp};
 use serde_json::{Value, json};
 
 use super::quarantine::{settle, start};
-use crate::spam_commands::{refused, result};
+use crate::spam_commands::{command, refused, result};
 
 const SHARED: &str = "desk@example.org";
 const GROUP: &str = "team@example.org";
@@ -137,7 +137,24 @@ async fn a_removal_hides_every_copy_until_it_is_undone() -> Result<()> {
             "{method}: {log}"
         );
     }
+    an_address_matches_exactly(cluster).await?;
     agree(cluster, "store-2").await.map(drop)
+}
+
+async fn an_address_matches_exactly(cluster: &Cluster) -> Result<()> {
+    let mut bob = Imap::login(cluster.imap()?, BOB, PASSWORD).await?;
+    for sender in ["it", "credit", "audit", "audit"] {
+        let message = format!("From: Desk <{sender}@bad.test>\r\n\r\nText\r\n");
+        bob.append("INBOX", message.as_bytes()).await?;
+    }
+    let remove = format!("discovery remove --account {BOB}");
+    let exact = result(cluster, &format!("{remove} --from-address IT@bad.test")).await?;
+    assert_eq!(exact["senders"], json!({"it@bad.test": 1}));
+    let text = command(cluster, &format!("{remove} --from it@bad.test")).await?;
+    let printed = text.success()?;
+    let counts = "\n  2 from audit@bad.test\n  1 from credit@bad.test";
+    assert!(printed.contains(counts), "{printed}");
+    Ok(())
 }
 
 /// Delivers both messages. Alice copies the phishing, and Bob deletes it. Returns her session on INBOX.
