@@ -17,6 +17,13 @@ pub const LOOP: &str = "mail loop: the old server has returned the message for t
 const OUTSIDE: &str = "outside";
 const DIGESTS_PER_LINE: usize = 5;
 
+/// The warning for a command that concerns the mail of a waiting account. `effect` says what it misses.
+pub fn waiting_warning(address: &str, effect: &str) -> String {
+    format!(
+        "{address} waits: its mail goes to the old server until you run postino account switch; {effect}"
+    )
+}
+
 impl SplitDomain {
     /// What stands for a folded address in marks.
     #[doc(hidden)]

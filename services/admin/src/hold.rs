@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::next_step::ACCOUNTS;
 use crate::target::Target;
-use crate::{AdminError, confirmation, output};
+use crate::{AdminError, confirmation, output, split};
 
 const HOLDS: &str = "postino hold list shows the accounts on hold";
 
@@ -46,8 +46,13 @@ pub async fn run(action: HoldAction, target: Target) -> Result<(), AdminError> {
         HoldAction::Add { address, reason } => {
             let sentence = format!("{address} is on legal hold");
             let result = json!({ "address": address, "reason": reason });
-            let added = admin.add_hold(AddHoldRequest { address, reason }).await;
+            let request = AddHoldRequest {
+                address: address.clone(),
+                reason,
+            };
+            let added = admin.add_hold(request).await;
             added.map_err(|error| AdminError::from(error).or_see(ACCOUNTS, HOLDS))?;
+            split::note_waiting(&target, &address, "the hold does not cover that mail").await;
             output::done(json, &sentence, &result);
         }
         HoldAction::List => {

@@ -273,7 +273,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             } else {
                 names::add_account(target, address.clone(), profile, password_stdin).await?;
             }
-            split::note_new_account(target, &address).await;
+            split::note_waiting(target, &address, "its mailbox here does not get that mail").await;
             Ok(())
         }
         Action::List { domain } => {
@@ -315,7 +315,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             messages,
         } => super::set_quota(&target.admin()?, address, size, messages, json).await,
         Action::AppPassword { action } => app_password::run(&target.admin()?, action, json).await,
-        Action::Forward { action } => forward::run(&target.admin()?, action, json).await,
+        Action::Forward { action } => forward::run(target, action).await,
         Action::Import(arguments) => provision::import_accounts(target, arguments).await,
         Action::Move {
             address, to, wait, ..

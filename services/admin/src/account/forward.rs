@@ -1,14 +1,14 @@
 //! `postino account forward`.
 
 use clap::Subcommand;
-use postino_client::AdminClient;
 use postino_proto::admin::v1::{AccountForwarding, GetForwardRequest, SetForwardRequest};
 use postino_types::Domain;
 use serde::Serialize;
 
 use super::forward_outside::{self, Policy};
 use crate::alias::members;
-use crate::{AdminError, output};
+use crate::target::Target;
+use crate::{AdminError, output, split};
 
 /// The subcommands of `postino account forward`.
 #[derive(Debug, Subcommand)]
@@ -67,7 +67,8 @@ struct Row {
     sieve: Vec<forward_outside::Row>,
 }
 
-pub(super) async fn run(admin: &AdminClient, action: Action, json: bool) -> Result<(), AdminError> {
+pub(super) async fn run(target: &Target, action: Action) -> Result<(), AdminError> {
+    let (admin, json) = (&target.admin()?, target.json);
     let set = async |address: String, targets: Vec<String>, no_copy: bool| {
         let request = SetForwardRequest {
             address: address.clone(),
@@ -82,7 +83,11 @@ pub(super) async fn run(admin: &AdminClient, action: Action, json: bool) -> Resu
             address,
             targets,
             no_copy,
-        } => set(address, targets, no_copy).await?,
+        } => {
+            let address = set(address, targets, no_copy).await?;
+            split::note_waiting(target, &address, "that mail is not forwarded").await;
+            address
+        }
         Action::Clear { address } => set(address, Vec::new(), false).await?,
         Action::Show { address } => address,
         Action::List { domain, outside } => {

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::target::Target;
 use crate::time::unix_ms;
-use crate::{AdminError, details, output};
+use crate::{AdminError, details, output, split};
 
 #[derive(Debug, Subcommand)]
 pub enum VacationAction {
@@ -69,6 +69,12 @@ fn time(text: &str, day: fn(Date) -> Result<Date, jiff::Error>) -> Result<Timest
 pub(crate) async fn run(target: &Target, action: VacationAction) -> Result<(), AdminError> {
     let admin = target.admin()?;
     let enabled = matches!(action, VacationAction::On { .. });
+    let replying = match &action {
+        VacationAction::Set { address, .. } | VacationAction::On { address } => {
+            Some(address.clone())
+        }
+        VacationAction::Show { .. } | VacationAction::Off { .. } => None,
+    };
     let vacation = match action {
         VacationAction::Show { address } => {
             admin.get_vacation(GetVacationRequest { address }).await?
@@ -106,6 +112,14 @@ pub(crate) async fn run(target: &Target, action: VacationAction) -> Result<(), A
             admin.set_vacation(request).await?
         }
     };
+    if let Some(address) = replying {
+        split::note_waiting(
+            target,
+            &address,
+            "that mail gets no vacation reply from here",
+        )
+        .await;
+    }
     print(target, &vacation);
     Ok(())
 }

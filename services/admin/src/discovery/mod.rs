@@ -5,6 +5,7 @@
 
 mod export;
 mod matcher;
+mod old_server;
 mod query;
 mod queued;
 mod removal;
@@ -102,6 +103,7 @@ async fn search(query: &Query, target: &Target) -> Result<Unread, AdminError> {
     let (matcher, admin) = (query.matcher()?, target.admin()?);
     let accounts = query.accounts(target).await?;
     admin.begin_search(query.record(None)).await?;
+    old_server::warn(query, &accounts, target).await;
     let mut printed = output::Pages::new(target.json, &COLUMNS);
     let (mut rows, mut messages, mut bytes) = (Vec::new(), 0, 0);
     let scan = Scan {
@@ -136,6 +138,7 @@ async fn export(query: &Query, directory: &Path, target: &Target) -> Result<Unre
     let failed = |error: std::io::Error| at(directory, &error);
     let place = Export::prepare(directory).map_err(failed)?;
     admin.begin_export(query.record(Some(&place))).await?;
+    old_server::warn(query, &accounts, target).await;
     let mut export = Export::begin(place).map_err(failed)?;
     let progress = Progress::new(Unit::Messages, 0);
     let scan = Scan {

@@ -32,7 +32,7 @@ pub struct Query {
     held: bool,
     /// Search all accounts.
     #[arg(long, group = "scope", conflicts_with_all = ["accounts", "domains", "held"])]
-    all_accounts: bool,
+    pub(super) all_accounts: bool,
     /// Received or sent since then: a duration such as 7d, a date, or a time such as
     /// 2026-01-31T08:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = since)]

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::row::{Place, Row};
 use super::scan::{Depth, Scan, Unread};
-use super::{COLUMNS, PAGE, Query, queued};
+use super::{COLUMNS, PAGE, Query, old_server, queued};
 use crate::account::usage;
 use crate::archive::account::MailAccount;
 use crate::quarantine::{self, Step};
@@ -136,6 +136,7 @@ pub(super) async fn remove(
     };
     let mut unread = scan.run(&accounts, &mut note).await?;
     unread.lines.extend(failures);
+    let warnings = old_server::warn(query, &accounts, target).await;
     let searched = output::counted(accounts.len() as u64, "account", "accounts");
     let (amount, copies) = (usage::amount(messages, bytes), copies(queued));
     let counts = by_sender(&senders);
@@ -154,6 +155,7 @@ pub(super) async fn remove(
     let result = json!({
         "removal": id, "recoverable_until": until, "accounts": accounts.len(), "messages": messages,
         "bytes": bytes, "queued": queued, "senders": senders, "failures": unread.lines,
+        "warnings": warnings,
     });
     output::done(target.json, &format!("{sentence}{counts}"), &result);
     Ok(unread)

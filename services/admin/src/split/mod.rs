@@ -11,6 +11,7 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::SetSplitRequest;
 use postino_proto::routing::v1::old_server::Verification;
 use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
+use postino_proto::split::waiting_warning;
 use postino_proto::store::v1::{AccountEntry, LookupResponse};
 use postino_types::Domain;
 use serde_json::json;
@@ -172,12 +173,10 @@ fn problems(domain: &str, server: &OldServer, has_catch_all: bool) -> Vec<String
     all
 }
 
-/// Says that a new account gets no mail yet. The account exists, so a failed lookup is no error.
-pub(crate) async fn note_new_account(target: &Target, address: &str) {
+/// Warns if the account waits. The command has succeeded, so a failed lookup is no error.
+pub(crate) async fn note_waiting(target: &Target, address: &str, effect: &str) {
     let found = show::find(target, address).await;
     if found.is_ok_and(|entry| waits(&entry)) {
-        output::warnings(&[format!(
-            "{address} waits: its mail goes to the old server until you run postino account switch"
-        )]);
+        output::warnings(&[waiting_warning(address, effect)]);
     }
 }

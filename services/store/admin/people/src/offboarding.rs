@@ -8,6 +8,7 @@ use postino_proto::admin::v1::{
     OffboardingStep, RemoveShareRequest,
 };
 use postino_proto::sharing::ANYONE;
+use postino_proto::split::waiting_warning;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::settled_meeting::Action;
 use postino_proto::store::v1::{
@@ -172,6 +173,10 @@ impl PeopleAdmin {
                 let text = format!("leave the group {left}{warning}");
                 steps.push(step("group_left", text));
             }
+        }
+        if !leaver.old_address.is_empty() {
+            let effect = "the colleague does not get that mail, and the login there is not ended";
+            steps.push(step("waiting", waiting_warning(&leaver.address, effect)));
         }
         let has_failed = report
             .meetings

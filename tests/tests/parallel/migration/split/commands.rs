@@ -14,6 +14,39 @@ pub(super) async fn warnings(site: &Site, line: &str) -> Result<String> {
     Ok(output.stderr)
 }
 
+pub(super) async fn commands_name_the_mail_that_they_miss(site: &Site) -> Result<()> {
+    let warning = "until you run postino account switch";
+    for line in [
+        "hold add new@split.test --reason case",
+        "account vacation set new@split.test Away",
+        "account forward set new@split.test bob@example.org",
+        "discovery search --account new@split.test",
+        "discovery remove --domain split.test --subject none",
+    ] {
+        let printed = warnings(site, line).await?;
+        assert!(printed.contains(warning), "{line}: {printed}");
+    }
+    for line in [
+        "account secure new@split.test --dry-run",
+        "account offboard new@split.test --to u0@split.test --dry-run",
+    ] {
+        let words = Vec::from_iter(line.split(' '));
+        let output = site.cluster.command(&words).await?;
+        assert!(output.text().contains(warning), "{line}: {output:?}");
+    }
+    for line in [
+        "account forward clear new@split.test",
+        "account vacation off new@split.test",
+        "hold lift new@split.test",
+        "account vacation set bob@example.org Away",
+        "discovery search --account bob@example.org",
+    ] {
+        let printed = warnings(site, line).await?;
+        assert!(!printed.contains(warning), "{line}: {printed}");
+    }
+    Ok(())
+}
+
 pub(super) async fn renames_name_what_the_old_server_needs(site: &Site) -> Result<()> {
     for (line, expected) in [
         (

@@ -10,7 +10,8 @@ use postino_tests::{ALICE, BOB, PASSWORD};
 use serde_json::Value;
 
 use super::commands::{
-    off_names_the_targets_that_would_lose_mail, renames_name_what_the_old_server_needs, warnings,
+    commands_name_the_mail_that_they_miss, off_names_the_targets_that_would_lose_mail,
+    renames_name_what_the_old_server_needs, warnings,
 };
 use super::{ALL, Move, NAMESAKE, OUTSIDER, STAYER, inbox, message, subjects};
 
@@ -300,6 +301,7 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
     };
     until("the message is delivered here", seconds(30), arrived).await?;
 
+    commands_name_the_mail_that_they_miss(&site).await?;
     renames_name_what_the_old_server_needs(&site).await?;
     off_names_the_targets_that_would_lose_mail(&site).await
 }

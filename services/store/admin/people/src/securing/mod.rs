@@ -17,6 +17,7 @@ use postino_proto::admin::v1::{
     ListForwardingRequest, ListForwardingResponse, SecureAccountRequest, SecureAccountResponse,
     SecuringStep, SetOutsideForwardingRequest, SetOutsideForwardingResponse,
 };
+use postino_proto::split::waiting_warning;
 use postino_proto::store::v1::{Account, AccountEntry, PutRecordRequest, RecordKind};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::internal;
@@ -150,6 +151,11 @@ impl<'a> Securing<'a> {
         let mut failures = Vec::new();
         for (step, outcome) in outcomes {
             failures.extend(outcome.err().map(|it| format!("{step}: {}", it.message())));
+        }
+        if !self.entry.old_address.is_empty() {
+            let effect = "secure its mailbox there too";
+            self.advice
+                .push(waiting_warning(&self.entry.address, effect));
         }
         self.steps.sort_by_key(|step| step.kind);
         Ok(SecureAccountResponse {
