@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::RangeInclusive;
 
 use postino_message::text::{MAX_HEADER, Needle, TextScanner, passages};
-use postino_message::{AddressItem, Limits, Scanner, addresses, fields, keep};
+use postino_message::{AddressItem, Delivery, Limits, Scanner, addresses, fields, keep};
 use postino_types::EmailAddress;
 
 /// The fields that `--from` and `--from-address` search.
@@ -39,10 +39,7 @@ impl Matcher {
 
     /// Whether a whole message has the texts that [`Self::header`] does not decide.
     pub(super) fn text(&self, message: &mut (impl Read + Seek)) -> io::Result<bool> {
-        let mut structure = Scanner::new(Limits::default());
-        message.rewind()?;
-        each_chunk(&mut *message, |chunk| structure.feed(chunk))?;
-        let email = keep(structure.finish()).email;
+        let email = structure(message)?.email;
         let needles = self.needles.iter().filter(|it| !it.is_in_fields());
         let mut scanner = text_scanner(needles);
         for passage in passages(&email) {
@@ -82,6 +79,14 @@ pub(super) fn senders(header: &[u8]) -> Vec<String> {
 
 fn text_scanner<'a>(needles: impl Iterator<Item = &'a Needle>) -> TextScanner<'a> {
     TextScanner::from_iter(needles.map(|it| (it, None))).ignoring_spacing()
+}
+
+/// The MIME structure of a whole message.
+pub(super) fn structure(message: &mut (impl Read + Seek)) -> io::Result<Delivery> {
+    let mut scanner = Scanner::new(Limits::default());
+    message.rewind()?;
+    each_chunk(&mut *message, |chunk| scanner.feed(chunk))?;
+    Ok(keep(scanner.finish()))
 }
 
 /// The header of a message, and whether its end was found.

@@ -3,6 +3,7 @@
 //! The store records the `query` in the audit log. `scan` then lists each account's mail, and `matcher`
 //! tests it in this process, so the stores spend no CPU time on the text.
 
+mod events;
 mod export;
 mod matcher;
 mod old_server;

@@ -11,12 +11,15 @@ use postino_proto::admin::v1::{
     RestoreRemovedMailRequest,
 };
 use serde_json::json;
+use tempfile::SpooledTempFile;
 
+use super::events::Invitations;
 use super::row::{Place, Row};
 use super::scan::{Depth, Scan, Unread};
 use super::{COLUMNS, PAGE, Query, old_server, queued};
 use crate::account::usage;
 use crate::archive::account::MailAccount;
+use crate::archive::download::temporary;
 use crate::quarantine::{self, Step};
 use crate::target::Target;
 use crate::time::unix_ms;
@@ -110,7 +113,7 @@ pub(super) async fn remove(
     let scan = Scan {
         admin: &admin,
         matcher: &matcher,
-        depth: Depth::Header,
+        depth: Depth::Message,
         removal: Some(Removal {
             id,
             dry_run,
@@ -122,7 +125,11 @@ pub(super) async fn remove(
     let mut printed = dry_run.then(|| output::Pages::new(target.json, &COLUMNS));
     let (mut rows, mut messages, mut bytes) = (Vec::new(), 0, 0);
     let mut senders = BTreeMap::<String, u64>::new();
-    let mut note = |row: Row, _| {
+    let mut invitations = Invitations::default();
+    let mut note = |row: Row, mut content: SpooledTempFile| {
+        invitations
+            .add(&row.account, &mut content)
+            .map_err(temporary)?;
         *senders.entry(row.sender.clone()).or_default() += 1;
         messages += 1;
         bytes += row.bytes;
@@ -132,10 +139,12 @@ pub(super) async fn remove(
                 printed.add(&std::mem::take(&mut rows));
             }
         }
-        Ok(())
+        Ok::<_, AdminError>(())
     };
     let mut unread = scan.run(&accounts, &mut note).await?;
     unread.lines.extend(failures);
+    let is_removed = unread.lines.is_empty();
+    let events = invitations.warn(&admin, &mut unread.lines).await;
     let warnings = old_server::warn(query, &accounts, target).await;
     let searched = output::counted(accounts.len() as u64, "account", "accounts");
     let (amount, copies) = (usage::amount(messages, bytes), copies(queued));
@@ -148,14 +157,14 @@ pub(super) async fn remove(
         ));
         return Ok(unread);
     }
-    let sentence = match unread.lines.is_empty() {
+    let sentence = match is_removed {
         true => format!("searched {searched}: removed {amount}, and quarantined {copies}"),
         false => format!("found {amount} and {copies}; some may not be removed"),
     };
     let result = json!({
         "removal": id, "recoverable_until": until, "accounts": accounts.len(), "messages": messages,
         "bytes": bytes, "queued": queued, "senders": senders, "failures": unread.lines,
-        "warnings": warnings,
+        "events": events, "warnings": warnings,
     });
     output::done(target.json, &format!("{sentence}{counts}"), &result);
     Ok(unread)

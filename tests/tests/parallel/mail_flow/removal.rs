@@ -5,7 +5,7 @@ use postino_tests::dns::Dns;
 use postino_tests::imap::{self, Imap};
 use postino_tests::jmap::{Jmap, basic};
 use postino_tests::replicas::agree;
-use postino_tests::wait::seconds;
+use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, smtp};
 use serde_json::{Value, json};
 
@@ -138,6 +138,7 @@ async fn a_removal_hides_every_copy_until_it_is_undone() -> Result<()> {
         );
     }
     an_address_matches_exactly(cluster).await?;
+    the_event_of_an_invitation_is_listed(cluster).await?;
     agree(cluster, "store-2").await.map(drop)
 }
 
@@ -154,6 +155,34 @@ async fn an_address_matches_exactly(cluster: &Cluster) -> Result<()> {
     let printed = text.success()?;
     let counts = "\n  2 from audit@bad.test\n  1 from credit@bad.test";
     assert!(printed.contains(counts), "{printed}");
+    Ok(())
+}
+
+/// The calendar part lies beyond the bytes that a search reads first.
+async fn the_event_of_an_invitation_is_listed(cluster: &Cluster) -> Result<()> {
+    let filler = format!("{}\r\n", "filler ".repeat(10)).repeat(500);
+    let message = format!(
+        "From: {ALICE}\r\nTo: {BOB}\r\nSubject: Webinar\r\nMIME-Version: 1.0\r\n\
+         Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\r\n{filler}--b\r\n\
+         Content-Type: text/calendar; method=REQUEST\r\n\
+         Content-Transfer-Encoding: quoted-printable\r\n\r\n\
+         BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\n\
+         UID:prize=2D1\r\nDTSTAMP:20260101T000000Z\r\nDTSTART:20400101T100000Z\r\nDURATION:PT1H\r\n\
+         SUMMARY:Claim it\r\nORGANIZER:mailto:{ALICE}\r\nATTENDEE:mailto:{BOB}\r\n\
+         END:VEVENT\r\nEND:VCALENDAR\r\n--b--\r\n"
+    );
+    result(cluster, &format!("account quota {ALICE} none")).await?;
+    let port = cluster.address("ingress-1", "submission")?;
+    smtp::submit(port, ALICE, PASSWORD, &[BOB], message.as_bytes()).await?;
+    let remove = format!("discovery remove --account {BOB} --subject Webinar");
+    let dry_run = format!("{remove} --dry-run");
+    let is_listed = async || {
+        let printed = command(cluster, &dry_run).await.ok()?.stderr;
+        printed.contains("stays in the calendar").then_some(())
+    };
+    until("the event is listed", seconds(60), is_listed).await?;
+    let event = json!({"account": BOB, "uid": "prize-1", "title": "Claim it"});
+    assert_eq!(result(cluster, &remove).await?["events"], json!([event]));
     Ok(())
 }
 
