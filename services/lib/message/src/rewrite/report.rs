@@ -119,11 +119,13 @@ impl Report {
             let (address, original) = (&recipient.address, &recipient.original);
             let is_direct = original.is_empty() || original.eq_ignore_ascii_case(address);
             let used = if is_direct { address } else { original };
-            let name = match used.to_lowercase() {
-                used if to.contains(&used) => "To",
-                used if cc.contains(&used) => "Cc",
-                _ => "Bcc",
+            // Another server may have rewritten the envelope, so the header can name only the target.
+            let naming = |address: &String| match address.to_lowercase() {
+                address if to.contains(&address) => Some("To"),
+                address if cc.contains(&address) => Some("Cc"),
+                _ => None,
             };
+            let name = naming(used).or_else(|| naming(address)).unwrap_or("Bcc");
             match (is_direct, recipient.is_forwarded) {
                 (true, _) => line(name, address),
                 (false, true) => line(name, &format!("{address}, Forwarded: {original}")),

@@ -311,6 +311,7 @@ fn a_report_has_the_envelope_and_the_unchanged_original() {
             recipient("m@a", "team@a", false),
             recipient("home@far", "c@a", true),
             recipient("secret@a", "", false),
+            recipient("c@a", "c@in.a", false),
         ],
         ..Report::default()
     };
@@ -322,7 +323,7 @@ fn a_report_has_the_envelope_and_the_unchanged_original() {
         texts(&new),
         [
             "Sender: <>\nSubject: é To: x\nMessage-Id: <1@b>\nTo: m@a, Expanded: team@a\n\
-          Cc: home@far, Forwarded: c@a\nBcc: secret@a"
+          Cc: home@far, Forwarded: c@a\nBcc: secret@a\nCc: c@a, Expanded: c@in.a"
         ]
     );
     let parsed = parse(&new);
