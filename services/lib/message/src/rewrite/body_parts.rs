@@ -52,6 +52,8 @@ fn within(structure: &Structure, multipart: &ScannedPart, subtype: &str) -> Body
     let (mut texts, mut is_protected) = (Vec::new(), subtype == "report");
     for &child in children {
         match find(structure, child) {
+            // Apple Mail continues the text after each inline picture.
+            Body::Text(found) if subtype == "mixed" => texts = found,
             Body::Text(found) if subtype != "alternative" => return Body::Text(found),
             Body::Text(found) => texts.extend(found),
             Body::Protected => is_protected = true,

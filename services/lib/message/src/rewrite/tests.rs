@@ -227,6 +227,16 @@ fn signed_encrypted_and_calendar_content_is_left_alone() {
 }
 
 #[test]
+fn a_footer_follows_the_last_inline_text() {
+    let [first, last] = [b"one", b"two"].map(|text| leaf("text/plain", "7bit", text));
+    let picture = leaf("image/png; name=a.png", "base64", b"png");
+    let old = multipart("mixed", &[&first, &picture, &last, FILE.as_bytes()]);
+    let new = rewritten(&message(&old), &footer("bye"), 99).unwrap();
+    assert_eq!(texts(&new), ["one", "two\n\nbye", "file"]);
+    assert_eq!(rewritten(&new, &footer("bye"), 99), None);
+}
+
+#[test]
 fn a_message_without_text_gets_a_text_part() {
     for entity in [FILE.into(), multipart("mixed", &[FILE.as_bytes()])] {
         let new = rewritten(&message(&entity), &footer("é"), 99).unwrap();
