@@ -1,7 +1,9 @@
 //! The text and the HTML of a footer, with its placeholders filled in.
 
 use super::field::one_line;
+use crate::decode::decode_text;
 use crate::text::HtmlText;
+use crate::{AddressItem, addresses, first_field};
 
 /// Characters of a placeholder's value.
 const MAX_VALUE: usize = 320;
@@ -13,7 +15,7 @@ pub struct Footer {
     pub text: String,
     /// For HTML. Empty: made from `text`.
     pub html: String,
-    /// Replaces `{name}`.
+    /// Replaces `{name}`. Empty: the display name in the message's From field.
     pub name: String,
     /// Replaces `{address}`.
     pub address: String,
@@ -28,12 +30,16 @@ pub(super) struct Rendered {
 }
 
 impl Rendered {
-    /// `None` if the footers are blank.
-    pub(super) fn new(footers: &[Footer]) -> Option<Self> {
+    /// `None` if the footers are blank. `header` is the message's.
+    pub(super) fn new(footers: &[Footer], header: &[u8]) -> Option<Self> {
         let mut all = Self::default();
         for footer in footers {
-            let mut html = footer.fill(&footer.html, escape);
-            let mut text = footer.fill(&footer.text, str::to_owned);
+            let name = match footer.name.is_empty() {
+                true => author_name(header).unwrap_or_default(),
+                false => footer.name.clone(),
+            };
+            let mut html = footer.fill(&footer.html, &name, escape);
+            let mut text = footer.fill(&footer.text, &name, str::to_owned);
             if text.trim().is_empty() {
                 let mut reader = HtmlText::new();
                 reader.feed(&html, &mut text);
@@ -76,12 +82,21 @@ impl Rendered {
 
 impl Footer {
     /// One pass, so that a value is never read as a placeholder.
-    fn fill(&self, template: &str, quote: fn(&str) -> String) -> String {
+    fn fill(&self, template: &str, name: &str, quote: fn(&str) -> String) -> String {
         let value = |text: &str| quote(&one_line(text).chars().take(MAX_VALUE).collect::<String>());
-        let (name, address) = (value(&self.name), value(&self.address));
+        let (name, address) = (value(name), value(&self.address));
         let pieces = template.split("{name}");
         let pieces: Vec<String> = pieces.map(|it| it.replace("{address}", &address)).collect();
         pieces.join(&name)
+    }
+}
+
+/// The display name of the first address in From.
+fn author_name(header: &[u8]) -> Option<String> {
+    let authors = addresses(&first_field(header, "From")?.unfolded());
+    match authors.first()? {
+        AddressItem::Mailbox(author) => author.name.as_deref().map(decode_text),
+        _ => None,
     }
 }
 

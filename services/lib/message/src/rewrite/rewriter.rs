@@ -65,7 +65,7 @@ impl<'a> Rewriter<'a> {
     ) -> Option<Vec<Segment>> {
         self.parts.iter_mut().for_each(TextPart::finish);
         let mut patches = edits.patches(&self.header);
-        if let Some(footer) = Rendered::new(footers)
+        if let Some(footer) = Rendered::new(footers, &self.header)
             && !self.is_protected
             && !self.has_inline_pgp()
         {

@@ -283,6 +283,18 @@ fn a_large_part_is_not_copied() {
 }
 
 #[test]
+fn a_missing_name_comes_from_the_from_field() {
+    let old = message(b"From: =?utf-8?q?Zo=C3=AB?= <z@a>\r\n\r\nhi\r\n");
+    for (name, expected) in [("", "hi\n\nZoë"), ("Ann", "hi\n\nAnn")] {
+        let footer = Footer {
+            name: name.into(),
+            ..footer("{name}")
+        };
+        assert_eq!(texts(&rewritten(&old, &footer, 99).unwrap()), [expected]);
+    }
+}
+
+#[test]
 fn a_name_stays_text() {
     let footer = Footer {
         text: "{name} {address}".into(),
