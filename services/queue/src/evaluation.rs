@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use postino_message::{Limits, Scanner, Structure};
+use postino_message::{Limits, Scanner, Structure, WinmailFiles};
 use postino_proto::mail::v1::Envelope;
 use postino_rules::{Decision, Message, Stage};
 use postino_types::{QueueId, Reply};
@@ -20,8 +20,9 @@ pub(crate) enum Source {
     Composed(Bytes),
 }
 
-/// A message's structure, the headers of its parts, and its content if it has an encoded message attached.
-type Scanned = (Structure, Vec<Bytes>, Bytes, Reserved);
+/// A message's structure, the headers of its parts, its content if it has an encoded message attached, and
+/// the files in its `winmail.dat`.
+type Scanned = (Structure, Vec<Bytes>, Bytes, WinmailFiles, Reserved);
 
 /// The largest message that is read into memory to decode an attached one.
 const MAX_DECODED: u64 = 16 << 20;
@@ -86,7 +87,8 @@ impl<'a> Evaluator<'a> {
         let message = match (&self.structure, &self.source) {
             (Some(scanned), _) => Message::new(&scanned.0)
                 .with_part_headers(&scanned.1)
-                .with_content(&scanned.2),
+                .with_content(&scanned.2)
+                .with_winmail(&scanned.3),
             (None, Source::Spooled(_, size)) => Message::of_size(*size),
             (None, Source::Composed(content)) => Message::of_size(content.len() as u64),
         };
@@ -95,7 +97,7 @@ impl<'a> Evaluator<'a> {
 }
 
 async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> {
-    let mut scanner = Scanner::new(Limits::default());
+    let mut scanner = Scanner::new(Limits::default()).reading_winmail();
     match source {
         Source::Composed(content) => scanner.feed(content),
         Source::Spooled(id, _) => {
@@ -105,6 +107,7 @@ async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> 
             }
         }
     }
+    let winmail = scanner.take_winmail();
     let (structure, headers) = scanner.finish_with_headers();
     let (content, reserved) = match source {
         _ if structure.size > MAX_DECODED || !postino_rules::has_encoded_messages(&structure) => {
@@ -116,7 +119,7 @@ async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> 
             (Bytes::from(content), reserved)
         }
     };
-    Ok((structure, headers, content, reserved))
+    Ok((structure, headers, content, winmail, reserved))
 }
 
 /// Whether the cluster has any rule.

@@ -55,12 +55,14 @@ pub(super) async fn run(
     arguments: TestArgs,
     json: bool,
 ) -> Result<(), AdminError> {
-    let mut scanner = Scanner::new(Limits::default());
+    let mut scanner = Scanner::new(Limits::default()).reading_winmail();
     let content = crate::sieve::read_message(&arguments.file)?;
     scanner.feed(&content);
+    let winmail = scanner.take_winmail();
     let (structure, headers) = scanner.finish_with_headers();
     let message = Message::new(&structure)
         .with_part_headers(&headers)
+        .with_winmail(&winmail)
         .with_content(&content);
     let request = TestRulesRequest {
         sender: bare(&arguments.from),

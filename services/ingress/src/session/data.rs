@@ -147,7 +147,7 @@ impl Session {
         };
         Ok(Letter {
             upload: self.begin_upload(id, transaction.announced, transaction),
-            scanner: Scanner::new(ScanLimits::default()),
+            scanner: Scanner::new(ScanLimits::default()).reading_winmail(),
             separator: match self.server.config.syntax {
                 SyntaxMode::Strict if !self.port.is_submission() => Separator::off(),
                 SyntaxMode::Strict | SyntaxMode::Lenient => Separator::new(),

@@ -95,6 +95,7 @@ impl Session {
             let flushed = letter.flush(chunk, 1).await;
             flushed.map_err(|error| refusal(&error))?;
         }
+        let mut winmail = letter.scanner.take_winmail();
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let (mut structure, mut part_headers) = scanner.finish_with_headers();
         let granted = self.granted_author(transaction, &structure).await?;
@@ -137,7 +138,7 @@ impl Session {
             _ => None,
         });
         if let Some(body) = body {
-            structure = self
+            (structure, winmail) = self
                 .replace_body(&mut letter, transaction, &header, body)
                 .await?;
             summary.size = structure.size;
@@ -157,6 +158,7 @@ impl Session {
             structure: &structure,
             top: &edited.top,
             part_headers,
+            winmail,
             whole: (letter.sent == 0).then_some([&header[..], &letter.pending[..]]),
         };
         self.apply_rules(transaction, arrival).await?;

@@ -1,6 +1,6 @@
 //! Replacing the body of a message at the end of data.
 
-use postino_message::{Limits, Scanner, Structure};
+use postino_message::{Limits, Scanner, Structure, WinmailFiles};
 use postino_types::Reply;
 
 use super::data::Letter;
@@ -19,7 +19,7 @@ impl Session {
         transaction: &Transaction,
         header: &[u8],
         body: &[u8],
-    ) -> Result<Structure, Reply> {
+    ) -> Result<(Structure, WinmailFiles), Reply> {
         let store = &self.server.clients.store;
         let size = (header.len() + 2 + body.len()) as u64;
         if letter.sent > 0 {
@@ -30,7 +30,7 @@ impl Session {
             })?;
             (letter.upload, letter.sent) = (self.begin_upload(id, size, transaction), 0);
         }
-        let mut scanner = Scanner::new(Limits::default());
+        let mut scanner = Scanner::new(Limits::default()).reading_winmail();
         scanner.feed(header);
         letter.pending.clear();
         let chunk = self.server.config.chunk.as_usize();
@@ -48,6 +48,7 @@ impl Session {
             };
             flushed.map_err(|error| refusal(&error))?;
         }
-        Ok(scanner.finish())
+        let winmail = scanner.take_winmail();
+        Ok((scanner.finish(), winmail))
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use postino_message::Structure;
 use postino_message::rewrite::HeaderEdits;
+use postino_message::{Structure, WinmailFiles};
 use postino_proto::mail::v1::{
     Assessment, Envelope, Flow, Origin, Path, Recipient as Target, Screening, TreatmentKind,
 };
@@ -68,6 +68,7 @@ pub(super) struct Arrival<'a> {
     /// The fields that checks add above the header.
     pub(super) top: &'a [u8],
     pub(super) part_headers: Vec<Bytes>,
+    pub(super) winmail: WinmailFiles,
     /// The header and the rest, if the message is in memory.
     pub(super) whole: Option<[&'a [u8]; 2]>,
 }
@@ -123,6 +124,7 @@ impl Session {
             let message = Message::new(arrival.structure)
                 .with_top(arrival.top)
                 .with_content(&content)
+                .with_winmail(&arrival.winmail)
                 .with_part_headers(&arrival.part_headers);
             let decision = prepared.decide(&mut envelope, &message);
             self.server.metrics.rules.count(&decision);

@@ -48,6 +48,8 @@ pub use headline::Headline;
 pub use limits::Limits;
 pub use message_id::message_ids;
 pub use range::ByteRange;
+#[doc(hidden)]
+pub use scan::WinmailFiles;
 pub use scan::{Content, Kind, ScannedPart, Scanner, Structure};
 pub use search::Searcher;
 pub use section::{Located, Section, SectionText, locate};

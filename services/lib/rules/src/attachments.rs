@@ -3,7 +3,7 @@
 use postino_message::decode::{Encoding, TransferDecoder};
 use postino_message::text::casemap;
 use postino_message::{
-    Kind, Limits, MimeValue, Parameter, ScannedPart, Scanner, Structure, fields,
+    Kind, Limits, MimeValue, Parameter, ScannedPart, Scanner, Structure, WinmailFiles, fields,
 };
 
 /// Stands for the names in parts that the scanner could not read.
@@ -42,10 +42,12 @@ fn encoded_names(part: &ScannedPart, content: &[u8], depth: usize) -> Option<Vec
     let mut message = Vec::new();
     decoder.feed(encoded, &mut message);
     decoder.finish(&mut message);
-    let mut scanner = Scanner::new(Limits::default());
+    let mut scanner = Scanner::new(Limits::default()).reading_winmail();
     scanner.feed(&message);
+    let winmail = scanner.take_winmail();
     let (structure, headers) = scanner.finish_with_headers();
     let mut names = names_in(&structure, &message, depth + 1);
+    add_winmail_names(&winmail, &mut names);
     add_lenient_names(&structure.header, &mut names);
     for header in &headers {
         add_lenient_names(header, &mut names);
@@ -77,6 +79,11 @@ pub(crate) fn names_in(structure: &Structure, content: &[u8], depth: usize) -> V
         names.push(UNREADABLE.to_owned());
     }
     names
+}
+
+pub(crate) fn add_winmail_names(files: &WinmailFiles, names: &mut Vec<String>) {
+    names.extend_from_slice(&files.names);
+    names.extend(files.is_incomplete.then(|| UNREADABLE.to_owned()));
 }
 
 /// Adds the names that a lenient client finds in a part's header: in repeated fields and parameters, after

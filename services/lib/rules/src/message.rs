@@ -4,9 +4,9 @@ use std::cell::OnceCell;
 
 use bytes::Bytes;
 use postino_message::text::casemap;
-use postino_message::{Field, Structure, fields};
+use postino_message::{Field, Structure, WinmailFiles, fields};
 
-use crate::attachments::{UNREADABLE, add_lenient_names, as_saved, names_in};
+use crate::attachments::{UNREADABLE, add_lenient_names, add_winmail_names, as_saved, names_in};
 
 /// A message for [`Prepared::decide`](crate::Prepared::decide).
 #[derive(Debug, Default)]
@@ -62,6 +62,13 @@ impl<'a> Message<'a> {
             part_headers,
             ..self
         }
+    }
+
+    /// Adds the result of `Scanner::take_winmail`.
+    #[must_use]
+    pub fn with_winmail(mut self, files: &WinmailFiles) -> Self {
+        add_winmail_names(files, &mut self.attachments);
+        self
     }
 
     /// Adds the whole message, if it [has encoded messages](crate::has_encoded_messages).

@@ -11,6 +11,9 @@ use crate::spam_commands::{refused, result};
 
 const PROGRAM: &str = "From: ann@far.test\r\nSubject: Run me\r\nMIME-Version: 1.0\r\n\
     Content-Type: application/octet-stream; name=\"setup.EXE\"\r\n\r\nMZ\r\n";
+/// Its `winmail.dat` holds `setup.exe`.
+const WINMAIL: &str = "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n\
+    eJ8+IgEAAgKQBgAAAAAAAAACEIAGAAoAAABzZXR1cC5leGUAAAA=\r\n";
 const PLAIN: &str = "Subject: Hello\r\n\r\nText\r\n";
 const MANIFEST: &str = r#"
 [[rules]]
@@ -90,6 +93,11 @@ async fn changes_apply_at_once(cluster: &Cluster) -> Result<()> {
     assert_eq!(send_program(cluster).await?, 250);
     result(cluster, "rule add programs --attachment exe --reject").await?;
     assert_eq!(send_program(cluster).await?, 550);
+    // A message of this size is not held in memory.
+    let large = WINMAIL.to_owned() + &"AAAAAAAAAAAAAAAA\r\n".repeat(40_000);
+    let mut smtp = Smtp::greet(cluster.smtp()?).await?;
+    let sent = smtp.transaction("ann@far.test", &[ALICE], large.as_bytes());
+    assert_eq!(sent.await?.code, 550);
     let arguments = "~/program.eml --from ann@far.test --to alice@example.org";
     let found = tested(cluster, arguments).await?;
     assert_eq!(found, ["alice@example.org refuse programs"]);

@@ -8,8 +8,10 @@
 
 mod lines;
 mod structure;
+mod winmail;
 
 pub use structure::{Content, Kind, ScannedPart, Structure};
+pub use winmail::WinmailFiles;
 
 use bytes::Bytes;
 
@@ -18,6 +20,7 @@ use crate::envelope::EnvelopeFields;
 use crate::header::is_empty_line;
 use crate::{ByteRange, Limits};
 use lines::{Ending, Line, LineReader};
+use winmail::WinmailReader;
 
 /// Octets of a boundary that are compared; RFC 2046 allows 70.
 const MAX_BOUNDARY: usize = 250;
@@ -78,6 +81,7 @@ pub struct Scanner {
     /// Line ends before the current line, and octets of the last line's end.
     lines: u64,
     last_ending: u64,
+    winmail: Option<Box<WinmailReader>>,
 }
 
 impl Scanner {
@@ -103,9 +107,25 @@ impl Scanner {
             received: 0,
             lines: 0,
             last_ending: 0,
+            winmail: None,
         };
         scanner.open_part(None, 0);
         scanner
+    }
+
+    /// Also reads the file names in `winmail.dat`, for [`Self::take_winmail`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reading_winmail(mut self) -> Self {
+        self.winmail = Some(Box::default());
+        self
+    }
+
+    /// The file names in `winmail.dat`, once the whole message is fed.
+    #[doc(hidden)]
+    pub fn take_winmail(&mut self) -> WinmailFiles {
+        let reader = self.winmail.take();
+        reader.map(|it| it.finish()).unwrap_or_default()
     }
 
     /// Takes the next octets of the letter.
@@ -114,6 +134,9 @@ impl Scanner {
         let mut rest = chunk;
         while let Some(lf) = memchr::memchr(b'\n', rest) {
             let (fragment, tail) = rest.split_at(lf + 1);
+            if let Some(winmail) = &mut self.winmail {
+                winmail.feed(fragment);
+            }
             if let Some(line) = self.reader.whole(fragment) {
                 self.line(line);
             } else {
@@ -127,6 +150,9 @@ impl Scanner {
             rest = tail;
         }
         if !rest.is_empty() {
+            if let Some(winmail) = &mut self.winmail {
+                winmail.feed(rest);
+            }
             self.reader.carry(rest, self.keep());
         }
     }
@@ -135,7 +161,8 @@ impl Scanner {
     pub fn memory(&self) -> usize {
         let headers = self.header.capacity() + self.top_header.len() + self.part_headers;
         let parts = self.parts.capacity() * size_of::<ScannedPart>();
-        self.reader.memory() + headers + parts + self.elements * ELEMENT
+        let winmail = self.winmail.as_ref().map_or(0, |it| it.memory());
+        self.reader.memory() + headers + parts + winmail + self.elements * ELEMENT
     }
 
     /// The structure of what was fed.
@@ -281,6 +308,9 @@ impl Scanner {
             Kind::Message if too_deep || too_many => Kind::Opaque,
             kind => kind,
         };
+        if let (Some(winmail), Kind::Leaf) = (&mut self.winmail, part.kind) {
+            winmail.start_part(&part.fields);
+        }
         match part.kind {
             Kind::Multipart => {
                 open.boundary = part
@@ -361,6 +391,9 @@ impl Scanner {
         // The line end before a delimiter belongs to the delimiter (RFC 2046 section 5.1.1).
         let end = line.start.saturating_sub(self.last_ending);
         self.end_headers(end);
+        if let Some(winmail) = &mut self.winmail {
+            winmail.end_part();
+        }
         let lines = self.lines.saturating_sub(u64::from(self.last_ending > 0));
         self.close_above(delimiter.level, end, lines);
         if delimiter.role == Role::Close {

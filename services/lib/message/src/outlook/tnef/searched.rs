@@ -1,6 +1,6 @@
 //! Keeps what a search needs of a stream, in bounded memory.
 
-use super::{Contents, FILE_DATA};
+use super::{BODY, Contents, FILE_DATA, MESSAGE_PROPERTIES, SIGNATURE};
 use crate::outlook::Reader;
 
 /// The signature and the key.
@@ -20,9 +20,18 @@ pub(crate) struct Searched {
     /// The bytes left of the current attribute, after its head.
     remaining: usize,
     is_skipping: bool,
+    skips_body: bool,
 }
 
 impl Searched {
+    /// Keeps only what [`Self::file_names`] needs.
+    pub(crate) fn without_body() -> Self {
+        Self {
+            skips_body: true,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let in_head = self.remaining == 0;
@@ -51,10 +60,28 @@ impl Searched {
         let mut reader = Reader(&self.kept[head + 1..]);
         let (id, _type, length) = (reader.u16(), reader.u16(), reader.u32());
         self.remaining = (length.unwrap_or_default() as usize).saturating_add(CHECKSUM);
-        self.is_skipping = id == Some(FILE_DATA) || head.saturating_add(self.remaining) > MAX_KEPT;
+        let is_body = matches!(id, Some(BODY | MESSAGE_PROPERTIES));
+        self.is_skipping = id == Some(FILE_DATA)
+            || (is_body && self.skips_body)
+            || head.saturating_add(self.remaining) > MAX_KEPT;
         if self.is_skipping {
             self.kept.truncate(head);
         }
+    }
+
+    /// `None` if the stream has too many files. A stream that is not TNEF has none.
+    pub(crate) fn file_names(&self) -> Option<Vec<String>> {
+        let stream = &self.kept[..self.whole];
+        if !stream.starts_with(&SIGNATURE.to_le_bytes()) {
+            return Some(Vec::new());
+        }
+        let files = Contents::read(stream)?.files;
+        Some(files.into_iter().map(|file| file.name).collect())
+    }
+
+    /// The bytes that it keeps.
+    pub(crate) fn memory(&self) -> usize {
+        self.kept.len()
     }
 
     /// The contents of the whole attributes.
