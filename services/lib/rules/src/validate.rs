@@ -1,6 +1,7 @@
 //! Whether a rule can be stored. The store checks its name and its addresses.
 
 use postino_message::rewrite::is_settable;
+use postino_message::text::HtmlText;
 use postino_proto::mail::v1::{
     Rule, RuleActions, RuleConditions, RuleDirection, RuleFooter, RuleHeader,
 };
@@ -158,8 +159,11 @@ fn check_fields(fields: &[RuleHeader]) -> Result<(), Invalid> {
 }
 
 fn check_footer(footer: &RuleFooter) -> Result<(), Invalid> {
-    require(!footer.text.trim().is_empty(), || {
-        "the footer needs a text, also if it has HTML".to_owned()
+    let (mut visible, mut reader) = (footer.text.clone(), HtmlText::new());
+    reader.feed(&footer.html, &mut visible);
+    reader.finish(&mut visible);
+    require(!visible.trim().is_empty(), || {
+        "the footer needs a text, or HTML with visible text".to_owned()
     })?;
     for text in [&footer.text, &footer.html] {
         require(text.len() <= MAX_FOOTER, || {
@@ -236,9 +240,10 @@ mod tests {
     #[test]
     fn an_invalid_rule_is_refused_with_its_cause() {
         type Change = fn(&mut RuleConditions, &mut RuleActions);
-        let cases: [(&str, Change); 17] = [
+        let cases: [(&str, Change); 18] = [
             ("", |_, _| {}),
             ("", |_, it| it.footer = footer("{name} {}", "p{color:red}")),
+            ("", |_, it| it.footer = footer("", "<p>Ltd")),
             ("no action", |_, it| it.stop = false),
             ("direction", |it, _| it.directions = vec![0]),
             ("header name", |it, _| it.headers = vec![header("A b", "")]),

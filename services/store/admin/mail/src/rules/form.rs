@@ -47,6 +47,9 @@ pub(super) fn normal(mut rule: Rule, domain: &str) -> Result<Rule, Status> {
     for pattern in &mut conditions.attachments {
         *pattern = attachment(pattern)?;
     }
+    if let Some(footer) = &mut actions.footer {
+        footer.html = body_content(&footer.html).to_owned();
+    }
     for one in rule.addresses_mut() {
         (one.text, one.gone) = (address(&one.text)?, false);
     }
@@ -68,6 +71,17 @@ fn default_direction(conditions: &RuleConditions, actions: &RuleActions) -> Opti
         return Some(RuleDirection::Outgoing);
     }
     (!actions.tag.is_empty()).then_some(RuleDirection::Incoming)
+}
+
+/// The content of a whole document's body, whose head would restyle each message. A fragment stays as it is.
+fn body_content(html: &str) -> &str {
+    let lower = html.to_ascii_lowercase();
+    let tag = lower.find("<body");
+    let Some(start) = tag.and_then(|at| Some(at + lower[at..].find('>')? + 1)) else {
+        return html;
+    };
+    let length = lower[start..].rfind("</body");
+    html[start..length.map_or(html.len(), |it| start + it)].trim()
 }
 
 /// `exe` and `.exe` mean `*.exe`.
@@ -146,6 +160,17 @@ mod tests {
             assert_eq!(attachment(given).unwrap(), stored);
         }
         attachment(" . ").unwrap_err();
+    }
+
+    #[test]
+    fn an_html_footer_is_the_content_of_its_body() {
+        for html in [
+            "<p>é</p>",
+            "<html><head><style>p{}</style></head><BODY lang=EN>\n<p>é</p>\n</Body></html>",
+            "<body><p>é</p>",
+        ] {
+            assert_eq!(body_content(html), "<p>é</p>");
+        }
     }
 
     #[test]
