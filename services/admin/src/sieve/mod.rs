@@ -2,6 +2,7 @@
 
 mod arguments;
 mod global;
+mod refusals;
 mod simulate;
 
 use std::io::{IsTerminal, Write};
@@ -143,6 +144,10 @@ impl Command {
         source: Vec<u8>,
     ) -> Result<(), AdminError> {
         let (size, name) = (source.len(), stage_name(stage));
+        let warnings = match stage {
+            ScriptStage::Before => refusals::warnings(&domain, &source),
+            _ => Vec::new(),
+        };
         let request = SetDomainScriptRequest {
             domain: domain.clone(),
             stage: stage.into(),
@@ -161,6 +166,7 @@ impl Command {
             &sentence,
             &json!({ "domain": domain, "name": name, "size": size }),
         );
+        output::warnings(&warnings);
         Ok(())
     }
 

@@ -16,6 +16,7 @@ mod notification;
 mod outcome;
 mod program;
 mod redirects;
+mod refusals;
 mod reply;
 mod run;
 mod script;
@@ -32,6 +33,8 @@ pub use limits::Limits;
 pub use notification::Notification;
 pub use outcome::{Action, Duplicate, Effect, Evaluation, Key, Origin, Outcome, Store};
 pub use redirects::{notified, redirects};
+#[doc(hidden)]
+pub use refusals::{Refusal, refusals};
 pub use reply::Reply;
 pub use run::{evaluate, run};
 pub use script::{EXTENSIONS, Include, Location, Needs, Script};

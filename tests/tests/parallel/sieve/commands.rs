@@ -127,9 +127,10 @@ async fn scripts_are_imported_changed_and_exported() -> Result<()> {
         json!(["the mailbox does not exist", null])
     );
     fs::write(format!("{dir}/drop.sieve"), "discard;")?;
-    command(&format!("sieve put {stage} {dir}/drop.sieve"))
-        .await?
-        .success()?;
+    let put = command(&format!("sieve put {stage} {dir}/drop.sieve")).await?;
+    let rule = "rule add discard-1 --domain example.org --direction incoming,internal --quarantine";
+    assert!(put.stderr.contains(rule), "{}", put.stderr);
+    put.success()?;
     assert_eq!(
         command(&format!("sieve get {stage}")).await?.success()?,
         "discard;"
