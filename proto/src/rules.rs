@@ -1,6 +1,74 @@
 //! The addresses of a mail flow rule, and the rule as text.
 
-use crate::mail::v1::{Rule, RuleAddress, RuleDirection, RuleHeader};
+use crate::mail::v1::{Rule, RuleAddress, RuleConditions, RuleDirection, RuleHeader};
+
+/// The bit of `larger_than` that marks the first of [`RuleConditions::LISTS`] as empty.
+const FIRST_MARK: usize = 56;
+/// The bits of `larger_than` that hold the size.
+const SIZE: u64 = (1 << FIRST_MARK) - 1;
+
+/// 0 for a name that is not in [`RuleConditions::LISTS`].
+fn mark(list: &str) -> u64 {
+    let place = RuleConditions::LISTS.iter().position(|it| *it == list);
+    place.map_or(0, |it| 1 << (FIRST_MARK + it))
+}
+
+impl RuleConditions {
+    /// The flags of the conditions that match nothing if they are empty. Stored rules depend on this order.
+    #[doc(hidden)]
+    pub const LISTS: [&'static str; 6] = [
+        "direction",
+        "sender",
+        "recipient",
+        "member",
+        "header",
+        "attachment",
+    ];
+
+    /// Whether each of [`Self::LISTS`] has a value.
+    #[doc(hidden)]
+    pub fn filled_lists(&self) -> [bool; 6] {
+        [
+            !self.directions.is_empty(),
+            !self.senders.is_empty(),
+            !self.recipients.is_empty(),
+            !self.members.is_empty(),
+            !self.headers.is_empty(),
+            !self.attachments.is_empty(),
+        ]
+    }
+
+    /// Those of [`Self::LISTS`] that are given but empty.
+    #[doc(hidden)]
+    pub fn empty_lists(&self) -> Vec<&'static str> {
+        let all = Self::LISTS.into_iter();
+        all.filter(|it| self.larger_than & mark(it) != 0).collect()
+    }
+
+    /// Marks one of [`Self::LISTS`] as given but empty.
+    #[doc(hidden)]
+    pub fn mark_empty(&mut self, list: &str) {
+        self.larger_than |= mark(list);
+    }
+
+    /// Undoes [`Self::mark_empty`].
+    #[doc(hidden)]
+    pub fn unmark_empty(&mut self, list: &str) {
+        self.larger_than &= !mark(list);
+    }
+
+    /// `larger_than` without the marks, in bytes.
+    #[doc(hidden)]
+    pub fn size(&self) -> u64 {
+        self.larger_than & SIZE
+    }
+
+    /// Sets [`Self::size`], and keeps the marks.
+    #[doc(hidden)]
+    pub fn set_size(&mut self, bytes: u64) {
+        self.larger_than = (self.larger_than & !SIZE) | bytes.min(SIZE);
+    }
+}
 
 impl RuleDirection {
     /// As commands and the admin API write it.
@@ -111,9 +179,10 @@ impl Rule {
     pub fn condition_texts(&self) -> Vec<(&'static str, String)> {
         let all = self.conditions.clone().unwrap_or_default();
         let flag = |value: Option<bool>| value.map(|it| if it { "yes" } else { "no" }.to_owned());
-        let size = (all.larger_than > 0).then(|| format!("{} bytes", all.larger_than));
+        let size = (all.size() > 0).then(|| format!("{} bytes", all.size()));
         let directions = all.directions().map(|it| it.word().to_owned());
-        set([
+        let empty = all.empty_lists();
+        let mut texts = [
             ("direction", joined(directions)),
             ("sender", addresses(&all.senders)),
             ("except-sender", addresses(&all.except_senders)),
@@ -126,7 +195,11 @@ impl Rule {
             ("larger-than", size),
             ("forwarded", flag(all.forwarded)),
             ("spam", flag(all.spam)),
-        ])
+        ];
+        for (_, text) in texts.iter_mut().filter(|it| empty.contains(&it.0)) {
+            *text = Some("(empty)".to_owned());
+        }
+        set(texts)
     }
 
     /// The same for its actions. The text of one without an argument is empty.

@@ -29,6 +29,9 @@ pub struct ApplyArgs {
     /// Print the report and change nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Do not ask before a rule rejects or quarantines all mail.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     pub target: Target,
 }
@@ -39,6 +42,7 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     let ApplyArgs {
         file,
         dry_run,
+        yes,
         target,
     } = arguments;
     let mut report = Report::new("entries", dry_run);
@@ -103,6 +107,9 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     }
     if !errors.is_empty() {
         return Err(invalid(format!("nothing was changed{errors}")));
+    }
+    if !dry_run && !yes && crate::confirmation::is_interactive(&target) {
+        rules.confirm()?;
     }
     for step in &mut steps {
         planner.warn_of_unknown_targets(step, &mut report);

@@ -27,6 +27,9 @@ pub(super) struct Item {
     pub(super) outcome: Outcome,
     /// Such as `account alice@example.org`.
     pub(super) subject: String,
+    /// What a rule does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<String>,
 }
 
 /// A remark on a line of the file. It never quotes a field that may be a password.
@@ -69,6 +72,16 @@ impl Report {
             line,
             outcome,
             subject,
+            effect: None,
+        });
+    }
+
+    pub(super) fn record_rule(&mut self, line: u64, outcome: Outcome, label: &str, effect: &str) {
+        self.items.push(Item {
+            line,
+            outcome,
+            subject: format!("rule {label}"),
+            effect: Some(effect.to_owned()),
         });
     }
 
@@ -160,7 +173,9 @@ impl Report {
         }
         for item in self.items.iter().filter(|_| !json) {
             let subject = output::harmless(&item.subject);
-            output::line(&format_args!("{} {subject}", self.verb(item.outcome)));
+            let effect = item.effect.as_ref().map(|it| format!(": {it}"));
+            let (verb, effect) = (self.verb(item.outcome), effect.unwrap_or_default());
+            output::line(&format_args!("{verb} {subject}{effect}"));
         }
         for (kind, notes) in [("warning", &self.warnings), ("skipped", &self.skipped)] {
             for Note { line, reason } in notes {

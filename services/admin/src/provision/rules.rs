@@ -5,7 +5,7 @@ use std::path::Path;
 
 use postino_client::{AdminClient, CallError, DIRECTORY_MEMORY};
 use postino_proto::admin::v1::PutRuleRequest;
-use postino_proto::mail::v1::Rule;
+use postino_proto::mail::v1::{Rule, RuleConditions};
 use postino_types::Domain;
 use serde::Deserialize;
 use toml::{Table, Value};
@@ -14,7 +14,7 @@ use tonic::Code;
 use super::inventory::key;
 use super::report::{Outcome, Report};
 use crate::rule::options::LISTS;
-use crate::rule::{RuleOptions, view};
+use crate::rule::{RuleOptions, confirm, newly_stops_all_mail, view};
 use crate::{AdminError, pages};
 
 /// The keys of a rule beside its conditions and actions.
@@ -31,6 +31,9 @@ struct Declared {
     rule: Rule,
     /// Its conditions, actions and state are the stored ones.
     is_stored: bool,
+    /// What it does, on one line.
+    effect: String,
+    needs_confirmation: bool,
 }
 
 /// The rules of a file, and the order of the stored ones.
@@ -52,16 +55,49 @@ pub(super) struct Context<'a> {
     pub(super) added: HashSet<String>,
 }
 
-/// The rule, and its state if that is declared.
-fn parse(mut table: Table, directory: &Path) -> Result<(Rule, Option<bool>), String> {
+/// The values of a list, which may also be one value. Commas separate values, except in header fields.
+fn list(name: &str, given: Value) -> Value {
+    let all = match given {
+        Value::Array(all) => all,
+        text @ Value::String(_) => vec![text],
+        other => return other,
+    };
+    let splits = !matches!(name, "header" | "set_header");
+    let mut values = Vec::new();
+    for value in all {
+        match value {
+            // A quoted local part may have a comma.
+            Value::String(text) if splits && text.contains(',') && !text.contains('"') => {
+                let pieces = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+                values.extend(pieces.map(Value::from));
+            }
+            other => values.push(other),
+        }
+    }
+    Value::Array(values)
+}
+
+/// A rule of the file.
+#[derive(Debug)]
+struct Parsed {
+    rule: Rule,
+    /// Its state, if that is declared.
+    disabled: Option<bool>,
+    /// Its empty lists of exceptions and actions.
+    ineffective: Vec<&'static str>,
+}
+
+fn parse(mut table: Table, directory: &Path) -> Result<Parsed, String> {
     let message = |error: toml::de::Error| error.message().to_owned();
     let head: Head = table.clone().try_into().map_err(message)?;
     for name in ["name", "domain", "disabled"] {
         table.remove(name);
     }
+    let mut empty = Vec::new();
     for name in LISTS {
-        if let Some(value) = table.get_mut(name).filter(|it| it.is_str()) {
-            *value = Value::Array(vec![value.clone()]);
+        if let Some(value) = table.get_mut(name) {
+            *value = list(name, value.clone());
+            empty.extend(value.as_array().is_some_and(Vec::is_empty).then_some(name));
         }
     }
     if let Some(is_set) = table.get("reject").and_then(Value::as_bool) {
@@ -78,7 +114,18 @@ fn parse(mut table: Table, directory: &Path) -> Result<(Rule, Option<bool>), Str
         rule.domain = domain.map_err(|it| format!("{text}: {it}"))?.to_string();
     }
     options.set(&mut rule, directory)?;
-    Ok((rule, head.disabled))
+    let mut ineffective = Vec::new();
+    for name in empty {
+        match RuleConditions::LISTS.contains(&name) {
+            true => rule.conditions.get_or_insert_default().mark_empty(name),
+            false => ineffective.push(name),
+        }
+    }
+    Ok(Parsed {
+        rule,
+        disabled: head.disabled,
+        ineffective,
+    })
 }
 
 /// A file that still names a removed account must not pass its place to the next holder of the address,
@@ -133,7 +180,11 @@ impl Plan {
             stored.insert(rule.label(), rule);
         }
         for (line, table) in tables {
-            let (mut rule, disabled) = match parse(table, context.directory) {
+            let Parsed {
+                mut rule,
+                disabled,
+                ineffective,
+            } = match parse(table, context.directory) {
                 Ok(parsed) => parsed,
                 Err(why) => {
                     plan.errors.push((line, why));
@@ -146,6 +197,12 @@ impl Plan {
                 plan.errors.push((line, why));
                 continue;
             }
+            for name in ineffective {
+                report.warn(
+                    line,
+                    format!("rule {label}: {name} is empty, so that key has no effect"),
+                );
+            }
             let old = stored.get(&label);
             rule.disabled = disabled.unwrap_or(old.is_some_and(|it| it.disabled));
             if let Some(old) = old {
@@ -157,7 +214,7 @@ impl Plan {
                 dry_run: true,
                 ..PutRuleRequest::default()
             };
-            let is_stored = match admin.put_rule(request).await {
+            let (is_stored, effect) = match admin.put_rule(request).await {
                 Ok(checked) => {
                     let new = checked.rule.unwrap_or_default();
                     let is_declared = |why: &String| {
@@ -172,10 +229,13 @@ impl Plan {
                     // An address that the file is about to create has no id yet.
                     let mut unbound = new.addresses().filter(|it| it.principal == 0);
                     let is_pending = unbound.any(|it| context.added.contains(&it.text));
-                    is_stored && !is_pending
+                    (is_stored && !is_pending, view::summary(&new))
                 }
                 Err(error) if error.code() == Some(Code::NotFound) && !context.added.is_empty() => {
-                    false
+                    for why in postino_rules::warnings(&rule) {
+                        report.warn(line, why);
+                    }
+                    (false, view::summary(&rule))
                 }
                 Err(error) if error.is_temporary() => return Err(error.into()),
                 Err(error) => {
@@ -185,11 +245,19 @@ impl Plan {
             };
             plan.declared.push(Declared {
                 line,
+                needs_confirmation: newly_stops_all_mail(&rule, old),
                 rule,
                 is_stored,
+                effect,
             });
         }
         Ok(plan)
+    }
+
+    /// Asks about each rule that would begin to stop all mail.
+    pub(super) fn confirm(&self) -> Result<(), AdminError> {
+        let mut drastic = self.declared.iter().filter(|it| it.needs_confirmation);
+        drastic.try_for_each(|it| confirm(&it.rule))
     }
 
     /// Stores the rules in the file's order, unless it is a dry run, and records the results.
@@ -233,7 +301,7 @@ impl Plan {
             }
             *names = new;
             previous.insert(domain, name);
-            report.record(*line, outcome, format!("rule {}", rule.label()));
+            report.record_rule(*line, outcome, &rule.label(), &declared.effect);
         }
         if has_changed {
             tokio::time::sleep(DIRECTORY_MEMORY).await;
@@ -267,11 +335,26 @@ mod tests {
     #[test]
     fn a_list_may_be_one_value_and_an_unknown_key_is_named() {
         let parsed = |text: &str| parse(toml::from_str(text).unwrap(), Path::new(""));
-        let (rule, _) = parsed("name = 'A'\nattachment = 'exe'\nreject = true").unwrap();
+        let Parsed { rule, .. } = parsed("name = 'A'\nattachment = 'exe'\nreject = true").unwrap();
         assert_eq!(rule.name, "a");
         assert_eq!(rule.condition_texts(), [("attachment", "exe".to_owned())]);
         assert_eq!(rule.action_texts(), [("reject", String::new())]);
         let error = parsed("name = 'a'\nfoter = 'x'").unwrap_err();
         assert!(error.contains("foter"), "{error}");
+    }
+
+    #[test]
+    fn commas_separate_values_and_an_empty_list_stays_a_condition() {
+        let parsed = |text: String| parse(toml::from_str(&text).unwrap(), Path::new("")).unwrap();
+        let lists = "attachment = 'exe, js,'\nheader = 'Subject: a, b'\nexcept_sender = []";
+        let found = parsed(format!("name = 'a'\n{lists}"));
+        assert_eq!(found.ineffective, ["except_sender"]);
+        let when = found.rule.conditions.unwrap();
+        assert_eq!(when.attachments, ["exe", "js"]);
+        assert_eq!((when.headers.len(), when.larger_than), (1, 0));
+        for name in RuleConditions::LISTS {
+            let rule = parsed(format!("name = 'a'\n{name} = []")).rule;
+            assert_eq!(rule.condition_texts(), [(name, "(empty)".to_owned())]);
+        }
     }
 }

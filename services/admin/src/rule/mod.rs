@@ -15,7 +15,7 @@ use postino_proto::mail::v1::Rule;
 use serde_json::json;
 
 use crate::target::Target;
-use crate::{AdminError, output, pages};
+use crate::{AdminError, confirmation, output, pages};
 pub use options::{Part, RuleOptions};
 pub use trial::TestArgs;
 
@@ -62,6 +62,9 @@ pub enum RuleAction {
         /// Do not apply it until postino rule enable.
         #[arg(long)]
         disabled: bool,
+        /// Do not ask before it rejects or quarantines all mail.
+        #[arg(long)]
+        yes: bool,
         /// Its conditions and actions.
         #[command(flatten)]
         options: Box<RuleOptions>,
@@ -84,6 +87,9 @@ pub enum RuleAction {
         /// Remove this condition or action.
         #[arg(long, value_name = "FLAG", value_delimiter = ',')]
         clear: Vec<Part>,
+        /// Do not ask before it rejects or quarantines all mail.
+        #[arg(long)]
+        yes: bool,
         /// Its new conditions and actions.
         #[command(flatten)]
         options: Box<RuleOptions>,
@@ -112,48 +118,64 @@ pub enum RuleAction {
 #[postino_boxed::boxed(local)]
 pub async fn run(action: RuleAction, target: Target) -> Result<(), AdminError> {
     let (admin, json) = (&target.admin()?, target.json);
+    let asks = |yes: bool| !yes && confirmation::is_interactive(&target);
     match action {
         RuleAction::Add {
             rule,
             position,
             disabled,
+            yes,
             options,
         } => {
             let (domain, name) = rule.parts();
-            let rule = Rule {
+            let mut rule = Rule {
                 domain,
                 name,
                 disabled,
                 ..Rule::default()
             };
+            options
+                .set(&mut rule, Path::new(""))
+                .map_err(AdminError::Input)?;
+            if asks(yes) && newly_stops_all_mail(&rule, None) {
+                confirm(&rule)?;
+            }
             let request = PutRuleRequest {
                 position: position.unwrap_or(0),
                 ..PutRuleRequest::default()
             };
-            put(admin, (rule, options.as_ref()), request, json).await
+            put(admin, rule, request, json).await
         }
         RuleAction::List { domain } => list(admin, domain, json).await,
         RuleAction::Show(rule) => {
             let (rule, position) = find(admin, &rule).await?;
             let object = view::object(&rule, position);
             output::done(json, &view::lines(&rule, position), &object);
-            output::warnings(&view::gone(&rule));
+            output::warnings(&view::warnings(&rule));
             Ok(())
         }
         RuleAction::Set {
             rule,
             clear,
+            yes,
             options,
         } => {
-            let (mut rule, _) = find(admin, &rule).await?;
+            let (old, _) = find(admin, &rule).await?;
+            let mut rule = old.clone();
             for part in clear {
                 part.clear(&mut rule);
+            }
+            options
+                .set(&mut rule, Path::new(""))
+                .map_err(AdminError::Input)?;
+            if asks(yes) && newly_stops_all_mail(&rule, Some(&old)) {
+                confirm(&rule)?;
             }
             let request = PutRuleRequest {
                 replace: true,
                 ..PutRuleRequest::default()
             };
-            put(admin, (rule, options.as_ref()), request, json).await
+            put(admin, rule, request, json).await
         }
         RuleAction::Move { rule, position } => {
             change(admin, &rule, ("moved", json), |it| it.position = position).await
@@ -177,6 +199,19 @@ pub async fn run(action: RuleAction, target: Target) -> Result<(), AdminError> {
         }
         RuleAction::Test(arguments) => trial::run(admin, arguments, json).await,
     }
+}
+
+/// Whether `rule` rejects or quarantines all mail, and the one that it replaces does not.
+pub(crate) fn newly_stops_all_mail(rule: &Rule, old: Option<&Rule>) -> bool {
+    postino_rules::stops_all_mail(rule) && !old.is_some_and(postino_rules::stops_all_mail)
+}
+
+/// Fails unless the user agrees to a rule that stops all mail.
+pub(crate) fn confirm(rule: &Rule) -> Result<(), AdminError> {
+    let (label, summary) = (rule.label(), view::summary(rule));
+    confirmation::confirm(&format!(
+        "The rule {label} stops all mail in its directions ({summary}). Save it?"
+    ))
 }
 
 fn advised(error: postino_client::CallError) -> AdminError {
@@ -209,12 +244,10 @@ async fn find(admin: &AdminClient, rule: &RuleName) -> Result<(Rule, usize), Adm
 
 async fn put(
     admin: &AdminClient,
-    (mut rule, options): (Rule, &RuleOptions),
+    rule: Rule,
     mut request: PutRuleRequest,
     json: bool,
 ) -> Result<(), AdminError> {
-    let set = options.set(&mut rule, Path::new(""));
-    set.map_err(AdminError::Input)?;
     let verb = if request.replace { "changed" } else { "added" };
     request.domain.clone_from(&rule.domain);
     request.rule = Some(rule);
@@ -261,7 +294,7 @@ async fn list(admin: &AdminClient, domain: Option<String>, json: bool) -> Result
         false => view::row(rule, position),
     });
     output::rows(json, &view::COLUMNS, &Vec::from_iter(rows));
-    output::warnings(&Vec::from_iter(all.iter().flat_map(view::gone)));
+    output::warnings(&Vec::from_iter(all.iter().flat_map(view::warnings)));
     Ok(())
 }
 

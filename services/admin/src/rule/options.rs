@@ -134,6 +134,9 @@ impl Part {
     pub(super) fn clear(self, rule: &mut Rule) {
         let when = rule.conditions.get_or_insert_default();
         let then = rule.actions.get_or_insert_default();
+        if let Some(flag) = self.to_possible_value() {
+            when.unmark_empty(flag.get_name());
+        }
         match self {
             Self::Direction => when.directions.clear(),
             Self::Sender => when.senders.clear(),
@@ -144,7 +147,7 @@ impl Part {
             Self::ExceptMember => when.except_members.clear(),
             Self::Header => when.headers.clear(),
             Self::Attachment => when.attachments.clear(),
-            Self::LargerThan => when.larger_than = 0,
+            Self::LargerThan => when.set_size(0),
             Self::Forwarded => when.forwarded = None,
             Self::Spam => when.spam = None,
             Self::Reject => then.reject = None,
@@ -204,7 +207,21 @@ impl RuleOptions {
         }
         replace(&mut when.headers, &self.header, RuleHeader::from_line);
         replace(&mut when.attachments, &self.attachment, str::to_owned);
-        when.larger_than = self.larger_than.map_or(when.larger_than, |it| it.get());
+        for (list, given) in [
+            ("direction", &self.direction),
+            ("sender", &self.sender),
+            ("recipient", &self.recipient),
+            ("member", &self.member),
+            ("header", &self.header),
+            ("attachment", &self.attachment),
+        ] {
+            if !given.is_empty() {
+                when.unmark_empty(list);
+            }
+        }
+        if let Some(size) = self.larger_than {
+            when.set_size(size.get());
+        }
         when.forwarded = self.forwarded.or(when.forwarded);
         when.spam = self.spam.or(when.spam);
 

@@ -31,7 +31,7 @@ fn state(rule: &Rule) -> &'static str {
 }
 
 /// What a rule does, on one line.
-pub(super) fn summary(rule: &Rule) -> String {
+pub(crate) fn summary(rule: &Rule) -> String {
     format!("{} -> {}", conditions(rule), brief(rule.action_texts()))
 }
 
@@ -90,7 +90,7 @@ pub(super) fn object(rule: &Rule, position: usize) -> Value {
         "except_member": texts(&when.except_members),
         "header": fields(&when.headers),
         "attachment": when.attachments,
-        "larger_than": Some(when.larger_than).filter(|it| *it > 0),
+        "larger_than": Some(when.size()).filter(|it| *it > 0),
         "forwarded": when.forwarded,
         "spam": when.spam,
         "reject": then.reject.map(|it| it.reason),
@@ -102,8 +102,14 @@ pub(super) fn object(rule: &Rule, position: usize) -> Value {
         "footer": given(&footer.text),
         "footer_html": given(&footer.html),
         "stop": then.stop,
+        "empty": when.empty_lists(),
         "gone": Vec::from_iter(rule.addresses().filter(|it| it.gone).map(|it| &it.text)),
     })
+}
+
+/// All warnings about a stored rule.
+pub(super) fn warnings(rule: &Rule) -> Vec<String> {
+    [postino_rules::warnings(rule), gone(rule)].concat()
 }
 
 /// A warning for each account or group of a rule that is gone.

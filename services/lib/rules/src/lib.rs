@@ -20,6 +20,7 @@ mod parties;
 mod prepare;
 mod rule;
 mod validate;
+mod warnings;
 
 pub use attachments::{UNREADABLE, attachment_names, has_encoded_messages};
 pub use decide::{Decision, quarantine_all};
@@ -29,3 +30,4 @@ pub use message::Message;
 pub use metrics::{Metrics, names};
 pub use prepare::{Prepared, Stage, prepare, without_rules};
 pub use validate::{Invalid, validate};
+pub use warnings::{stops_all_mail, warnings};

@@ -9,6 +9,7 @@ use postino_proto::mail::v1::{
 };
 use postino_web_login::{Json, Problem};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::extract::{Admin, LargeJson, Named, Query};
@@ -60,6 +61,51 @@ pub(crate) struct MailRuleSettings {
     stop: bool,
 }
 
+/// The settings in a request.
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+pub(crate) struct GivenSettings {
+    settings: MailRuleSettings,
+    /// Whether each of `RuleConditions::LISTS` is given as `[]`.
+    empty: [bool; 6],
+}
+
+impl TryFrom<Value> for GivenSettings {
+    type Error = serde_json::Error;
+
+    fn try_from(body: Value) -> Result<Self, Self::Error> {
+        let is_empty = |list: &str| body[key(list)].as_array().is_some_and(Vec::is_empty);
+        let empty = RuleConditions::LISTS.map(is_empty);
+        let settings = serde_json::from_value(body)?;
+        Ok(Self { settings, empty })
+    }
+}
+
+/// The key of one of `RuleConditions::LISTS`.
+fn key(list: &str) -> String {
+    format!("{list}s")
+}
+
+/// Keeps the conditions that are empty in `old` and get no value. A listing has `[]` also for a condition that
+/// is not set, so that is its meaning in a request. Returns a warning for each `[]` that is not from a listing.
+fn settle_empty_lists(rule: &mut Rule, given: [bool; 6], old: Option<&Rule>) -> Vec<String> {
+    let old = old.and_then(|it| it.conditions.as_ref());
+    let label = rule.label();
+    let when = rule.conditions.get_or_insert_default();
+    let mut warnings = Vec::new();
+    for (place, list) in RuleConditions::LISTS.into_iter().enumerate() {
+        if old.is_some_and(|it| it.empty_lists().contains(&list)) && !when.filled_lists()[place] {
+            when.mark_empty(list);
+        } else if given[place] && old.is_none_or(|it| it.filled_lists()[place]) {
+            let name = key(list);
+            warnings.push(format!(
+                "rule {label}: {name} is empty, so the rule is saved without that condition"
+            ));
+        }
+    }
+    warnings
+}
+
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MailRule {
     name: String,
@@ -67,6 +113,8 @@ pub(crate) struct MailRule {
     settings: MailRuleSettings,
     /// Its addresses whose account or group was removed. They match nobody.
     gone: Vec<String>,
+    /// The conditions that a file declares as empty lists. The rule matches no mail until each has a value.
+    empty: Vec<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -88,6 +136,8 @@ impl From<Rule> for MailRule {
         let gone = rule.addresses().filter(|it| it.gone);
         let gone = gone.map(|it| it.text.clone()).collect();
         let when = rule.conditions.unwrap_or_default();
+        let empty = when.empty_lists().into_iter().map(key).collect();
+        let size = when.size();
         let then = rule.actions.unwrap_or_default();
         let texts = |all: Vec<RuleAddress>| Vec::from_iter(all.into_iter().map(|it| it.text));
         let footer = then.footer.unwrap_or_default();
@@ -101,7 +151,7 @@ impl From<Rule> for MailRule {
             except_members: texts(when.except_members),
             headers: when.headers.iter().map(RuleHeader::line).collect(),
             attachments: when.attachments,
-            larger_than: number(when.larger_than),
+            larger_than: number(size),
             forwarded: when.forwarded,
             spam: when.spam,
             reject: then.reject.map(|it| it.reason),
@@ -119,6 +169,7 @@ impl From<Rule> for MailRule {
             disabled: rule.disabled,
             settings,
             gone,
+            empty,
         }
     }
 }
@@ -134,7 +185,7 @@ impl MailRuleSettings {
             let direction = RuleDirection::from_word(word).map_err(Problem::bad_request)?;
             directions.push(i32::from(direction));
         }
-        let conditions = RuleConditions {
+        let mut conditions = RuleConditions {
             directions,
             senders: addresses(&self.senders),
             except_senders: addresses(&self.except_senders),
@@ -144,10 +195,11 @@ impl MailRuleSettings {
             except_members: addresses(&self.except_members),
             headers: headers(&self.headers),
             attachments: self.attachments,
-            larger_than: self.larger_than.unwrap_or_default(),
+            larger_than: 0,
             forwarded: self.forwarded,
             spam: self.spam,
         };
+        conditions.set_size(self.larger_than.unwrap_or_default());
         let footer = RuleFooter {
             text: self.footer.unwrap_or_default(),
             html: self.footer_html.unwrap_or_default(),
@@ -171,17 +223,16 @@ impl MailRuleSettings {
     }
 }
 
-async fn save(admin: Admin, domain: String, rule: Rule, replace: bool) -> Reply<SavedMailRule> {
-    let request = PutRuleRequest {
-        domain,
-        rule: Some(rule),
-        replace,
-        ..PutRuleRequest::default()
-    };
+async fn save(
+    admin: Admin,
+    request: PutRuleRequest,
+    mut warnings: Vec<String>,
+) -> Reply<SavedMailRule> {
     let saved = admin.0.put_rule(request).await?;
+    warnings.extend(saved.warnings);
     Ok(Json(SavedMailRule {
         rule: saved.rule.unwrap_or_default().into(),
-        warnings: saved.warnings,
+        warnings,
     }))
 }
 
@@ -204,9 +255,16 @@ pub(crate) async fn add_mail_rule(
     admin: Admin,
     Named(name): Named,
     Query(scope): Query<RuleScope>,
-    LargeJson(settings): LargeJson<MailRuleSettings>,
+    LargeJson(given): LargeJson<GivenSettings>,
 ) -> Reply<SavedMailRule> {
-    save(admin, scope.domain, settings.into_rule(name)?, false).await
+    let mut rule = given.settings.into_rule(name)?;
+    let warnings = settle_empty_lists(&mut rule, given.empty, None);
+    let request = PutRuleRequest {
+        domain: scope.domain,
+        rule: Some(rule),
+        ..PutRuleRequest::default()
+    };
+    save(admin, request, warnings).await
 }
 
 /// Replace the conditions and actions of a mail flow rule. An address that is gone stays so.
@@ -217,19 +275,27 @@ pub(crate) async fn set_mail_rule(
     admin: Admin,
     Named(name): Named,
     Query(scope): Query<RuleScope>,
-    LargeJson(settings): LargeJson<MailRuleSettings>,
+    LargeJson(given): LargeJson<GivenSettings>,
 ) -> Reply<SavedMailRule> {
-    let mut rule = settings.into_rule(name.to_ascii_lowercase())?;
+    let mut rule = given.settings.into_rule(name.to_ascii_lowercase())?;
     let name = scope.domain.clone();
     let stored = admin.0.list_rules(Name { name }).await?.rules;
-    if let Some(old) = stored.iter().find(|it| it.name == rule.name) {
+    let old = stored.iter().find(|it| it.name == rule.name);
+    let warnings = settle_empty_lists(&mut rule, given.empty, old);
+    if let Some(old) = old {
         rule.disabled = old.disabled;
         for address in rule.addresses_mut() {
             let kept = old.addresses().find(|it| it.text == address.text);
             address.principal = kept.filter(|it| it.gone).map_or(0, |it| it.principal);
         }
     }
-    save(admin, scope.domain, rule, true).await
+    let request = PutRuleRequest {
+        domain: scope.domain,
+        rule: Some(rule),
+        replace: true,
+        ..PutRuleRequest::default()
+    };
+    save(admin, request, warnings).await
 }
 
 /// Move, enable or disable a mail flow rule.
@@ -272,4 +338,40 @@ pub(crate) async fn remove_mail_rule(
     };
     admin.remove_rule(request).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn saved(body: Value, old: Option<&Rule>) -> (Rule, usize) {
+        let given: GivenSettings = serde_json::from_value(body).unwrap();
+        let Ok(mut rule) = given.settings.into_rule("a".to_owned()) else {
+            panic!("the settings are refused");
+        };
+        let warnings = settle_empty_lists(&mut rule, given.empty, old);
+        (rule, warnings.len())
+    }
+
+    #[test]
+    fn an_empty_list_gets_a_warning_unless_it_comes_from_a_listing() {
+        let (unset, warnings) = saved(json!({"senders": []}), None);
+        assert_eq!(warnings, 1);
+        assert_eq!(saved(json!({"senders": []}), Some(&unset)).1, 0);
+        let (filled, _) = saved(json!({"senders": ["far.test"]}), None);
+        assert_eq!(saved(json!({"senders": []}), Some(&filled)).1, 1);
+    }
+
+    #[test]
+    fn a_declared_empty_list_stays_until_it_has_a_value() {
+        let mut old = Rule::default();
+        old.conditions.get_or_insert_default().mark_empty("sender");
+        let kept = MailRule::from(saved(json!({}), Some(&old)).0);
+        assert_eq!(kept.empty, ["senders"]);
+        assert_eq!(kept.settings.larger_than, None);
+        let (filled, _) = saved(json!({"senders": ["far.test"]}), Some(&old));
+        assert!(MailRule::from(filled).empty.is_empty());
+    }
 }

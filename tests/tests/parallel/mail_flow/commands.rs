@@ -7,7 +7,7 @@ use postino_tests::status::{list, until_status};
 use postino_tests::{ALICE, Cluster};
 use serde_json::{Value, json};
 
-use crate::spam_commands::{refused, result};
+use crate::spam_commands::{command, refused, result};
 
 const PROGRAM: &str = "From: ann@far.test\r\nSubject: Run me\r\nMIME-Version: 1.0\r\n\
     Content-Type: application/octet-stream; name=\"setup.EXE\"\r\n\r\nMZ\r\n";
@@ -85,8 +85,34 @@ async fn rules_are_managed_by_command_and_follow_their_accounts() -> Result<()> 
         std::fs::write(cluster.path().join(name), text)?;
     }
     changes_apply_at_once(cluster).await?;
+    an_empty_block_list_blocks_nobody(cluster).await?;
     a_file_is_applied_and_tested(cluster).await?;
     addresses_follow_their_accounts(cluster).await
+}
+
+async fn an_empty_block_list_blocks_nobody(cluster: &Cluster) -> Result<()> {
+    let file = "[[rules]]\nname = 'blocked'\nsender = []\nreject = 'Blocked'\n";
+    std::fs::write(cluster.path().join("blocked.toml"), file)?;
+    let dry = command(cluster, "apply ~/blocked.toml --dry-run").await?;
+    assert!(dry.stderr.contains("sender is empty"), "{}", dry.stderr);
+    let printed = dry.success()?;
+    let line = "would add rule blocked: sender (empty) -> reject Blocked";
+    assert!(printed.contains(line), "{printed}");
+    result(cluster, "apply ~/blocked.toml").await?;
+    assert_eq!(
+        result(cluster, "apply ~/blocked.toml").await?["unchanged"],
+        1
+    );
+    assert_eq!(send_program(cluster).await?, 250);
+    result(cluster, "rule set blocked --sender far.test").await?;
+    assert_eq!(send_program(cluster).await?, 550);
+    let all = command(cluster, "rule set blocked --clear sender").await?;
+    assert!(
+        all.code == 0 && all.stderr.contains("stops all mail"),
+        "{}",
+        all.stderr
+    );
+    result(cluster, "rule remove blocked").await.map(drop)
 }
 
 async fn changes_apply_at_once(cluster: &Cluster) -> Result<()> {

@@ -177,7 +177,8 @@ fn with_rule(
         _ => {}
     }
     let old = found.map(|index| &list.rules[index]);
-    let warnings = binding::bind(rows, space, &mut rule, old)?;
+    let mut warnings = binding::bind(rows, space, &mut rule, old)?;
+    warnings.extend(postino_rules::warnings(&rule));
     (rule.id, rule.secret) = match old {
         Some(old) => (old.id, old.secret.clone()),
         None => (random_id()?, random::<32>()?.to_vec().into()),

@@ -708,6 +708,8 @@ export interface components {
         };
         MailRule: {
             disabled: boolean;
+            /** @description The conditions that a file declares as empty lists. The rule matches no mail until each has a value. */
+            empty: string[];
             /** @description Its addresses whose account or group was removed. They match nobody. */
             gone: string[];
             name: string;
@@ -1217,6 +1219,8 @@ export interface components {
         Page_MailRule: {
             items: {
                 disabled: boolean;
+                /** @description The conditions that a file declares as empty lists. The rule matches no mail until each has a value. */
+                empty: string[];
                 /** @description Its addresses whose account or group was removed. They match nobody. */
                 gone: string[];
                 name: string;

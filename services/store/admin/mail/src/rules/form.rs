@@ -38,7 +38,7 @@ pub(super) fn normal(mut rule: Rule, domain: &str) -> Result<Rule, Status> {
             "a rule has at most {MAX_VALUES} addresses, headers and attachment names"
         )));
     }
-    if conditions.directions.is_empty() {
+    if conditions.directions.is_empty() && !conditions.empty_lists().contains(&"direction") {
         let direction = default_direction(conditions, actions);
         conditions.directions.extend(direction.map(i32::from));
     }

@@ -18,7 +18,7 @@ import { State } from "../State";
 import { Table } from "../Table";
 import type { Domain, Page as Listing, Schemas } from "../types";
 import { editRule, own as form } from "./ruleForm";
-import { ACTIONS, CONDITIONS, isSet, type Part, partsOf, partText } from "./ruleParts";
+import { ACTIONS, CONDITIONS, isSet, labels, type Part, partsOf, partText } from "./ruleParts";
 
 export const own = messages("rulesPage", {
   about: "Rules apply in this order: the global ones, then those of each domain that sends or receives the message.",
@@ -33,14 +33,16 @@ export const own = messages("rulesPage", {
   enable: "Enable",
   disable: "Disable",
   removal: "The rule no longer applies to new mail.",
+  emptyList: (part: string) => `${part}: empty, so the rule matches no mail`,
   gone: (address: string) => `Removed: ${address}`,
 });
 
 type Rule = Schemas["MailRule"] & { position: number };
 
-function lines({ settings }: Rule, all: Part[]): JSX.Element[] | undefined {
-  const parts = all.filter((part) => isSet(settings, part));
-  return parts.length ? parts.map((part) => <div key={part}>{partText(settings, part)}</div>) : undefined;
+function lines({ settings, empty = [] }: Rule, all: Part[]): JSX.Element[] | undefined {
+  const parts = all.filter((part) => isSet(settings, part) || empty.includes(part));
+  const line = (part: Part): string => (empty.includes(part) ? own.emptyList(labels[part]) : partText(settings, part));
+  return parts.length ? parts.map((part) => <div key={part}>{line(part)}</div>) : undefined;
 }
 
 function stateOf({ disabled, gone }: Rule): JSX.Element {

@@ -40,6 +40,7 @@ export const own = messages("ruleForm", {
   reason: "The reason, which the sender reads.",
   days: "Days until the message is deleted.",
   placeholders: "{name} and {address} stand for the sender’s.",
+  stopsAll: "No condition limits this rule, so it stops all mail in its directions.",
   empty: "An empty rule",
   journal: "Journal to an archive",
   footer: "A footer",
@@ -196,6 +197,11 @@ function settingsOf(value: (name: string) => string): Settings {
   return settings.quarantine ? { ...settings, quarantineDays: Math.ceil(Number(value("quarantine"))) } : settings;
 }
 
+function stopsAllMail(settings: Settings): boolean {
+  const limits = (part: Part): boolean => part !== "directions" && isSet(settings, part) && settings[part] !== 0;
+  return (isSet(settings, "reject") || isSet(settings, "quarantine")) && !partsOf(CONDITIONS).some(limits);
+}
+
 /** Adds a rule to a scope, or edits `old`. */
 export function editRule(domain: string, old: Schemas["MailRule"] | undefined, onDone: () => void): void {
   ask({
@@ -203,10 +209,17 @@ export function editRule(domain: string, old: Schemas["MailRule"] | undefined, o
     body: <Fields old={old?.settings} />,
     submit: old ? common.save : text.add,
     onSubmit: async (value) => {
-      const path = url(["rules", old?.name ?? value("name").trim()], { domain });
-      const saved = await request<Schemas["SavedMailRule"]>(old ? "PUT" : "POST", path, settingsOf(value));
-      for (const warning of saved.warnings) toast({ text: warning });
-      onDone();
+      const name = old?.name ?? value("name").trim();
+      const path = url(["rules", name], { domain });
+      const settings = settingsOf(value);
+      const save = async (): Promise<void> => {
+        const saved = await request<Schemas["SavedMailRule"]>(old ? "PUT" : "POST", path, settings);
+        if (saved.warnings.length) toast({ text: saved.warnings.join("; "), durationMs: 30_000 });
+        onDone();
+      };
+      const isKnown = old && (old.empty?.length > 0 || stopsAllMail(old.settings));
+      if (isKnown || !stopsAllMail(settings)) return save();
+      ask({ title: name, body: <p>{own.stopsAll}</p>, submit: common.save, isDestructive: true, onSubmit: save });
     },
   });
 }

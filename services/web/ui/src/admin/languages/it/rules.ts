@@ -14,6 +14,7 @@ export const rulesPage: ConsoleTexts["rulesPage"] = {
   enable: "Abilita",
   disable: "Disabilita",
   removal: "La regola non varrà più per la nuova posta.",
+  emptyList: (part) => `${part}: elenco vuoto, quindi la regola non vale per nessun messaggio`,
   gone: (address) => `Rimosso: ${address}`,
 };
 
@@ -32,6 +33,7 @@ export const ruleForm: ConsoleTexts["ruleForm"] = {
   reason: "Il motivo, che il mittente leggerà.",
   days: "Giorni prima che il messaggio sia eliminato.",
   placeholders: "{name} e {address} indicano nome e indirizzo del mittente.",
+  stopsAll: "Nessuna condizione limita questa regola, quindi blocca tutta la posta nelle sue direzioni.",
   empty: "Una regola vuota",
   journal: "Copia in un archivio",
   footer: "Un piè di pagina",
