@@ -35,6 +35,7 @@ pub mod probe;
 mod quarantine;
 mod reason;
 mod records;
+mod resolver;
 mod role;
 mod route;
 mod rules;

@@ -2,6 +2,8 @@
 //!
 //! `postino-admin` re-exports the public items. Hidden items are for Postino's own crates.
 
+#[doc(hidden)]
+pub mod addresses;
 mod backup_keys;
 mod error;
 #[doc(hidden)]

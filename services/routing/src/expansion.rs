@@ -1,9 +1,8 @@
 //! Who gets a letter for one address: the expansion of aliases, as a machine without I/O.
 //!
 //! [`Expansion::step`] names the address to look up next, [`Expansion::answer`] takes what the
-//! directory holds for it. Each address passes these stages: the address itself, then without its
-//! `+tag`, then the domain's catch-all, then the configured postmaster or a split domain's old server. If all that
-//! reaches nobody, a postmaster's letter goes to the oldest account.
+//! directory holds for it. The resolver's `Search` decides the order of lookups for each address. If
+//! nothing takes a postmaster's message, it goes to the configured postmaster or the oldest account.
 
 mod group;
 mod reach;
@@ -16,6 +15,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use postino_proto::mail::v1::{Handover, LocalTarget, Recipient as Target};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse, SplitDomain};
+use postino_resolver::{Answer, Form, Name, Purpose, Search, Taker};
 use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
 
 use self::reach::Reach;
@@ -61,22 +61,14 @@ pub enum Step {
     Refused(Reply),
 }
 
-/// Which question about an address is open.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    Exact,
-    WithoutTag,
-    CatchAll,
-    /// Of a postmaster that nobody else is: who was here first?
-    Oldest,
-}
-
 #[derive(Debug, Clone)]
 struct Open {
     address: EmailAddress,
     /// 0 is the address of the RCPT command.
     depth: usize,
-    stage: Stage,
+    search: Search,
+    /// Whether the question is for the oldest account instead, as the last resort for a postmaster.
+    is_for_oldest: bool,
 }
 
 /// The expansion of one recipient.
@@ -193,19 +185,14 @@ impl<'a> Expansion<'a> {
     /// What the next steps look up, the current one first. It may name addresses that are not needed.
     pub(crate) fn upcoming(&self) -> impl Iterator<Item = String> {
         self.open.iter().flat_map(|open| {
-            let untagged = open
-                .address
-                .without_tag()
-                .filter(|_| open.stage == Stage::Exact);
-            std::iter::once(open.question()).chain(untagged.map(|it| it.folded()))
+            let untagged = open.is_at_tag().then(|| open.address.without_tag());
+            std::iter::once(open.question()).chain(untagged.flatten().map(|it| it.folded()))
         })
     }
 
     /// Whether the address of the current step is looked up again without its tag if it is absent.
     pub(crate) fn is_at_tag(&self) -> bool {
-        let is_tagged =
-            |open: &Open| open.stage == Stage::Exact && open.address.without_tag().is_some();
-        self.open.front().is_some_and(is_tagged)
+        self.open.front().is_some_and(Open::is_at_tag)
     }
 
     /// The mailbox that the letter is for, if its quota matters. Where there are several targets, none
@@ -236,7 +223,7 @@ impl<'a> Expansion<'a> {
 
     /// Takes what the directory holds for the address that [`step`](Self::step) named.
     pub fn answer(&mut self, found: LookupResponse) {
-        let Some(open) = self.open.pop_front() else {
+        let Some(mut open) = self.open.pop_front() else {
             return;
         };
         self.lookups += 1;
@@ -252,17 +239,24 @@ impl<'a> Expansion<'a> {
         // Postmaster of our own name is ours, though the name need not be a mail domain.
         let is_ours =
             found.domain_is_local || open.address.domain().as_str() == self.rules.hostname;
-        if is_ours && is_postmaster(&open.address) {
+        if is_ours && open.is_postmaster() {
             self.postmaster.get_or_insert_with(|| open.clone());
         }
+        let taker = open.search.answer(Answer::from(&found));
         self.split = found.split.filter(|_| self.follows_forwarding);
-        match found.entry {
-            _ if !found.domain_is_local => self.remote(&open, is_ours),
-            Some(Entry::Account(account)) => self.account(open, &account),
-            Some(Entry::Alias(alias)) => self.alias(&open, &alias.targets),
-            Some(Entry::Group(group)) if group.without_address => self.nobody(&open),
-            Some(Entry::Group(group)) => self.group(&open, &group),
-            None => self.next_stage(open),
+        match (taker, found.entry) {
+            (Some(Taker::Outside), _) => self.remote(&open, is_ours),
+            (Some(Taker::Account(_)), Some(Entry::Account(account))) => {
+                self.account(&open, &account)
+            }
+            (Some(Taker::Group(_)), Some(Entry::Group(group))) => self.group(&open, &group),
+            (Some(Taker::Alias(targets)), _) => self.alias(&open, &targets),
+            // There is no account at all.
+            _ if open.is_for_oldest => {}
+            (Some(Taker::Postmaster), _) => self.postmaster(&open),
+            (Some(Taker::OldServer), _) if self.pass_unknown(&open) => {}
+            (Some(_), _) => self.nobody(&open),
+            (None, _) => self.open.push_front(open),
         }
         if self.lookups > self.rules.targets.saturating_mul(3) && !self.open.is_empty() {
             self.refuse(too_many());
@@ -280,43 +274,40 @@ impl<'a> Expansion<'a> {
         }
     }
 
-    fn account(&mut self, open: Open, entry: &AccountEntry) {
-        match entry.state() {
-            AccountState::Active => {
-                let local = LocalTarget {
-                    account: entry.account,
-                    shard: entry.shard,
-                };
-                if let Some(first) = self.accounts.get(&entry.account) {
-                    self.trail.same(first, &open.address);
-                    return self.reach.link(open.address.folded(), first.clone());
-                }
-                self.accounts.insert(entry.account, open.address.folded());
-                if self.pass_waiting(&open, entry) {
-                    return;
-                }
-                let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
-                self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
-                if entry.domain_full {
-                    self.in_full_domain.insert(entry.account);
-                }
-                if forward.is_some_and(|forward| forward.no_copy) {
-                    self.bypassed.push((open.address.clone(), local));
-                    self.held.extend(entry.held.then_some(local));
-                } else {
-                    self.target(&open.address, Some(local));
-                }
-                if let Some(forward) = forward.filter(|_| self.refusal.is_none()) {
-                    self.trail.forwards(&open.address, local, forward.no_copy);
-                    self.alias(&open, &forward.targets);
-                }
-            }
-            AccountState::Creating => self.refuse(Reply::new(
+    fn account(&mut self, open: &Open, entry: &AccountEntry) {
+        if entry.state() == AccountState::Creating {
+            return self.refuse(Reply::new(
                 451,
                 EnhancedStatus::temporary(2, 1),
                 "the mailbox is being created, try again",
-            )),
-            AccountState::Removing | AccountState::Unspecified => self.next_stage(open),
+            ));
+        }
+        let local = LocalTarget {
+            account: entry.account,
+            shard: entry.shard,
+        };
+        if let Some(first) = self.accounts.get(&entry.account) {
+            self.trail.same(first, &open.address);
+            return self.reach.link(open.address.folded(), first.clone());
+        }
+        self.accounts.insert(entry.account, open.address.folded());
+        if self.pass_waiting(open, entry) {
+            return;
+        }
+        let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
+        self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
+        if entry.domain_full {
+            self.in_full_domain.insert(entry.account);
+        }
+        if forward.is_some_and(|forward| forward.no_copy) {
+            self.bypassed.push((open.address.clone(), local));
+            self.held.extend(entry.held.then_some(local));
+        } else {
+            self.target(&open.address, Some(local));
+        }
+        if let Some(forward) = forward.filter(|_| self.refusal.is_none()) {
+            self.trail.forwards(&open.address, local, forward.no_copy);
+            self.alias(open, &forward.targets);
         }
     }
 
@@ -340,31 +331,8 @@ impl<'a> Expansion<'a> {
         }
     }
 
-    fn next_stage(&mut self, mut open: Open) {
-        let stage = match open.stage {
-            Stage::Exact if open.address.without_tag().is_some() => Some(Stage::WithoutTag),
-            Stage::Exact | Stage::WithoutTag => Some(Stage::CatchAll),
-            Stage::CatchAll => None,
-            // There is no account at all.
-            Stage::Oldest => return,
-        };
-        match stage {
-            Some(stage) => {
-                open.stage = stage;
-                self.open.push_front(open);
-            }
-            None => self.nobody(&open),
-        }
-    }
-
     /// Nothing in the directory takes the address.
     fn nobody(&mut self, open: &Open) {
-        if is_postmaster(&open.address) {
-            return self.postmaster(open);
-        }
-        if self.pass_unknown(open) {
-            return;
-        }
         // A target that is gone costs the other targets of its alias nothing; an expansion that
         // reaches nobody at all is refused by `step`.
         if open.depth > 0 && self.dead_targets.len() < DEAD_TARGETS {
@@ -397,7 +365,7 @@ impl<'a> Expansion<'a> {
     fn oldest(&mut self, open: &Open) {
         if self.seen.insert(OLDEST.to_owned()) {
             self.open.push_front(Open {
-                stage: Stage::Oldest,
+                is_for_oldest: true,
                 ..open.clone()
             });
         }
@@ -410,7 +378,7 @@ impl<'a> Expansion<'a> {
 
     fn remote(&mut self, open: &Open, is_ours: bool) {
         let (address, depth) = (&open.address, open.depth);
-        if is_ours && is_postmaster(address) {
+        if is_ours && open.is_postmaster() {
             return self.postmaster(open);
         }
         if depth == 0 && self.relay == Relay::Denied {
@@ -457,9 +425,10 @@ impl<'a> Expansion<'a> {
             return self.refuse(too_many());
         }
         self.open.push_back(Open {
+            search: Search::new(Name::from(&address), Purpose::Delivery),
             address,
             depth,
-            stage: Stage::Exact,
+            is_for_oldest: false,
         });
     }
 
@@ -483,16 +452,23 @@ impl<'a> Expansion<'a> {
 
 impl Open {
     fn question(&self) -> String {
-        match self.stage {
-            Stage::Exact => self.address.folded(),
-            Stage::WithoutTag => self
-                .address
-                .without_tag()
-                .unwrap_or_else(|| self.address.clone())
-                .folded(),
-            Stage::CatchAll => format!("@{}", self.address.domain()),
-            Stage::Oldest => OLDEST.to_owned(),
+        match self.is_for_oldest {
+            true => OLDEST.to_owned(),
+            false => self.search.question().to_string(),
         }
+    }
+
+    /// Whether the question is for the address in this form.
+    fn is_at(&self, form: Form) -> bool {
+        !self.is_for_oldest && self.search.form() == form
+    }
+
+    fn is_at_tag(&self) -> bool {
+        self.is_at(Form::Exact) && self.search.address().has_tag()
+    }
+
+    fn is_postmaster(&self) -> bool {
+        self.search.address().is_postmaster()
     }
 }
 
@@ -507,17 +483,12 @@ impl Rules {
             Recipient::Postmaster => own(),
             Recipient::Address(address) => match address.domain().literal_address() {
                 Some(ip) if self.own_addresses.contains(&ip) => {
-                    is_postmaster(address).then(own).flatten()
+                    Name::from(address).is_postmaster().then(own).flatten()
                 }
                 _ => Some(address.clone()),
             },
         }
     }
-}
-
-fn is_postmaster(address: &EmailAddress) -> bool {
-    let (base, _) = address.local().split_tag();
-    base.eq_ignore_ascii_case("postmaster")
 }
 
 fn unknown_user() -> Reply {

@@ -8,7 +8,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 21] = [
+const PURE: [&str; 22] = [
+    "postino-resolver",
     "postino-textfile",
     "postino-calendar",
     "postino-contacts",
@@ -233,7 +234,7 @@ fn dependencies_point_one_way() -> Result<()> {
     let layer = |name: &str| match name {
         "postino-types" | "postino-clock" | "postino-cache" | "postino-boxed" => 0,
         "postino-textfile" | "postino-task" => 0,
-        "postino-managesieve" | "postino-sender-policy" => 1,
+        "postino-managesieve" | "postino-sender-policy" | "postino-resolver" => 1,
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
         | "postino-dkim" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use futures::StreamExt as _;
 use postino_client::AdminClient;
+use postino_command::addresses::finish_walk;
 use postino_proto::admin::v1::{GetGroupRequest, ListForwardingRequest, ListGroupsRequest};
-use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AccountEntry, AccountState};
+use postino_resolver::{Name, Purpose, Taker, Walk};
 use postino_types::EmailAddress;
 use tonic::Code;
 
@@ -133,24 +134,12 @@ pub(super) async fn find(
     Ok(sentences)
 }
 
-/// Asks as routing does: for the address, for the address without its tag, and for the catch-all.
+/// Whether routing passes the mail for a folded address to the old server of `domain`.
 async fn is_passed_on(target: &Target, domain: &str, address: &str) -> Result<bool, AdminError> {
-    let mut names = vec![address.to_owned()];
-    if let Ok(parsed) = address.parse::<EmailAddress>() {
-        names.extend(parsed.without_tag().map(|it| it.folded()));
-        names.push(format!("@{}", parsed.domain()));
-    }
-    for name in names {
-        let found = details::lookup(target, name).await?;
-        if !is_on(&found, domain) {
-            return Ok(false);
-        }
-        match found.entry {
-            Some(Entry::Group(group)) => return Ok(group.without_address),
-            Some(Entry::Account(entry)) if entry.state() == AccountState::Removing => {}
-            Some(_) => return Ok(false),
-            None => {}
-        }
-    }
-    Ok(true)
+    let Some(name) = Name::of_stored(address) else {
+        return Ok(false);
+    };
+    let mut walk = Walk::new(name, Purpose::Delivery).with_max_aliases(0);
+    let last = finish_walk(target.mailboxes()?, &mut walk).await?;
+    Ok(is_on(&last, domain) && walk.last_taker() == Some(&Taker::OldServer))
 }

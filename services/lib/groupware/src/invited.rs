@@ -4,7 +4,8 @@
 use postino_calendar::Component;
 use postino_client::StoreClient;
 use postino_itip::{Method, continuity, identity};
-use postino_proto::store::v1::lookup_response::Entry;
+use postino_resolver::{Form, Name, Purpose, Walk};
+use postino_types::EmailAddress;
 
 use crate::outgoing::Outgoing;
 use crate::owner::untagged;
@@ -53,23 +54,21 @@ impl Owner {
 
     /// Whether a folded address is not in the directory, and leads only to the owner.
     async fn stands_behind(&self, store: &StoreClient, address: &str) -> Result<bool, Error> {
-        let own = self.own();
-        if !self.has_domain_of(address) || is_listed(store, address.to_owned()).await? {
+        let parsed = address.parse::<EmailAddress>().ok();
+        let Some(parsed) = parsed.filter(|_| self.has_domain_of(address)) else {
             return Ok(false);
-        }
-        if let Some(plain) = untagged(store, address).await? {
-            if own.contains(&plain) {
-                return Ok(true);
-            }
-            if is_listed(store, plain).await? {
-                return Ok(false);
-            }
-        }
-        let domain = address.rsplit('@').next().unwrap_or_default();
-        let found = store.cached_lookup(format!("@{domain}")).await?;
-        Ok(
-            matches!(&found.entry, Some(Entry::Alias(it)) if it.targets.len() == 1 && own.contains(&it.targets[0])),
-        )
+        };
+        let name = Name::from(&store.with_plus_tag(&parsed).await?);
+        let mut walk = Walk::new(name, Purpose::Delivery).with_max_aliases(0);
+        store.finish_walk(&mut walk).await?;
+        let own = self.own();
+        Ok(walk.steps().iter().any(|step| match step.form {
+            Form::Exact => false,
+            Form::WithoutTag => own.contains(&step.asked.to_string()),
+            Form::CatchAll => step
+                .sole_catch_all_target()
+                .is_some_and(|it| own.contains(it)),
+        }))
     }
 }
 
@@ -90,8 +89,4 @@ impl Outgoing {
         }
         Ok(())
     }
-}
-
-async fn is_listed(store: &StoreClient, address: String) -> Result<bool, Error> {
-    Ok(store.cached_lookup(address).await?.entry.is_some())
 }

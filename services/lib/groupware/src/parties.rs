@@ -13,14 +13,13 @@ use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     CollectionObject, PastHolder, PastHolders, RecordKind, SchedulingState,
 };
+use postino_resolver::{self as resolver, Answer, Name, Purpose, Taker, Walk};
 use postino_types::EmailAddress;
 
 use crate::outgoing::Outgoing;
-use crate::owner::{principal_at, untagged};
+use crate::owner::untagged;
 use crate::{Error, Home, MAX_ATTENDEES, Owner, compute};
 
-/// Aliases that are followed from one address.
-const MAX_ALIASES: usize = 8;
 /// An id that no account has.
 const NOBODY: u64 = u64::MAX >> 1;
 
@@ -191,13 +190,13 @@ fn named(calendar: &Component) -> Vec<String> {
 
 /// The one account or group that an address leads to.
 async fn holder(store: &StoreClient, address: &str) -> Result<Option<u64>, Error> {
-    if let Some(found) = principal_at(store, address).await? {
-        return Ok(Some(found));
-    }
-    match untagged(store, address).await? {
-        Some(plain) => principal_at(store, &plain).await,
-        None => Ok(None),
-    }
+    let Ok(address) = address.parse::<EmailAddress>() else {
+        return Ok(None);
+    };
+    let address = store.with_plus_tag(&address).await?;
+    let mut walk = Walk::new(Name::from(&address), Purpose::Target);
+    store.finish_walk(&mut walk).await?;
+    Ok(walk.holder())
 }
 
 /// The ids for an object that has no record of them.
@@ -233,30 +232,34 @@ async fn as_of(
 
 /// The one account or group that an address led to at a time.
 async fn holder_at(store: &StoreClient, address: &str, time_ms: u64) -> Result<Option<u64>, Error> {
-    let mut address = address.to_owned();
-    for _ in 0..=MAX_ALIASES {
+    let Some(name) = Name::of_stored(address) else {
+        return Ok(None);
+    };
+    let mut walk = Walk::new(name, Purpose::Target);
+    while let Some(name) = walk.question() {
+        let address = name.to_string();
         if let Some(holder) = past(store, &address, time_ms).await? {
             return Ok(Some(holder.principal));
         }
-        let Some((local, domain)) = address.rsplit_once('@') else {
-            break;
-        };
-        let next = match past(store, &format!("@{domain}"), time_ms).await? {
-            Some(holder) => Some(format!("{local}@{}", holder.alias_of)),
-            None => match &store.cached_lookup(address.clone()).await?.entry {
-                Some(Entry::Account(it)) => return Ok(Some(it.account)),
-                Some(Entry::Group(it)) => return Ok(Some(it.id)),
-                Some(Entry::Alias(it)) if it.targets.len() == 1 => fold(&it.targets[0]),
-                Some(Entry::Alias(_)) => None,
-                None => untagged(store, &address).await?,
-            },
-        };
-        match next {
-            Some(next) => address = next,
-            None => break,
+        if let Some(holder) = past(store, &format!("@{}", name.domain), time_ms).await? {
+            let main = format!("{}@{}", name.local_part, holder.alias_of);
+            walk.settle(Taker::Alias(vec![main]));
+            continue;
+        }
+        let found = store.cached_lookup(address.clone()).await?;
+        if found.entry.is_some() {
+            walk.answer(Answer::from(&*found));
+        } else if !name.has_tag()
+            && let Some(plain) = untagged(store, &address).await?
+        {
+            // The tag follows another delimiter than `+`.
+            walk.settle(Taker::Alias(vec![plain]));
+        } else {
+            // The domain may have been hosted at that time.
+            walk.answer(resolver::Entry::Absent.into());
         }
     }
-    Ok(None)
+    Ok(walk.holder())
 }
 
 async fn past(store: &StoreClient, name: &str, time_ms: u64) -> Result<Option<PastHolder>, Error> {

@@ -2,9 +2,10 @@
 
 use postino_proto::mail::v1::SplitLeg;
 use postino_proto::store::v1::AccountEntry;
+use postino_resolver::{Form, Name};
 use postino_types::EmailAddress;
 
-use super::{Expansion, Open, Stage};
+use super::{Expansion, Open};
 
 impl Expansion<'_> {
     /// Passes on the mail of an account that waits. If the old server has returned it, it stays here.
@@ -12,17 +13,17 @@ impl Expansion<'_> {
         let Some((local, domain)) = entry.old_address.rsplit_once('@') else {
             return false;
         };
-        let tag = match open.stage {
-            Stage::WithoutTag => {
+        let tag = match open.is_at(Form::WithoutTag) {
+            true => {
                 let base = open.question().rfind('@').unwrap_or(0);
                 open.address.local().as_str().get(base..).unwrap_or("")
             }
-            _ => "",
+            false => "",
         };
         let tagged = format!("{local}{tag}@{domain}")
             .parse::<EmailAddress>()
             .ok();
-        let tagged = tagged.filter(is_plain);
+        let tagged = tagged.filter(|it| Name::from(it).is_plain());
         let Some(address) = tagged.or_else(|| entry.old_address.parse().ok()) else {
             return false;
         };
@@ -32,7 +33,7 @@ impl Expansion<'_> {
 
     /// Passes on the mail of an address that nobody has here, unless the old server has refused it too.
     pub(super) fn pass_unknown(&mut self, open: &Open) -> bool {
-        let Some(split) = self.split.as_ref().filter(|_| is_plain(&open.address)) else {
+        let Some(split) = self.split.as_ref() else {
             return false;
         };
         let written = open.address.to_string();
@@ -75,9 +76,4 @@ impl Expansion<'_> {
             target.split = Some(leg);
         }
     }
-}
-
-/// The old server trusts this one, and could read other addresses as a route to another domain.
-fn is_plain(address: &EmailAddress) -> bool {
-    !address.local().as_str().contains(['%', '!', '@'])
 }

@@ -4,15 +4,16 @@
 
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AliasEntry, LookupResponse};
+use postino_resolver::Form;
 use postino_types::EmailAddress;
 
-use super::{Expansion, Stage};
+use super::Expansion;
 
 impl Expansion<'_> {
     /// The address of the current step if it may be such a subaddress. `found` is the directory's answer.
     pub(crate) fn possible_subaddress(&mut self, found: &LookupResponse) -> Option<EmailAddress> {
         let open = self.open.front()?;
-        let is_first = open.depth == 0 && open.stage == Stage::Exact;
+        let is_first = open.depth == 0 && open.is_at(Form::Exact);
         if !is_first || !found.domain_is_local || found.entry.is_some() {
             return None;
         }

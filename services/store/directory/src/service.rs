@@ -9,7 +9,7 @@ use postino_store_request::lookup::account_entry;
 use postino_store_request::outside;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{
-    Flow, Rows, domain_limits, groups, last_u64, names, organisations, split,
+    Flow, Rows, addresses, domain_limits, groups, last_u64, organisations, split,
 };
 use postino_types::ShardId;
 use tokio::time::Instant;
@@ -133,11 +133,7 @@ fn lookup(
     let address = directory::find_address(rows, space, domain, local_part)?;
     let entry = match address {
         // As an alias, so that it is no login name, and routing of any release follows it.
-        None => borrowed(rows, space, (domain, &alias_of), local_part)?.map(|row| {
-            let targets = match row.account {
-                0 => row.targets,
-                _ => vec![row.address],
-            };
+        None => addresses::borrowed(rows, space, (domain, &alias_of), local_part)?.map(|targets| {
             let address = format!("{local_part}@{domain}");
             Entry::Alias(AliasEntry {
                 address,
@@ -174,22 +170,6 @@ fn lookup(
     })
 }
 
-/// The row for an address that has none of its own: through a domain alias, or an unfinished rename.
-fn borrowed(
-    rows: &impl Rows,
-    space: Space,
-    (domain, alias_of): (&str, &str),
-    local_part: &str,
-) -> Result<Option<AddressRow>, DbError> {
-    if alias_of.is_empty() {
-        return names::unmoved(rows, space, domain, local_part);
-    }
-    match directory::find_address(rows, space, alias_of, local_part)? {
-        None => names::unmoved(rows, space, alias_of, local_part),
-        found => Ok(found),
-    }
-}
-
 /// The oldest account that takes mail.
 fn oldest_account(rows: &impl Rows, space: Space) -> Result<Option<AccountEntry>, DbError> {
     let mut oldest = None;
@@ -206,3 +186,6 @@ fn oldest_account(rows: &impl Rows, space: Space) -> Result<Option<AccountEntry>
     })?;
     Ok(oldest)
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,10 +3,8 @@
 use postino_client::{CallError, StoreClient};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{PastHolders, RecordKind};
+use postino_resolver::{Name, Purpose, Walk};
 use postino_types::EmailAddress;
-
-/// The most lookups that are made to find the one account behind an address.
-const MAX_LOOKUPS: usize = 16;
 
 /// Reads only the cached directory. An alias's role passes on as it does for the targets of aliases.
 pub(super) async fn has_changed_hands(
@@ -32,7 +30,7 @@ pub(super) async fn has_changed_hands(
     let Some((before, last_account)) = past else {
         return Ok(false);
     };
-    Ok(match holder(store, address).await? {
+    Ok(match holder(store, &address).await? {
         Some((id, _)) if id == before => false,
         Some((id, true)) => id > last_account,
         _ => last_account == 0,
@@ -52,21 +50,10 @@ async fn past_holder(
 /// The one account or group that an address leads to, and whether it is a personal account.
 async fn holder(
     store: &StoreClient,
-    mut address: EmailAddress,
+    address: &EmailAddress,
 ) -> Result<Option<(u64, bool)>, CallError> {
-    for _ in 0..MAX_LOOKUPS {
-        let found = store.cached_lookup(address.folded()).await?;
-        let next: Option<EmailAddress> = match &found.entry {
-            Some(Entry::Account(it)) => return Ok(Some((it.account, !it.shared))),
-            Some(Entry::Group(it)) => return Ok(Some((it.id, false))),
-            Some(Entry::Alias(it)) if it.targets.len() == 1 => it.targets[0].parse().ok(),
-            Some(Entry::Alias(_)) => None,
-            None => address.without_tag(),
-        };
-        let Some(next) = next else {
-            break;
-        };
-        address = next;
-    }
-    Ok(None)
+    let mut walk = Walk::new(Name::from(address), Purpose::Target);
+    let last = store.finish_walk(&mut walk).await?;
+    let is_personal = matches!(&last.entry, Some(Entry::Account(it)) if !it.shared);
+    Ok(walk.holder().map(|id| (id, is_personal)))
 }

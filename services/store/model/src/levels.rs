@@ -218,6 +218,9 @@ pub const LARGE_DIRECTORY: u32 = 9;
 /// The level at which the targets of aliases and forwarding follow their account or group.
 #[doc(hidden)]
 pub const FOLLOWING_TARGETS: u32 = 10;
+/// The level at which apply follows chains of aliases as far as the other users of the resolver.
+#[doc(hidden)]
+pub const LONG_ALIAS_CHAINS: u32 = 11;
 /// The level that brings the limits of domains.
 const DOMAIN_LIMITS: u32 = 10;
 /// The level that brings the document of quota warnings.

@@ -1,19 +1,18 @@
 //! The aliases and forwarding around an account, as a backup has them.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
+use postino_resolver::{Name, Purpose, Taker, Walk};
 use postino_store_cluster::backup::{BackupError, Source};
-use postino_store_db::Family;
-use postino_store_state::model::aliases;
-use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::last_u64;
+use postino_store_db::{DbError, Family, Key};
+use postino_store_state::model::directory::{self, AddressRow};
+use postino_store_state::model::{Range, Rows, Visitor, addresses, aliases, last_u64};
 use postino_types::EmailAddress;
 
 use super::scan::{SPACE, parsed, visit};
-use super::{SavedAccount, blocking};
-
-/// The most aliases that are followed from a forwarding target.
-const MAX_ALIASES: usize = 8;
+use super::{SavedAccount, blocking, inconsistent};
 
 /// What leads to an account, and where its forwarding leads.
 #[derive(Default)]
@@ -77,69 +76,63 @@ impl SavedAccount {
     }
 }
 
-/// Follows targets through aliases and domain aliases, with one pass over the directory for each step.
-fn holders(source: &Source, targets: &[String]) -> Result<BTreeMap<String, u64>, BackupError> {
-    let mut found = BTreeMap::new();
-    if targets.is_empty() {
-        return Ok(found);
+/// The rows of the directory that the resolver has asked for. A backup can only be read in whole passes.
+#[derive(Default)]
+struct Fetched {
+    /// By key without the space; `None` if the backup has no such row.
+    rows: BTreeMap<Vec<u8>, Option<Bytes>>,
+    /// The keys for the next pass. Until then their rows count as absent.
+    wanted: RefCell<BTreeSet<Vec<u8>>>,
+}
+
+impl Rows for Fetched {
+    fn get(&self, _: Family, key: Key) -> Result<Option<Bytes>, DbError> {
+        let key = &key.as_slice()[SPACE.key().as_slice().len()..];
+        let known = self.rows.get(key);
+        if known.is_none() {
+            self.wanted.borrow_mut().insert(key.to_vec());
+        }
+        Ok(known.cloned().flatten())
     }
-    let skip = SPACE.key().as_slice().len();
-    let domain_tag = directory::domains(SPACE).start[skip];
-    let address_tag = directory::addresses(SPACE).start[skip];
-    let mut mains: BTreeMap<String, String> = BTreeMap::new();
-    visit(source, 0, &mut |family, key, value| {
-        if let (Family::Directory, [first, name @ .., _]) = (family, key)
-            && *first == domain_tag
-        {
-            let row: DomainRow = parsed(value)?;
-            mains.insert(String::from_utf8_lossy(name).into_owned(), row.alias_of);
-        }
-        Ok(())
-    })?;
-    let mut open = Vec::from_iter(targets.iter().map(|it| (it, candidates(it, &mains))));
-    for _ in 0..=MAX_ALIASES {
-        let wanted = BTreeSet::from_iter(open.iter().flat_map(|it| it.1.clone()));
+
+    fn visit(&self, _: Family, _: &Range, _: &mut Visitor<'_>) -> Result<(), DbError> {
+        Err(DbError::corrupt("the resolver reads only single rows"))
+    }
+}
+
+/// Repeats the walks until they need no row that has not been fetched.
+fn holders(source: &Source, targets: &[String]) -> Result<BTreeMap<String, u64>, BackupError> {
+    let mut fetched = Fetched::default();
+    loop {
+        let found = holders_in(&fetched, targets).map_err(|error| inconsistent(0, error))?;
+        let wanted = fetched.wanted.take();
         if wanted.is_empty() {
-            break;
+            return Ok(found);
         }
-        let mut rows: BTreeMap<String, AddressRow> = BTreeMap::new();
+        let absent = wanted.iter().map(|key| (key.clone(), None));
+        fetched.rows.extend(absent);
         visit(source, 0, &mut |family, key, value| {
-            if matches!(family, Family::Directory) && key.first() == Some(&address_tag) {
-                let row: AddressRow = parsed(value)?;
-                let address = row.address.parse::<EmailAddress>().ok();
-                if let Some(name) = address.map(|it| it.folded())
-                    && wanted.contains(&name)
-                {
-                    rows.insert(name, row);
-                }
+            if family == Family::Directory && wanted.contains(key) {
+                let value = Bytes::copy_from_slice(value);
+                fetched.rows.insert(key.to_vec(), Some(value));
             }
             Ok(())
         })?;
-        for (target, names) in std::mem::take(&mut open) {
-            let Some(row) = names.iter().find_map(|it| rows.get(it)) else {
-                continue;
-            };
-            found.insert(target.clone(), row.account);
-            if let [only] = &row.targets[..] {
-                open.push((target, candidates(only, &mains)));
-            }
+    }
+}
+
+fn holders_in(rows: &Fetched, targets: &[String]) -> Result<BTreeMap<String, u64>, DbError> {
+    let mut found = BTreeMap::new();
+    for target in targets {
+        let Some(name) = Name::of_stored(target) else {
+            continue;
+        };
+        let walk = addresses::finish(rows, SPACE, Walk::new(name, Purpose::Target))?;
+        let first = walk.steps().first().map(|it| &it.taker);
+        let is_alias = matches!(first, Some(Taker::Alias(_)));
+        if let Some(holder) = walk.holder().or(is_alias.then_some(0)) {
+            found.insert(target.clone(), holder);
         }
     }
     Ok(found)
-}
-
-/// The folded addresses that may take a target's mail, in the order of routing; none for an outside address.
-/// `mains` has all hosted domains, each with the domain that it is an alias of.
-fn candidates(target: &str, mains: &BTreeMap<String, String>) -> Vec<String> {
-    let exact = target.parse::<EmailAddress>().ok().map(|it| it.folded());
-    let mut all = Vec::new();
-    for address in exact.into_iter().chain(SavedTargets::base(target)) {
-        if let Some((local_part, domain)) = address.rsplit_once('@')
-            && let Some(main) = mains.get(domain)
-        {
-            all.push(address.clone());
-            all.extend((!main.is_empty()).then(|| format!("{local_part}@{main}")));
-        }
-    }
-    all
 }

@@ -2,19 +2,18 @@
 //! none of its gone targets back.
 
 use postino_client::{AdminClient, CallError};
+use postino_command::addresses::finish_walk;
 use postino_proto::admin::v1::{
     AddAliasRequest, ChangeAliasRequest, GetForwardRequest, PutRuleRequest, SetForwardRequest,
 };
 use postino_proto::store::v1::lookup_response::Entry;
+use postino_resolver::{Name, Purpose, Walk};
 use postino_store::backup::{SavedAccount, SavedTargets, Source};
 use postino_types::EmailAddress;
 
 use super::recreate::look_up;
 use crate::target::Target;
 use crate::{AdminError, pages};
-
-/// The most lookups that are made to find the one account behind an address.
-const MAX_LOOKUPS: usize = 18;
 
 /// Can be repeated. Returns warnings for the operator.
 pub(super) async fn restore(
@@ -145,28 +144,19 @@ async fn forwarding(
 
 /// Whether an address still leads to `holder`. A list, which is 0, may have become anything but a personal account.
 async fn is_holder(target: &Target, address: &str, holder: u64) -> Result<bool, AdminError> {
-    let mut next = address.parse::<EmailAddress>().ok();
-    let mut is_alias = false;
-    for _ in 0..MAX_LOOKUPS {
-        let Some(address) = next else {
-            break;
-        };
-        next = match look_up(target, &address).await? {
-            Some(Entry::Account(it)) => {
-                return Ok(it.account == holder || (holder == 0 && it.shared));
-            }
-            Some(Entry::Group(it)) => return Ok(it.id == holder || holder == 0),
-            Some(Entry::Alias(it)) if it.targets.len() == 1 => {
-                is_alias = true;
-                it.targets[0].parse().ok()
-            }
-            Some(Entry::Alias(_)) => return Ok(holder == 0),
-            // An alias may lead outside, but a free address would pass to its next holder.
-            None if address.without_tag().is_none() => return Ok(holder == 0 && is_alias),
-            None => address.without_tag(),
-        };
-    }
-    Ok(false)
+    let Ok(address) = address.parse::<EmailAddress>() else {
+        return Ok(false);
+    };
+    let mut walk = Walk::new(Name::from(&address), Purpose::Target);
+    let last = finish_walk(target.mailboxes()?, &mut walk).await?;
+    Ok(match last.entry {
+        Some(Entry::Account(it)) => it.account == holder || (holder == 0 && it.shared),
+        Some(Entry::Group(it)) => it.id == holder || holder == 0,
+        // With one target, it ends a loop or a chain that is too long.
+        Some(Entry::Alias(it)) => holder == 0 && it.targets.len() != 1,
+        // An alias may lead outside, but a free address would pass to its next holder.
+        None => holder == 0 && walk.steps().len() > 1,
+    })
 }
 
 async fn entry(target: &Target, address: &str) -> Result<Option<Entry>, AdminError> {

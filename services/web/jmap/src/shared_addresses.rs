@@ -1,11 +1,8 @@
 //! `Address/shared`: which of the user's addresses also reach someone else, such as a team's alias.
 
-use std::collections::HashSet;
-
 use futures::future::try_join_all;
 use postino_jmap::{Arguments, MethodError};
-use postino_proto::store::v1::LookupResponse;
-use postino_proto::store::v1::lookup_response::Entry;
+use postino_resolver::{Answer, Name, Purpose, Taker, Walk};
 use postino_types::EmailAddress;
 use serde_json::json;
 
@@ -38,30 +35,18 @@ async fn reaches_others(call: &Call, address: &str) -> Result<bool, MethodError>
     let Ok(address) = address.parse::<EmailAddress>() else {
         return Ok(false);
     };
-    let mut waiting = vec![call.store().with_plus_tag(&address).await.map_err(failed)?];
-    let mut seen = HashSet::new();
-    while let Some(next) = waiting.pop() {
-        let address = next.folded();
-        if !seen.insert(address.clone()) {
-            continue;
-        }
-        if seen.len() > MAX_EXPANSION {
+    let address = call.store().with_plus_tag(&address).await.map_err(failed)?;
+    let mut walk = Walk::new(Name::from(&address), Purpose::Delivery);
+    while let Some(name) = walk.question() {
+        let found = call.store().cached_lookup(name.to_string()).await;
+        walk.answer(Answer::from(&*found.map_err(failed)?));
+        let is_other = match walk.last_taker() {
+            None | Some(Taker::Alias(_) | Taker::Nobody) => false,
+            Some(Taker::Account(id)) => *id != call.account().account,
+            Some(_) => true,
+        };
+        if is_other || walk.steps().len() > MAX_EXPANSION {
             return Ok(true);
-        }
-        let found = call.store().cached_lookup(address).await;
-        let LookupResponse {
-            domain_is_local,
-            entry,
-            ..
-        } = &*found.map_err(failed)?;
-        match entry {
-            Some(Entry::Account(entry)) if entry.account == call.account().account => {}
-            Some(Entry::Alias(alias)) => {
-                let targets = alias.targets.iter();
-                waiting.extend(targets.filter_map(|it| it.parse::<EmailAddress>().ok()));
-            }
-            None if *domain_is_local => waiting.extend(next.without_tag()),
-            Some(Entry::Account(_) | Entry::Group(_)) | None => return Ok(true),
         }
     }
     Ok(false)

@@ -4,6 +4,7 @@
 //! other cached answers. An idle process makes no calls. `known` keeps the answers, and `outage` reads a
 //! replica while shard 0 has no quorum.
 
+mod addresses;
 mod colleagues;
 mod known;
 mod organisations;

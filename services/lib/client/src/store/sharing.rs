@@ -4,7 +4,6 @@ use futures::TryStreamExt;
 use postino_proto::Reason;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::mail::v1::{Range, Segment};
-use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::sharing_client::SharingClient;
 use postino_proto::store::v1::{
     AppendBegin, AppendFinish, AppendResponse, GetAclsRequest, GetAclsResponse, GetEmailsRequest,
@@ -12,6 +11,7 @@ use postino_proto::store::v1::{
     ReadMessageRequest, SetAclRequest, SetAclResponse, SetSendGrantCommand, SetSendGrantResponse,
     ShareOwner, UidRange,
 };
+use postino_resolver::{Name, Purpose, Walk};
 use postino_telemetry::Role;
 use postino_types::{EmailAddress, ShardId};
 use tonic::Status;
@@ -19,9 +19,6 @@ use tonic::Status;
 use super::{Caller, Place, StoreClient, timed, unary};
 use crate::lane::Lane;
 use crate::{CallError, Channel, EndpointError};
-
-/// The longest chain of aliases that leads to a principal.
-const MAX_ALIASES: usize = 8;
 
 unary! { SharingClient, quick:
     /// The current rights of principals in an account.
@@ -129,21 +126,9 @@ impl StoreClient {
     /// The id of the account or group at an address. Follows aliases with one target.
     #[postino_boxed::boxed]
     pub async fn principal_at(&self, address: &EmailAddress) -> Result<Option<u64>, CallError> {
-        let mut address = address.folded();
-        for _ in 0..=MAX_ALIASES {
-            let found = self.cached_lookup(address).await?;
-            let targets = match &found.entry {
-                Some(Entry::Account(account)) => return Ok(Some(account.account)),
-                Some(Entry::Group(group)) => return Ok(Some(group.id)),
-                Some(Entry::Alias(alias)) => &alias.targets,
-                None => break,
-            };
-            match targets.first().map(|it| it.parse::<EmailAddress>()) {
-                Some(Ok(target)) if targets.len() == 1 => address = target.folded(),
-                _ => break,
-            }
-        }
-        Ok(None)
+        let mut walk = Walk::new(Name::from(address), Purpose::Principal);
+        self.finish_walk(&mut walk).await?;
+        Ok(walk.holder())
     }
 
     /// Streams one whole message into a mailbox of any account, once for each `target.upload_id`. Sets

@@ -10,12 +10,12 @@ use postino_proto::mail::v1::{
 };
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::collection_refusal::Reason;
-use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     Account, AccountEntry, ChangeCollectionsRequest, CollectionChange, CollectionRefusal,
     CountRecipientsRequest, ListSendersRequest, OutgoingItip, PlannedItip, SchedulingEffects,
     SchedulingPlan,
 };
+use postino_resolver::{Name, Purpose, Step, Walk};
 use postino_store_request::{accounts, convert};
 use postino_telemetry::{mark, propagate};
 use postino_types::{EmailAddress, QueueId, ShardId};
@@ -245,30 +245,11 @@ impl Scheduler {
         if !own.iter().any(is_near) {
             return Ok(false);
         }
-        let forms = [
-            Some(sender.folded()),
-            sender.without_tag().map(|it| it.folded()),
-        ];
-        for address in forms.into_iter().flatten() {
-            if self
-                .everywhere
-                .cached_lookup(address)
-                .await?
-                .entry
-                .is_some()
-            {
-                return Ok(false);
-            }
-        }
-        let found = self
-            .everywhere
-            .cached_lookup(format!("@{}", sender.domain()))
-            .await?;
-        let Some(Entry::Alias(alias)) = &found.entry else {
-            return Ok(false);
-        };
-        let is_own = |it: &String| it.parse().is_ok_and(|it: EmailAddress| is_among(&it, own));
-        Ok(alias.targets.len() == 1 && alias.targets.iter().all(is_own))
+        let mut walk = Walk::new(Name::from(sender), Purpose::Delivery).with_max_aliases(0);
+        self.everywhere.finish_walk(&mut walk).await?;
+        let target = walk.steps().first().and_then(Step::sole_catch_all_target);
+        let target = target.and_then(|it| it.parse::<EmailAddress>().ok());
+        Ok(target.is_some_and(|it| is_among(&it, own)))
     }
 
     async fn count(

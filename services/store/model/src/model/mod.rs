@@ -38,6 +38,7 @@
 //! | `organisations` | Directory       | the domains of each organisation                        |
 //! | `rules`     | Directory           | the mail flow rules of each scope                       |
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
+//! | `addresses` |                     | the resolver's lookups in the directory                 |
 //! | `aliases`   | Directory           | aliases by their targets                                |
 //! | `targets`   | Directory           | who names an address as a target; targets that are gone |
 //! | `domain_limits` | Directory       | the limits and the usage of domains                     |
@@ -49,6 +50,8 @@
 pub mod account;
 pub mod account_status;
 pub mod acls;
+#[doc(hidden)]
+pub mod addresses;
 pub mod aliases;
 #[doc(hidden)]
 pub mod archive;

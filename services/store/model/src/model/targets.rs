@@ -11,6 +11,8 @@
 //! 140 is folded and has no tag. A claimant is an account, a group, or the hash of a removed alias's local part.
 
 use postino_proto::store::v1::{GoneTarget, GoneTargets};
+use postino_resolver::Name;
+pub use postino_resolver::untagged;
 use postino_store_db::{DbError, Family, Key, Space};
 
 use super::directory::AddressRow;
@@ -67,25 +69,7 @@ impl Referrer {
 
 /// The domain and the folded local part of a stored address.
 pub fn name_of(address: &str) -> Option<(String, String)> {
-    let (local_part, domain) = address.rsplit_once('@')?;
-    let quoted = local_part
-        .strip_prefix('"')
-        .and_then(|it| it.strip_suffix('"'));
-    let mut folded = quoted.unwrap_or(local_part).to_ascii_lowercase();
-    let mut is_escaped = false;
-    folded.retain(|character| {
-        is_escaped = !is_escaped && character == '\\';
-        !is_escaped
-    });
-    Some((domain.to_ascii_lowercase(), folded))
-}
-
-/// A local part without its `+tag`.
-pub fn untagged(local_part: &str) -> &str {
-    match local_part.split_once('+') {
-        Some((base, _)) if !base.is_empty() => base,
-        _ => local_part,
-    }
+    Name::of_stored(address).map(|name| (name.domain, name.local_part))
 }
 
 pub fn by_target(space: Space, (domain, local_part): (&str, &str)) -> Key {

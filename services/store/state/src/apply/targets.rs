@@ -26,12 +26,12 @@ use super::past_holders;
 use crate::levels;
 use crate::model::directory::{self, AddressRow, DomainRow};
 use crate::model::targets::{self as rows, Referrer, name_of, untagged};
-use crate::model::{Rows, account_status, aliases, groups, names};
+use crate::model::{Rows, account_status, addresses, aliases, groups, names};
 
 type Name<'a> = (&'a str, &'a str);
 
-/// The most aliases that are followed to find the one account behind an alias.
-const MAX_ALIASES: usize = 8;
+/// The most aliases that are followed to an account below `levels::LONG_ALIAS_CHAINS`.
+const RELEASED_MAX_ALIASES: usize = 8;
 
 pub(super) fn are_following(commit: &Commit<'_>) -> bool {
     commit.shard.level() >= levels::FOLLOWING_TARGETS
@@ -52,23 +52,9 @@ fn resolve(
     target: &str,
     assumed: Option<Name<'_>>,
 ) -> Outcome<Option<(String, String)>> {
-    let Some((domain, local_part)) = name_of(target) else {
-        return Ok(None);
-    };
-    let main = main_domain(commit, &domain)?;
-    let rename = names::rename(&commit.rows, commit.space(), &main)?;
-    let mut domains = vec![domain, main];
-    domains.extend(rename.map(|it| it.from));
-    for local_part in [local_part.as_str(), untagged(&local_part)] {
-        for domain in &domains {
-            if assumed == Some((domain.as_str(), local_part))
-                || commit.address(domain, local_part)?.is_some()
-            {
-                return Ok(Some((domain.clone(), local_part.to_owned())));
-            }
-        }
-    }
-    Ok(None)
+    let assumed = assumed.map(|name| postino_resolver::Name::new(name.0, name.1));
+    let found = addresses::target_row(&commit.rows, commit.space(), target, assumed.as_ref())?;
+    Ok(found.map(|name| (name.domain, name.local_part)))
 }
 
 fn leads_to(commit: &Commit<'_>, target: &str, name: Name<'_>) -> Outcome<bool> {
@@ -255,28 +241,17 @@ pub(super) fn former_released(commit: &mut Commit<'_>, name: Name<'_>, owner: u6
 
 /// The one account that the alias at `name` leads to, or the holder that it has lost with its last target.
 fn sole_holder(commit: &Commit<'_>, name: Name<'_>) -> Outcome<Option<u64>> {
-    let mut name = (name.0.to_owned(), name.1.to_owned());
-    for _ in 0..=MAX_ALIASES {
-        let row: AddressRow = commit.address(&name.0, &name.1)?.unwrap_or_default();
-        if row.account != 0 {
-            return Ok(commit.directory_account(row.account)?.map(|_| row.account));
-        }
-        let gone = rows::gone(
-            &commit.rows,
-            commit.space(),
-            &Referrer::Alias(name.0, name.1),
-        )?;
-        let next = match (&row.targets[..], &gone.targets[..]) {
-            ([only], []) => resolve(commit, only, None)?,
-            ([], [only]) => return Ok(Some(only.holder)),
-            _ => None,
-        };
-        let Some(next) = next else {
-            break;
-        };
-        name = next;
-    }
-    Ok(None)
+    let limit = match commit.shard.level() >= levels::LONG_ALIAS_CHAINS {
+        true => postino_resolver::MAX_ALIASES,
+        false => RELEASED_MAX_ALIASES,
+    };
+    let name = postino_resolver::Name::new(name.0, name.1);
+    Ok(addresses::sole_account(
+        &commit.rows,
+        commit.space(),
+        name,
+        limit,
+    )?)
 }
 
 /// The alias `row` at `name` is about to be removed.

@@ -20,9 +20,27 @@ async fn set_aliases(api: &Api, aliases: &[(&str, &[&str])]) -> Result<()> {
     Ok(())
 }
 
+async fn a_target_at_the_old_server_is_not_dead(cluster: &Cluster, api: &Api) -> Result<()> {
+    set_aliases(api, &[("info@example.org", &["dana@example.org"])]).await?;
+    let dead = async || -> Result<Value> {
+        Ok(api.get("/aliases?q=info@").await?["items"][0]["deadTargets"].take())
+    };
+    assert_eq!(dead().await?, json!(["dana@example.org"]));
+    let split = ["domain", "split", "example.org", "on"];
+    let is_split = async || cluster.command(&split).await.ok()?.success().ok();
+    until("split delivery is on", seconds(60), is_split).await?;
+    assert_eq!(dead().await?, Value::Null);
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn three_stores_keep_the_last_login_through_a_move_and_a_change_of_leader() -> Result<()> {
+    // This old server closes every connection.
+    let old_server = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let route = format!("example.org={}", old_server.local_addr()?);
+    tokio::spawn(async move { while old_server.accept().await.is_ok() {} });
     let cluster = Cluster::builder()
+        .set("routing.routes", route)
         .stores(3)
         .tls()
         .arguments(["--web", "127.0.0.1:0"])
@@ -41,6 +59,7 @@ async fn three_stores_keep_the_last_login_through_a_move_and_a_change_of_leader(
     cluster.command(&grant).await?.success()?;
     let token = cluster.command(&["admin", "token", ALICE, "test"]).await?;
     let api = Api::bearer(cluster.address("access-1", "web")?, &token.success()?);
+    a_target_at_the_old_server_is_not_dead(&cluster, &api).await?;
 
     let (account, details) = (
         format!("/accounts/{BOB}"),

@@ -1,24 +1,17 @@
 //! The targets of aliases and forwarding: which the administrator may see, and which reach nobody.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use postino_proto::console::v1::Alias;
 use postino_proto::store::v1::AccountState;
+use postino_resolver::{Name, Purpose, Taker, Walk};
 use postino_store_admin_base::console::view::{Side, View, domain_of, hide};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::names::alias_address;
-use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::targets::gone_addresses;
+use postino_store_state::model::{Rows, addresses};
 use postino_types::EmailAddress;
-
-/// Where mail for one address goes next.
-enum Hop {
-    /// To a mailbox, or to a place that the administrator cannot look into.
-    Arrives,
-    /// To these addresses; none if the address is unknown.
-    Targets(Vec<String>),
-}
 
 /// Follows targets through one snapshot of the directory, by the rules of routing.
 pub(crate) struct Targets<'a, R> {
@@ -26,7 +19,7 @@ pub(crate) struct Targets<'a, R> {
     space: Space,
     view: &'a View,
     /// Whether mail reaches anybody, by folded address.
-    known: HashMap<String, bool>,
+    known: HashMap<Name, bool>,
 }
 
 /// An alias without its hidden targets. [`Targets::mark`] adds the dead and the gone ones.
@@ -80,60 +73,41 @@ impl<'a, R: Rows> Targets<'a, R> {
     }
 
     fn is_alive(&mut self, target: &str) -> Result<bool, DbError> {
-        let (mut open, mut seen) = (vec![target.to_owned()], HashSet::new());
-        let mut first = None;
-        while let Some(next) = open.pop() {
-            let Ok(address) = next.parse::<EmailAddress>() else {
-                continue;
-            };
-            let folded = address.folded();
-            let first = first.get_or_insert_with(|| folded.clone());
-            let hop = match self.known.get(&folded) {
-                Some(true) => Hop::Arrives,
-                Some(false) => continue,
-                None if seen.insert(folded) => self.hop(&address)?,
-                None => continue,
-            };
-            match hop {
-                Hop::Targets(targets) => open.extend(targets),
-                Hop::Arrives => {
-                    self.known.insert(first.clone(), true);
-                    return Ok(true);
+        let Ok(address) = target.parse::<EmailAddress>() else {
+            return Ok(false);
+        };
+        let first = Name::from(&address);
+        let mut walk = Walk::new(first.clone(), Purpose::Delivery);
+        while let Some(asked) = walk.question() {
+            let known = walk.address().and_then(|it| self.known.get(it)).copied();
+            match known {
+                Some(false) => walk.settle(Taker::Nobody),
+                None if !self.counts_as_alive(&asked)? => {
+                    walk.answer(addresses::answer(self.rows, self.space, &asked)?);
                 }
+                _ => walk.settle(Taker::Outside),
+            }
+            if !matches!(
+                walk.last_taker(),
+                None | Some(Taker::Alias(_) | Taker::Nobody)
+            ) {
+                self.known.insert(first, true);
+                return Ok(true);
             }
         }
-        self.known
-            .extend(seen.into_iter().map(|dead| (dead, false)));
+        let dead = walk.steps().iter().map(|it| (it.address.clone(), false));
+        self.known.extend(dead);
         Ok(false)
     }
 
-    fn hop(&self, address: &EmailAddress) -> Result<Hop, DbError> {
-        let (domain, local_part) = (address.domain().as_str(), address.local().folded());
-        let is_hidden = |domain: &str| self.view.side_of_domain(domain) == Side::Other;
-        let key = directory::domain(self.space, domain);
-        let row: Option<DomainRow> = self.rows.row(Family::Directory, key)?;
-        let untagged = address.without_tag().map(|it| it.local().folded());
-        // RFC 5321 section 4.5.1: routing always finds a postmaster.
-        let is_postmaster = untagged.as_ref().unwrap_or(&local_part) == "postmaster";
-        let Some(row) = row.filter(|_| !is_postmaster && !is_hidden(domain)) else {
-            return Ok(Hop::Arrives);
-        };
-        let catch_all = String::new();
-        for local_part in [local_part].into_iter().chain(untagged).chain([catch_all]) {
-            let mut found = self.find(domain, &local_part)?;
-            if found.is_none() && !row.alias_of.is_empty() {
-                if is_hidden(&row.alias_of) {
-                    return Ok(Hop::Arrives);
-                }
-                found = self.find(&row.alias_of, &local_part)?;
-            }
-            match found {
-                Some(alias) if alias.account == 0 => return Ok(Hop::Targets(alias.targets)),
-                Some(_) => return Ok(Hop::Arrives),
-                None => {}
-            }
+    /// Whether a name is not looked up: routing always finds a postmaster (RFC 5321 section 4.5.1), and the
+    /// administrator must learn nothing about the addresses of a hidden domain.
+    fn counts_as_alive(&self, name: &Name) -> Result<bool, DbError> {
+        if name.is_postmaster() || self.view.side_of_domain(&name.domain) == Side::Other {
+            return Ok(true);
         }
-        Ok(Hop::Targets(Vec::new()))
+        Ok(self.leads_outside(&name.to_string())?
+            && self.find(&name.domain, &name.local_part)?.is_none())
     }
 
     /// The row of an alias, or of an account that is not being removed.

@@ -3,9 +3,10 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use postino_proto::admin::v1::CheckAliasResponse;
-use postino_store_db::{DbError, Family, Space};
-use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Rows, split};
+use postino_resolver::{self as resolver, Form, Name, Purpose, Walk};
+use postino_store_db::{DbError, Space};
+use postino_store_state::model::directory::AddressRow;
+use postino_store_state::model::{Rows, addresses};
 use postino_types::EmailAddress;
 
 /// The default of `routing.alias_targets`. The store does not know routing's settings.
@@ -24,37 +25,25 @@ pub(super) enum Taker {
     Nobody,
 }
 
-/// Looks up the address, then the address without its tag, then the catch-all.
+/// Resolves one address, without following its targets.
 pub(super) fn resolve(rows: &impl Rows, space: Space, address: &str) -> Result<Taker, DbError> {
     let Ok(address) = address.parse::<EmailAddress>() else {
         return Ok(Taker::Nobody);
     };
-    let domain = address.domain().as_str();
-    let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;
-    let Some(DomainRow { alias_of, .. }) = row else {
-        return Ok(match domain.split('.').next() {
-            // Routing sends no mail to its own host.
-            Some("localhost") => Taker::Nobody,
-            _ => Taker::Recipient,
-        });
+    let walk = Walk::new(Name::from(&address), Purpose::Delivery).with_max_aliases(0);
+    let walk = addresses::finish(rows, space, walk)?;
+    let Some(step) = walk.steps().first() else {
+        return Ok(Taker::Nobody);
     };
-    let base = address.local().split_tag().0.to_ascii_lowercase();
-    if base == "postmaster" {
-        return Ok(Taker::Recipient);
-    }
-    for local_part in [address.local().folded().as_str(), &base, ""] {
-        for domain in [domain, &alias_of].into_iter().filter(|it| !it.is_empty()) {
-            match directory::find_address(rows, space, domain, local_part)? {
-                Some(row) if row.account != 0 => return Ok(Taker::Recipient),
-                Some(row) if local_part.is_empty() => return Ok(Taker::CatchAll(row.targets)),
-                Some(row) => return Ok(Taker::Alias(row.targets)),
-                None => {}
-            }
-        }
-    }
-    Ok(match split::covering(rows, space, (domain, &alias_of))? {
-        Some(_) => Taker::Recipient,
-        None => Taker::Nobody,
+    let is_localhost = step.address.domain.split('.').next() == Some("localhost");
+    Ok(match (&step.taker, step.form) {
+        // Routing sends no mail to its own host.
+        (resolver::Taker::Outside, _) if is_localhost => Taker::Nobody,
+        _ if step.address.is_postmaster() => Taker::Recipient,
+        (resolver::Taker::Alias(targets), Form::CatchAll) => Taker::CatchAll(targets.clone()),
+        (resolver::Taker::Alias(targets), _) => Taker::Alias(targets.clone()),
+        (resolver::Taker::Nobody, _) => Taker::Nobody,
+        _ => Taker::Recipient,
     })
 }
 
