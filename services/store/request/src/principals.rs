@@ -42,6 +42,19 @@ pub fn at(rows: &impl Rows, space: Space, text: &str) -> Result<Option<Principal
     resolve(rows, space, text, Purpose::Principal)
 }
 
+/// The error for an address at which [`at`] finds nothing. It adds the cause to `why` if that is a tag.
+#[doc(hidden)]
+pub fn not_found(rows: &impl Rows, space: Space, text: &str, why: &str) -> Status {
+    match resolve(rows, space, text, Purpose::Target) {
+        Ok(Some(_)) => Status::not_found(format!(
+            "{why}: it reaches one only through a +tag, which cannot be kept here; \
+             give the address of the account or group without the tag"
+        )),
+        Ok(None) => Status::not_found(why),
+        Err(error) => error,
+    }
+}
+
 fn resolve(
     rows: &impl Rows,
     space: Space,

@@ -134,6 +134,8 @@ async fn changes_apply_at_once(cluster: &Cluster) -> Result<()> {
         ("rule add x --sender far.test", "no action"),
         ("rule add x --sender ann --stop", "not an address"),
         ("rule add x --copy nobody@example.org", "not an account"),
+        ("rule add x --copy alice+journal@example.org", "+tag"),
+        ("group add tags@example.org alice+x@example.org", "+tag"),
         ("rule add x --domain far.test --stop", "no domain"),
         ("rule move programs 2", "from 1 to 1"),
     ] {

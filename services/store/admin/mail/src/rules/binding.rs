@@ -73,7 +73,7 @@ fn look_up(
     else {
         return match purpose {
             Purpose::Party | Purpose::Copy => Ok(plain),
-            Purpose::Member => Err(no_principal(text)),
+            Purpose::Member => Err(no_principal(rows, space, text)),
         };
     };
     match (purpose, principals::at(rows, space, text)?) {
@@ -81,7 +81,7 @@ fn look_up(
             Err(Status::invalid_argument(format!("{text} takes no mail")))
         }
         (Purpose::Member | Purpose::Copy, found) => {
-            by_id(&found.ok_or_else(|| no_principal(text))?)
+            by_id(&found.ok_or_else(|| no_principal(rows, space, text))?)
         }
         (Purpose::Party, found) => {
             let mut domains = [&name.domain, &domain.alias_of].into_iter();
@@ -110,6 +110,7 @@ fn by_id(found: &PrincipalEntry) -> Result<RuleAddress, Status> {
     })
 }
 
-fn no_principal(text: &str) -> Status {
-    Status::not_found(format!("{text} is not an account or a group"))
+fn no_principal(rows: &impl Rows, space: Space, text: &str) -> Status {
+    let why = format!("{text} is not an account or a group");
+    principals::not_found(rows, space, text, &why)
 }

@@ -97,7 +97,10 @@ fn ids(rows: &impl Rows, space: Space, addresses: &[String]) -> Result<Vec<u64>,
 pub(super) fn id(rows: &impl Rows, space: Space, text: &str) -> Result<u64, Status> {
     let address = parse(text)?.address;
     let found = principals::at(rows, space, text)?.map(|it| it.id);
-    found.ok_or_else(|| Status::not_found(format!("there is no account or group {address}")))
+    found.ok_or_else(|| {
+        let why = format!("there is no account or group {address}");
+        principals::not_found(rows, space, text, &why)
+    })
 }
 
 fn member(rows: &impl Rows, space: Space, text: &str) -> Result<GroupMember, Status> {
