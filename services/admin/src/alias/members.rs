@@ -78,8 +78,14 @@ pub(crate) async fn problems(admin: &AdminClient, address: &str) -> Vec<String> 
     }
 }
 
-/// The problems of the aliases that point to an address which was just removed.
+/// The problems of the aliases and groups that name an address which was just removed.
 pub(crate) async fn problems_without(admin: &AdminClient, removed: &str) -> Vec<String> {
+    let mut warnings = alias_problems_without(admin, removed).await;
+    warnings.extend(crate::group::unconfirmed::after_removal(admin, removed).await);
+    warnings
+}
+
+async fn alias_problems_without(admin: &AdminClient, removed: &str) -> Vec<String> {
     let Ok(removed) = removed.parse() else {
         return Vec::new();
     };

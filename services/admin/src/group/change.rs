@@ -72,8 +72,9 @@ pub(super) async fn members(target: &Target, action: GroupMemberAction) -> Resul
     let counted = |count| output::counted(count, "member", "members");
     let what = match (total.added, total.removed) {
         (0, 0) => "nothing changed in".to_owned(),
-        (added, 0) => format!("added {} to", counted(added)),
-        (_, removed) => format!("removed {} from", counted(removed)),
+        (0, removed) => format!("removed {} from", counted(removed)),
+        // A confirmed member replaces its address.
+        (added, _) => format!("added {} to", counted(added)),
     };
     report(target, &what, total);
     Ok(())

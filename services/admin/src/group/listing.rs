@@ -1,7 +1,9 @@
 //! `postino group list` and `postino group show`.
 
+use postino_client::AdminClient;
 use postino_proto::admin::v1::{
-    GetGroupRequest, GroupSummary, ListGroupsRequest, ListRemovedGroupsRequest, ListedMember,
+    GetGroupRequest, GetGroupResponse, GroupSummary, ListGroupsRequest, ListRemovedGroupsRequest,
+    ListedMember,
 };
 use serde_json::{Value, json};
 
@@ -40,7 +42,7 @@ pub(super) async fn list(
     let mut request = ListGroupsRequest {
         domain: domain.unwrap_or_default(),
         member: member.unwrap_or_default(),
-        after: 0,
+        ..ListGroupsRequest::default()
     };
     loop {
         let page = admin.list_groups(request.clone()).await?;
@@ -80,22 +82,35 @@ pub(super) async fn removed(target: &Target, domain: Option<String>) -> Result<(
     Ok(())
 }
 
-pub(super) async fn show(target: &Target, address: String) -> Result<(), AdminError> {
-    let (admin, mut members) = (target.admin()?, Vec::<ListedMember>::new());
+/// A group with all its members, sorted.
+pub(super) async fn read(
+    admin: &AdminClient,
+    address: String,
+) -> Result<GetGroupResponse, AdminError> {
+    let mut all = GetGroupResponse::default();
     let mut request = GetGroupRequest {
         address,
         ..GetGroupRequest::default()
     };
-    let mut group = loop {
+    loop {
         let page = admin.get_group(request.clone()).await?;
-        members.extend(page.members);
+        all.group = page.group;
+        all.members.extend(page.members);
+        all.gone.extend(page.gone);
         if page.next.is_empty() {
-            break page.group.unwrap_or_default();
+            all.members.sort_by(|a, b| a.address.cmp(&b.address));
+            return Ok(all);
         }
         request.after = page.next;
-    };
+    }
+}
+
+pub(super) async fn show(target: &Target, address: String) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    let all = read(&admin, address).await?;
+    let warnings = super::unconfirmed::warnings(&all);
+    let (mut group, members) = (all.group.unwrap_or_default(), all.members);
     group.members = members.len() as u64;
-    members.sort_by(|a, b| a.address.cmp(&b.address));
     let member =
         |it: ListedMember| json!({ "address": it.address, "kind": it.kind, "name": it.name });
     let members = Vec::from_iter(members.into_iter().map(member));
@@ -107,5 +122,6 @@ pub(super) async fn show(target: &Target, address: String) -> Result<(), AdminEr
         output::line(&describe(&group));
         output::rows(false, &["address", "kind", "name"], &members);
     }
+    output::warnings(&warnings);
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod change;
 mod listing;
+pub(crate) mod unconfirmed;
 
 use std::path::PathBuf;
 
@@ -53,6 +54,9 @@ pub enum GroupAction {
         /// List the groups that LDAP or SCIM has removed, and that can be restored.
         #[arg(long, conflicts_with = "member")]
         removed: bool,
+        /// List the members that are not bound to the account at their address. "group member add" binds them.
+        #[arg(long, conflicts_with_all = ["member", "removed"])]
+        unconfirmed: bool,
     },
     /// Show a group and its direct members.
     #[non_exhaustive]
@@ -132,6 +136,11 @@ pub async fn run(action: GroupAction, target: Target) -> Result<(), AdminError> 
             removed: true,
             ..
         } => listing::removed(&target, domain).await,
+        GroupAction::List {
+            domain,
+            unconfirmed: true,
+            ..
+        } => unconfirmed::list(&target, domain).await,
         GroupAction::Restore { address } => {
             let done = change::restore(&target, address).await;
             return done.map_err(|error| error.or_see(REMOVED, REMOVED));

@@ -1,4 +1,5 @@
-//! Adds aliases and forwarding that were stored at a lower feature level to their indexes, a page at a time.
+//! Adds aliases, forwarding and group members that were stored at a lower feature level to their indexes, a
+//! page at a time.
 
 use std::time::Duration;
 
@@ -21,17 +22,19 @@ pub async fn index_aliases(shards: &Shards, control: &Group) {
     loop {
         let next = shards.look(control.shard(), |snapshot, space| {
             if !aliases::is_complete(snapshot, space).map_err(broken)? {
-                return Ok(Some(Kind::IndexAliases(IndexAliasesCommand {
-                    limit: PAGE,
-                })));
+                let page = Kind::IndexAliases(IndexAliasesCommand { limit: PAGE });
+                return Ok(Some((levels::needed(&page), page)));
             }
-            let is_complete = targets::is_complete(snapshot, space).map_err(broken)?;
             let page = Kind::IndexTargets(IndexTargetsCommand { limit: PAGE });
-            Ok((!is_complete).then_some(page))
+            if !targets::is_complete(snapshot, space).map_err(broken)? {
+                return Ok(Some((levels::needed(&page), page)));
+            }
+            let (stage, _) = targets::member_progress(snapshot, space).map_err(broken)?;
+            Ok((stage < targets::COMPLETE).then_some((levels::BOUND_MEMBERS, page)))
         });
         let page = match next.await {
             Ok(None) => return,
-            Ok(Some(page)) if shards.level(control.shard()) >= levels::needed(&page) => page,
+            Ok(Some((level, page))) if shards.level(control.shard()) >= level => page,
             _ => {
                 sleep(RETRY).await;
                 continue;

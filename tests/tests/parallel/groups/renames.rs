@@ -11,6 +11,7 @@ async fn a_renamed_group_keeps_its_members_senders_and_shares() -> Result<()> {
     let dns = Dns::start(&[]).await?;
     let cluster = start(Cluster::builder().environment(CAP, "9"), &dns, 2).await?;
     for line in [
+        "group add late% ann@other.test ben@other.test",
         "domain add other.test",
         "group add staff% bob% u0% --senders members",
         "group add all% staff% u1% --senders anyone",
@@ -61,7 +62,35 @@ async fn a_renamed_group_keeps_its_members_senders_and_shares() -> Result<()> {
     run(&cluster, "group add team@other.test u1% --senders anyone").await?;
     send(&cluster, BOB, "staff% door%").await?;
     gain(&cluster, known, "bob u0").await?;
+    older_members_wait_for_confirmation(&cluster).await?;
     cluster.down().await
+}
+
+/// The cluster is older than its records of past holders, so it binds no member by itself.
+async fn older_members_wait_for_confirmation(cluster: &Cluster) -> Result<()> {
+    let (ann, ben) = ("ann@other.test", "ben@other.test");
+    for address in [ann, ben] {
+        run(cluster, &format!("account add {address} --shared")).await?;
+    }
+    let row =
+        |member: &str| json!({"group": full("late%"), "member": member, "state": "unconfirmed"});
+    let unconfirmed = "group list --unconfirmed";
+    assert_eq!(
+        run(cluster, unconfirmed).await?,
+        json!([row(ann), row(ben)])
+    );
+    let confirmed = run(cluster, &format!("group member add late% {ann}")).await?;
+    assert_eq!(confirmed["size"], 2);
+    let groups = run(cluster, &format!("group list --member {ann}")).await?;
+    assert_eq!(groups[0]["address"], full("late%"));
+    assert_eq!(run(cluster, unconfirmed).await?, json!([row(ben)]));
+
+    let removed = cluster.command(&["account", "remove", ben]).await?;
+    let warning = full(&format!("the group late% names {ben}"));
+    assert!(removed.stderr.contains(&warning), "{}", removed.stderr);
+    run(cluster, &format!("group member remove late% {ben}")).await?;
+    assert_eq!(run(cluster, unconfirmed).await?, json!([]));
+    Ok(())
 }
 
 pub(super) async fn upgrade(cluster: &Cluster) -> Result<()> {

@@ -62,6 +62,21 @@ pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<GroupEntry
     rows.row(Family::Directory, key(space, id))
 }
 
+/// The member that is stored as this address.
+#[doc(hidden)]
+pub fn member_at(
+    rows: &impl Rows,
+    space: Space,
+    group: u64,
+    address: &str,
+) -> Result<Option<GroupMember>, DbError> {
+    let named = GroupMember {
+        address: address.to_owned(),
+        ..GroupMember::default()
+    };
+    rows.row(Family::Directory, member(space, group, &named))
+}
+
 /// Up to `limit` groups with ids above `after`.
 pub fn page(
     rows: &impl Rows,

@@ -6,9 +6,11 @@
 //! | Directory 141, referrer                              | `GoneTargets`                          |
 //! | Directory 142, claimant, referrer                    | nothing: it has a gone target for it   |
 //! | Directory 143                                        | the backfill's stage and its last key  |
+//! | Directory 143, 1                                     | the same for group members; level 11   |
 //!
-//! A referrer is 0, domain, local part for an alias, or 1, account for forwarding. The local part in row
-//! 140 is folded and has no tag. A claimant is an account, a group, or the hash of a removed alias's local part.
+//! A referrer is 0, domain, local part for an alias; 1, account for forwarding; or 2, group, address for a
+//! group member that is stored as an address. The local part in row 140 is folded and has no tag. A claimant
+//! is an account, a group, or the hash of a removed alias's local part.
 
 use postino_proto::store::v1::{GoneTarget, GoneTargets};
 use postino_resolver::Name;
@@ -33,9 +35,16 @@ pub enum Referrer {
     Alias(String, String),
     /// The forwarding of this account, which may be removed.
     Account(u64),
+    /// The member of this group with this address, in lower case. Each member is a referrer of its own, so
+    /// that a change does not read the whole group.
+    Member(u64, String),
 }
 
 impl Referrer {
+    pub fn member(group: u64, address: &str) -> Self {
+        Self::Member(group, address.to_ascii_lowercase())
+    }
+
     pub fn alias((domain, local_part): (&str, &str)) -> Self {
         Self::Alias(domain.to_owned(), local_part.to_owned())
     }
@@ -52,6 +61,7 @@ impl Referrer {
         match self {
             Self::Alias(domain, local_part) => prefix.u8(0).text(domain).text(local_part),
             Self::Account(id) => prefix.u8(1).u64(*id),
+            Self::Member(group, address) => prefix.u8(2).u64(*group).text(address),
         }
     }
 
@@ -62,6 +72,12 @@ impl Referrer {
             let name = text.and_then(|text| text.split_once('\0'));
             let name = name.ok_or_else(|| DbError::corrupt("an alias in a key"))?;
             return Ok(Self::alias(name));
+        }
+        if let [2, member @ .., 0] = tail {
+            let corrupt = || DbError::corrupt("a group member in a key");
+            let (group, address) = member.split_first_chunk::<8>().ok_or_else(corrupt)?;
+            let address = std::str::from_utf8(address).map_err(|_| corrupt())?;
+            return Ok(Self::member(u64::from_be_bytes(*group), address));
         }
         last_u64(tail).map(Self::Account)
     }
@@ -104,6 +120,10 @@ pub fn backfill(space: Space) -> Key {
     space.key().u8(BACKFILL)
 }
 
+pub fn member_backfill(space: Space) -> Key {
+    backfill(space).u8(1)
+}
+
 /// The referrers below a prefix of row 140 or 142.
 pub fn referrers(rows: &impl Rows, prefix: Key) -> Result<Vec<Referrer>, DbError> {
     let range = Range::prefix(prefix);
@@ -131,7 +151,38 @@ pub fn gone_addresses(
     Ok(gone.targets.into_iter().map(|it| it.address).collect())
 }
 
-/// How many aliases and forwardings have a gone target that led to a removed alias at this address.
+/// The addresses of up to `limit` members that a group has lost with their holders, in lower case.
+pub fn gone_members(
+    rows: &impl Rows,
+    space: Space,
+    group: u64,
+    limit: usize,
+) -> Result<Vec<String>, DbError> {
+    let all = space.key().u8(GONE);
+    let skip = all.as_slice().len();
+    let (range, mut addresses) = (Range::prefix(all.u8(2).u64(group)), Vec::new());
+    for (key, _) in rows.page(Family::Directory, &range, limit)? {
+        if let Referrer::Member(_, address) = Referrer::parse(&key[skip..])? {
+            addresses.push(address);
+        }
+    }
+    Ok(addresses)
+}
+
+/// Whether a group has a member that is stored as this address, or has lost one with its holder.
+pub fn is_named_member(
+    rows: &impl Rows,
+    space: Space,
+    group: u64,
+    address: &str,
+) -> Result<bool, DbError> {
+    let gone = gone(rows, space, &Referrer::member(group, address))?;
+    let live = super::groups::member_at(rows, space, group, address)?;
+    Ok(live.is_some() || !gone.targets.is_empty())
+}
+
+/// How many aliases, forwardings and group members have a gone target that led to a removed alias at this
+/// address.
 #[doc(hidden)]
 pub fn count_gone_through(rows: &impl Rows, space: Space, alias: &str) -> Result<usize, DbError> {
     let Some((domain, local_part)) = name_of(alias) else {
@@ -152,7 +203,16 @@ pub fn count_gone_through(rows: &impl Rows, space: Space, alias: &str) -> Result
 
 /// The backfill's stage, and the last key that the stage has handled.
 pub fn progress(rows: &impl Rows, space: Space) -> Result<(u8, Vec<u8>), DbError> {
-    let row = rows.get(Family::Directory, backfill(space))?;
+    progress_at(rows, backfill(space))
+}
+
+/// The same for the migration of group members, which has one stage.
+pub fn member_progress(rows: &impl Rows, space: Space) -> Result<(u8, Vec<u8>), DbError> {
+    progress_at(rows, member_backfill(space))
+}
+
+fn progress_at(rows: &impl Rows, key: Key) -> Result<(u8, Vec<u8>), DbError> {
+    let row = rows.get(Family::Directory, key)?;
     Ok(match row.as_deref() {
         Some([_, stage, last @ ..]) => (*stage, last.to_vec()),
         _ => (0, Vec::new()),

@@ -12,7 +12,7 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::names::former;
-use super::targets;
+use super::targets::{self, members};
 use crate::levels;
 use crate::model::directory::{self, AddressRow};
 use crate::model::{Rows, external, fixed, groups};
@@ -26,6 +26,8 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
     };
     if command.group == 0 || !command.address.is_empty() {
         set_address(commit, &mut group, command)?;
+        // The change of address may have bound or set aside members of this group.
+        group.members = groups::find(&commit.rows, space, group.id)?.map_or(0, |it| it.members);
     }
     if let Some(name) = &command.name {
         group.name.clone_from(name);
@@ -35,16 +37,21 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
         group.named_senders.clone_from(&command.named_senders);
         group.senders_from_source = command.senders_from_source;
     }
-    let (mut added, mut removed) = (0, 0);
+    let (mut added, mut removed, mut forgotten) = (0, 0, 0);
     for member in &command.remove {
+        forgotten += u64::from(members::forget_gone(commit, group.id, member)?);
         if has(commit, group.id, member)? {
             unlink(commit, group.id, member);
             removed += 1;
         }
     }
+    let mut linked = Vec::new();
     for member in &command.add {
         if !has(commit, group.id, member)? && exists(commit, member)? {
-            link(commit, group.id, member);
+            members::forget_gone(commit, group.id, member)?;
+            let row = members::new_row(commit, member);
+            link(commit, group.id, &row);
+            linked.push(row);
             added += 1;
         }
     }
@@ -54,10 +61,14 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     }
     commit.put(Family::Directory, groups::key(space, group.id), &group);
+    // An address may have got its holder since the command was planned.
+    for member in &linked {
+        members::bind(commit, group.id, member)?;
+    }
     Ok(GroupChanged {
         group: group.id,
         added,
-        removed,
+        removed: removed + forgotten,
     })
 }
 
@@ -177,23 +188,25 @@ fn exists(commit: &Commit<'_>, member: &GroupMember) -> Outcome<bool> {
     })
 }
 
-fn has(commit: &Commit<'_>, group: u64, member: &GroupMember) -> Outcome<bool> {
+pub(super) fn has(commit: &Commit<'_>, group: u64, member: &GroupMember) -> Outcome<bool> {
     let key = groups::member(commit.space(), group, member);
     Ok(commit.rows.get(Family::Directory, key)?.is_some())
 }
 
-fn link(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
+pub(super) fn link(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
     let key = groups::member(commit.space(), group, member);
     commit.put(Family::Directory, key, member);
+    members::index(commit, group, member);
     if member.principal != 0 {
         let key = groups::membership(commit.space(), member.principal, group);
         commit.rows.put(Family::Directory, key, fixed(&[]));
     }
 }
 
-fn unlink(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
+pub(super) fn unlink(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
     let key = groups::member(commit.space(), group, member);
     commit.rows.delete(Family::Directory, key);
+    members::unindex(commit, group, member);
     if member.principal != 0 {
         let key = groups::membership(commit.space(), member.principal, group);
         commit.rows.delete(Family::Directory, key);
@@ -203,10 +216,12 @@ fn unlink(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
 /// Takes an erased account or a deleted group out of all groups.
 pub(super) fn leave_all(commit: &mut Commit<'_>, principal: u64) -> Outcome<()> {
     for group in groups::parents(&commit.rows, commit.space(), principal)? {
-        let address = String::new();
         let leave = PutGroupCommand {
             group,
-            remove: vec![GroupMember { principal, address }],
+            remove: vec![GroupMember {
+                principal,
+                ..GroupMember::default()
+            }],
             ..PutGroupCommand::default()
         };
         put(commit, &leave)?;
@@ -227,6 +242,7 @@ pub(super) fn delete(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
     commit
         .rows
         .delete(Family::Directory, groups::key(space, id));
+    members::forget_group(commit, id)?;
     super::external::forget(commit, id)?;
     super::share_links::forget(commit, id)?;
     targets::holder_removed(commit, (&group.domain, &group.local_part), id)?;

@@ -13,7 +13,7 @@ use crate::model::organisations::{self, MemberRow};
 use crate::model::{Flow, Rows, decode, groups};
 
 impl Commit<'_> {
-    fn organisation(&self, domain: &str) -> Outcome<String> {
+    pub(super) fn organisation(&self, domain: &str) -> Outcome<String> {
         Ok(organisations::of_domain(&self.rows, self.space(), domain)?)
     }
 }

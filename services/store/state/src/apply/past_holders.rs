@@ -1,6 +1,7 @@
 //! Records who loses an address. Imported events, and those of earlier releases, name people only by
 //! address, and must not pass to its next holder. Nor must Sieve redirects and DSNs.
 
+use postino_proto::CREATED_AT_LEVEL;
 use postino_proto::store::v1::{PastHolder, PastHolders, PutRecordRequest, RecordKind};
 use prost::Message;
 
@@ -59,6 +60,26 @@ pub(super) fn end_vacancy(commit: &mut Commit<'_>, name: (&str, &str)) -> Outcom
         }
     }
     Ok(())
+}
+
+/// The account or group that has lost an address last, if any is recorded; 0 for a list or a domain alias.
+pub(super) fn last(commit: &Commit<'_>, name: (&str, &str)) -> Outcome<Option<u64>> {
+    let (space, key) = (
+        commit.space(),
+        PastHolders::key(&format!("{}@{}", name.1, name.0)),
+    );
+    let record = records::find(&commit.rows, space, (RecordKind::Cluster, key.as_str()), 0)?;
+    let noted = PastHolders::of(record).holders.pop().map(|it| it.principal);
+    let removed = account_status::removed_at(&commit.rows, space, name.0, name.1)?;
+    Ok(noted.or(removed.first().map(|(id, _)| *id)))
+}
+
+/// Whether the cluster has recorded past holders since it was created.
+pub(super) fn are_complete(commit: &Commit<'_>) -> Outcome<bool> {
+    let name = (RecordKind::Cluster, CREATED_AT_LEVEL);
+    let record = records::find(&commit.rows, commit.space(), name, 0)?.unwrap_or_default();
+    let level = String::from_utf8_lossy(&record.value).parse::<u32>();
+    Ok(level.is_ok_and(|level| level >= levels::DEPARTURES))
 }
 
 /// The domain aliases in which the local part leads to this name. A renamed domain is one.

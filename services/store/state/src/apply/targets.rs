@@ -12,8 +12,10 @@
 //! | an address in a domain alias gets its own row   | get the address in the main domain         |
 //!
 //! A target that never had a holder stays as it is, so an alias may be older than its account.
+//! From feature level 11, group members that are stored as addresses are targets too: see [`members`].
 
 pub(super) mod backfill;
+pub(super) mod members;
 pub(super) mod stored;
 
 use std::collections::BTreeSet;
@@ -68,6 +70,10 @@ fn leads_to(commit: &Commit<'_>, target: &str, name: Name<'_>) -> Outcome<bool> 
 /// The referrers that may have a target which leads to `name`.
 fn referrers(commit: &mut Commit<'_>, name: Name<'_>) -> Outcome<BTreeSet<Referrer>> {
     backfill::complete_index(commit)?;
+    indexed_referrers(commit, name)
+}
+
+fn indexed_referrers(commit: &Commit<'_>, name: Name<'_>) -> Outcome<BTreeSet<Referrer>> {
     let (space, main) = (commit.space(), main_domain(commit, name.0)?);
     let mut domains = aliases::of(&commit.rows, space, &main, usize::MAX)?;
     domains.extend([main, name.0.to_owned()]);
@@ -209,7 +215,10 @@ pub(super) fn claim(commit: &mut Commit<'_>, name: Name<'_>) -> Outcome<()> {
             past_holders::note_alias(commit, name, holder.unwrap_or(shadowed.account), 0)?;
             redirect(commit, name, &shadowed.address)
         }
-        None => past_holders::end_vacancy(commit, name),
+        None => {
+            members::before_claim(commit, name)?;
+            past_holders::end_vacancy(commit, name)
+        }
     }
 }
 
@@ -314,6 +323,7 @@ pub(super) fn taken(commit: &mut Commit<'_>, name: Name<'_>) -> Outcome<()> {
     if !are_following(commit) || name.1.is_empty() {
         return Ok(());
     }
+    members::bind_at(commit, name)?;
     bring_back(commit, rows::alias_claimant(name.1), |commit, target| {
         if !target.through_alias || !leads_to(commit, &target.address, name)? {
             return Ok(None);

@@ -29,7 +29,7 @@ impl Session {
             let request = ListGroupsRequest {
                 domain: listed.only_domain(),
                 after,
-                member: String::new(),
+                ..ListGroupsRequest::default()
             };
             let page = Groups::list_groups(&self.context.sharing, local(request));
             let page = page.await?.into_inner();
@@ -102,6 +102,7 @@ impl Session {
             group: None,
             members,
             next: read.after,
+            gone: Vec::new(),
         })
     }
 }

@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Space};
 use postino_store_request::names::{self, Folded};
 use postino_store_request::principals;
-use postino_store_state::model::{Rows, directory, split};
+use postino_store_state::model::{Rows, directory, split, targets};
 use tonic::Status;
 
 /// The command that creates a group.
@@ -49,7 +49,15 @@ pub(super) fn command(
         ..PutGroupCommand::default()
     };
     for text in &request.add {
-        command.add.push(member(rows, space, text)?);
+        let new = member(rows, space, text)?;
+        if new.principal != 0 {
+            // This confirms a member that is stored as its address.
+            let name = parse(text)?;
+            if targets::is_named_member(rows, space, group, &name.address).map_err(broken)? {
+                command.remove.push(outside(name));
+            }
+        }
+        command.add.push(new);
     }
     if group != 0 && command.add.contains(&inside(group)) {
         return Err(Status::invalid_argument("a group cannot be its own member"));
@@ -127,13 +135,15 @@ fn parse(text: &str) -> Result<Folded, Status> {
 }
 
 fn inside(principal: u64) -> GroupMember {
-    let address = String::new();
-    GroupMember { principal, address }
+    GroupMember {
+        principal,
+        ..GroupMember::default()
+    }
 }
 
 fn outside(name: Folded) -> GroupMember {
     GroupMember {
-        principal: 0,
         address: name.address,
+        ..GroupMember::default()
     }
 }

@@ -8,7 +8,7 @@ use postino_proto::store::v1::{GroupEntry, GroupSenders};
 use postino_store_cluster::shards::broken;
 use postino_store_db::Space;
 use postino_store_request::{names, principals};
-use postino_store_state::model::{Rows, directory, groups};
+use postino_store_state::model::{Rows, directory, groups, targets};
 use prost::Message;
 use tonic::Status;
 
@@ -72,10 +72,19 @@ pub(super) fn page(
                 .collect()
         }
     };
+    let named = match request.named.as_str() {
+        "" => None,
+        text => Some(names::address(text)?.address),
+    };
     let (mut page, mut bytes) = (ListGroupsResponse::default(), 0);
     for (count, group) in (1..).zip(found.map_err(broken)?) {
         let id = group.id;
-        if request.domain.is_empty() || group.domain == request.domain {
+        let is_listed = request.domain.is_empty() || group.domain == request.domain;
+        if let Some(address) = &named {
+            if is_listed && targets::is_named_member(rows, space, id, address).map_err(broken)? {
+                page.naming.push(group.address);
+            }
+        } else if is_listed {
             let group = summary(rows, space, group)?;
             bytes += group.encoded_len();
             page.groups.push(group);
@@ -110,13 +119,23 @@ pub(super) fn members(
             None if member.principal == 0 => (member.address, "outside", String::new()),
             None => continue,
         };
+        let holder = match member.principal {
+            0 => principals::at(rows, space, &address)?,
+            _ => None,
+        };
         members.push(ListedMember {
+            unconfirmed: holder.is_some_and(|it| it.id != group.id),
             address,
             kind: kind.to_owned(),
             name,
         });
     }
+    let gone = match request.after.is_empty() {
+        true => targets::gone_members(rows, space, group.id, PAGE).map_err(broken)?,
+        false => Vec::new(),
+    };
     Ok(GetGroupResponse {
+        gone,
         group: Some(summary(rows, space, group)?),
         members,
         next: next.unwrap_or_default().into(),

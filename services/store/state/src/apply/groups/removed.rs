@@ -80,6 +80,7 @@ fn take(commit: &mut Commit<'_>, id: u64, row: &RemovedGroupRow) -> Outcome<Vec<
 fn purge(commit: &mut Commit<'_>, id: u64, row: &RemovedGroupRow) -> Outcome<()> {
     take(commit, id, row)?;
     super::leave_all(commit, id)?;
+    targets::members::forget_group(commit, id)?;
     external::forget(commit, id)?;
     targets::holder_erased(commit, id)?;
     share_links::forget(commit, id)
@@ -123,7 +124,7 @@ pub(in crate::apply) fn restore(
     for member in take(commit, id, &row)? {
         let link = model::external::find(&commit.rows, space, member.principal, source)?;
         if link.is_none() {
-            add.push(member);
+            add.push(targets::members::restored_row(commit, member)?);
         }
     }
     let (old, mut former_addresses) = (row.group.ok_or_else(missing)?, row.former_addresses);

@@ -12,6 +12,7 @@ use crate::apply::account_status::start_domain;
 use crate::apply::commit::{Commit, Outcome};
 use crate::apply::external::SOURCES;
 use crate::apply::targets::backfill;
+use crate::apply::targets::members::index as index_member;
 use crate::model::directory::{self, AccountRow, AddressRow, DomainRow};
 use crate::model::domain_limits;
 use crate::model::organisations::{self, MemberRow};
@@ -146,6 +147,12 @@ fn index_targets(shard: &Shard) -> Result<(), DbError> {
     let addresses = shard.tagged(directory::ADDRESS);
     shard.each(FAMILY, &addresses, &mut |commit, key, value| {
         backfill::index_address(commit, &key[skip..], value).map(drop)
+    })?;
+    let member_rows = shard.tagged(groups::MEMBER);
+    shard.each(FAMILY, &member_rows, &mut |commit, key, value| {
+        let member: GroupMember = decode(value)?;
+        index_member(commit, u64_at(&key, member_rows.start.len())?, &member);
+        Ok(())
     })?;
     let statuses = shard.tagged(account_status::STATUS);
     shard.each(FAMILY, &statuses, &mut |commit, key, _| {

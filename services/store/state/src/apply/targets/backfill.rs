@@ -5,7 +5,7 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{Done, IndexTargetsCommand};
 use postino_store_db::Family;
 
-use super::stored;
+use super::{members, stored};
 use crate::apply::commit::{Commit, Outcome};
 use crate::apply::domain_rename;
 use crate::model::directory::{self, AddressRow};
@@ -23,7 +23,9 @@ const REMOVED: u8 = 2;
 const PAGE: usize = 2000;
 
 pub(in crate::apply) fn page(commit: &mut Commit<'_>, command: &IndexTargetsCommand) -> Outcome {
-    advance(commit, command.limit.max(1) as usize)?;
+    let limit = command.limit.max(1) as usize;
+    advance(commit, limit)?;
+    members::migrate_page(commit, limit)?;
     Ok(Answer::Done(Done {}))
 }
 

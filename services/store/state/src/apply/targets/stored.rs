@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use postino_proto::store::v1::{Forward, GoneTarget, GoneTargets};
 use postino_store_db::{Family, Key};
 
-use super::are_following;
+use super::{are_following, members};
 use crate::apply::aliases;
 use crate::apply::commit::{Commit, Outcome};
 use crate::model::directory::{self, AddressRow};
@@ -44,6 +44,7 @@ fn address_row(commit: &Commit<'_>, referrer: &Referrer) -> Outcome<Option<(Key,
             Some(row) => (*id, (row.domain, row.local_part)),
             None => return Ok(None),
         },
+        Referrer::Member(..) => return Ok(None),
     };
     let row = commit.address(&domain, &local_part)?;
     let key = directory::address(commit.space(), &domain, &local_part);
@@ -64,6 +65,9 @@ pub(super) fn change(
             no_copy: false,
         }),
         (Referrer::Alias(..), None) => return Ok(()),
+        (Referrer::Member(group, address), _) => {
+            return members::change(commit, *group, address, edit);
+        }
         (Referrer::Account(_), Some((_, row))) => row.forward.clone(),
         (Referrer::Account(id), None) => {
             let removal = account_status::find(&commit.rows, space, *id)?.removal;
@@ -84,7 +88,7 @@ pub(super) fn change(
             reindex_alias(commit, (domain, local_part), &row, &targets);
             commit.put(Family::Directory, key, &AddressRow { targets, ..row });
         }
-        (Referrer::Alias(..), None) => {}
+        (Referrer::Alias(..), None) | (Referrer::Member(..), _) => {}
         (Referrer::Account(id), found) => {
             unindex(commit, referrer, &old);
             index(commit, referrer, &targets);
@@ -117,7 +121,11 @@ fn reindex_alias(commit: &mut Commit<'_>, name: (&str, &str), row: &AddressRow, 
     aliases::index(commit, name, &affected(new), &row.address);
 }
 
-fn put_gone(commit: &mut Commit<'_>, referrer: &Referrer, new: &GoneTargets) -> Outcome<()> {
+pub(super) fn put_gone(
+    commit: &mut Commit<'_>,
+    referrer: &Referrer,
+    new: &GoneTargets,
+) -> Outcome<()> {
     let space = commit.space();
     let old = rows::gone(&commit.rows, space, referrer)?;
     if old.targets == new.targets && (old.no_copy == new.no_copy || new.targets.is_empty()) {

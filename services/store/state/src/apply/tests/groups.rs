@@ -4,8 +4,11 @@ use super::*;
 use crate::model::{encode, groups};
 
 fn member(principal: u64, address: &str) -> GroupMember {
-    let address = address.into();
-    GroupMember { principal, address }
+    GroupMember {
+        principal,
+        address: address.into(),
+        awaits_holder: None,
+    }
 }
 
 fn put(group: u64, local_part: &str, add: &[GroupMember]) -> Kind {
@@ -102,6 +105,13 @@ fn group_rows_are_golden() {
         "0108011201611a016422016c2a016e30033a01074809"
     );
     assert_eq!(hex(&encode(&member(2, "a"))), "010802120161");
+    for (awaits, golden) in [(false, "011201611800"), (true, "011201611801")] {
+        let row = GroupMember {
+            awaits_holder: Some(awaits),
+            ..member(0, "a")
+        };
+        assert_eq!(hex(&encode(&row)), golden);
+    }
     let state = RecipientState {
         expanded_to: Bytes::from_static(b"a"),
         ..RecipientState::default()

@@ -1,5 +1,7 @@
 //! Targets that follow their account or group, and the limits of domains.
 
+mod members;
+
 use super::*;
 use crate::model::directory::{self, AddressRow};
 use crate::model::targets::{self, Referrer};
@@ -444,7 +446,17 @@ fn a_domain_takes_no_account_beyond_its_limit() {
 fn the_rows_are_golden() {
     let space = Space::new(ShardId::CONTROL, 1);
     let (alias, account) = (Referrer::alias(("d", "a")), Referrer::Account(7));
-    let keys: [(Key, &[u8]); 6] = [
+    let member = Referrer::member(7, "A@d");
+    assert_eq!(
+        Referrer::parse(member.key(Key::new()).as_slice()).unwrap(),
+        member
+    );
+    let keys: [(Key, &[u8]); 8] = [
+        (
+            targets::gone_key(space, &member),
+            b"\x8d\x02\0\0\0\0\0\0\0\x07a@d\0",
+        ),
+        (targets::member_backfill(space), b"\x8f\x01"),
         (
             alias.key(targets::by_target(space, ("e", "b+t"))),
             b"\x8ce\0b\0\0d\0a\0",

@@ -292,7 +292,7 @@ impl Session {
         }
         let member = |principal| GroupMember {
             principal,
-            address: String::new(),
+            ..GroupMember::default()
         };
         let (mut added, mut removed) = (added.into_iter(), removed.into_iter());
         while added.len() + removed.len() > 0 {
