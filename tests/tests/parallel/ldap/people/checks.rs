@@ -1,6 +1,6 @@
 //! Who receives, reads and sends as what.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -16,18 +16,55 @@ use super::steps::GROUP;
 /// A change by a directory or provider is in force on all processes within a second.
 const IN_FORCE: Duration = Duration::from_millis(1100);
 
-/// The subjects of the probes in a mailbox, sorted, and the number of all its messages.
-async fn probes(imap: &mut Imap, mailbox: &str) -> Result<(Vec<String>, usize)> {
-    imap.ok(&format!("EXAMINE \"{mailbox}\"")).await?;
-    let fetch = "UID FETCH 1:* (BODY.PEEK[HEADER.FIELDS (Subject)])";
-    let headers = imap.ok(fetch).await?.literals();
-    let probe = |header: &Vec<u8>| {
-        let header = String::from_utf8_lossy(header);
-        Some(header.trim().strip_prefix("Subject: Probe ")?.to_owned())
-    };
-    let mut found = Vec::from_iter(headers.iter().filter_map(probe));
-    found.sort();
-    Ok((found, headers.len()))
+/// A mailbox as one person sees it: the reader, its name, and the response with UIDVALIDITY.
+type View = (usize, String, String);
+
+/// The probe, if any, in each message that a person has read, by UID. A message does not change, so only its
+/// presence is checked again. After a rename or a restore, all messages are read anew.
+#[derive(Default)]
+pub(super) struct Seen(BTreeMap<View, BTreeMap<u32, Option<String>>>);
+
+impl Seen {
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// The subjects of the probes in a mailbox, sorted, and the number of all its messages.
+    async fn probes(
+        &mut self,
+        imap: &mut Imap,
+        reader: usize,
+        mailbox: &str,
+    ) -> Result<(Vec<String>, usize)> {
+        let examined = imap.ok(&format!("EXAMINE \"{mailbox}\"")).await?;
+        let validity = examined.find("[UIDVALIDITY ").context("UIDVALIDITY")?;
+        let view = (reader, mailbox.to_owned(), validity.text.clone());
+        let known = self.0.entry(view).or_default();
+        let searched = imap.ok("UID SEARCH ALL").await?;
+        let words = searched
+            .find("SEARCH")
+            .context("SEARCH")?
+            .text
+            .split_whitespace();
+        let uids = BTreeSet::from_iter(words.filter_map(|it| it.parse::<u32>().ok()));
+        known.retain(|uid, _| uids.contains(uid));
+        if let Some(first) = uids.iter().find(|uid| !known.contains_key(*uid)) {
+            let fetch = format!("UID FETCH {first}:* (BODY.PEEK[HEADER.FIELDS (Subject)])");
+            for line in imap.ok(&fetch).await?.untagged {
+                let Some(header) = line.literals.first() else {
+                    continue;
+                };
+                let (_, rest) = line.text.split_once("UID ").context("a UID")?;
+                let digits = String::from_iter(rest.chars().take_while(char::is_ascii_digit));
+                let header = String::from_utf8_lossy(header);
+                let probe = header.trim().strip_prefix("Subject: Probe ");
+                known.insert(digits.parse::<u32>()?, probe.map(str::to_owned));
+            }
+        }
+        let mut found = Vec::from_iter(known.values().flatten().cloned());
+        found.sort();
+        Ok((found, known.len()))
+    }
 }
 
 /// What is in `left` more often than in `right`.
@@ -57,6 +94,11 @@ impl Company {
             let more = if sent > expected { "more" } else { "less" };
             format!("private addresses got {more} mail than the active users redirect")
         });
+        let (sent, expected) = (self.old.accepted(), self.world.passed_on);
+        self.expect(sent == expected, || {
+            format!("the old server got {sent} messages, not {expected}")
+        });
+        self.world.passed_on = sent;
         let changed = self.change_meetings().await?;
         self.site.0.until_queue_is_empty(seconds(60)).await?;
         // Scripts also redirect invitations.
@@ -69,16 +111,15 @@ impl Company {
         Ok(())
     }
 
-    /// Sends a message from outside to each address that was ever used.
+    /// Sends a message from outside to each address that was ever used, to one with a tag, and to a group.
     async fn send_probes(&mut self) -> Result<()> {
         self.site.0.until_queue_is_empty(seconds(60)).await?;
         self.world.redirected = self.far.accepted();
         let mut smtp = Smtp::greet(self.site.0.smtp()?).await?;
-        for address in Vec::from_iter(self.world.addresses.keys().cloned()) {
+        for (address, recipients) in self.world.destinations() {
             smtp.expect("RSET", 250).await?;
             smtp.expect("MAIL FROM:<customer@far.test>", 250).await?;
             let reply = smtp.command(&format!("RCPT TO:<{address}>")).await?;
-            let recipients = self.world.recipients(&address);
             let expected = if recipients.is_empty() { 550 } else { 250 };
             self.expect(reply.code == expected, || {
                 format!("RCPT for {address} gave {reply:?}")
@@ -93,6 +134,10 @@ impl Company {
             let reply = smtp.data(message.as_bytes()).await?;
             ensure!(reply.code == 250, "{reply:?}");
             for recipient in recipients {
+                if self.world.waits(recipient) {
+                    self.world.passed_on += 1;
+                    continue;
+                }
                 let person = &mut self.world.people[recipient];
                 person.inbox.push(probe.clone());
                 let redirects = person.redirects && person.state == State::Active;
@@ -105,7 +150,7 @@ impl Company {
     async fn check_reading(&mut self, person: &Person) -> Result<()> {
         let (number, address, password) = (person.number, &person.address, &person.password);
         let mut imap = self.site.login(address, password).await?;
-        let (found, messages) = probes(&mut imap, "INBOX").await?;
+        let (found, messages) = self.seen.probes(&mut imap, number, "INBOX").await?;
         self.check_inbox(number, found);
         let stat = self.pop3(address, password).await?.context("POP3")?;
         self.expect(stat.starts_with(&format!("+OK {messages} ")), || {
@@ -121,7 +166,8 @@ impl Company {
                 State::Offboarded => (holder.number, "Shared"),
                 _ => (holder.number, "Other Users"),
             };
-            let found = probes(&mut imap, &format!("{prefix}/{owner}/INBOX")).await?;
+            let mailbox = format!("{prefix}/{owner}/INBOX");
+            let found = self.seen.probes(&mut imap, number, &mailbox).await?;
             self.check_inbox(holder, found.0);
             owners.insert(owner);
         }
@@ -172,8 +218,11 @@ impl Company {
             self.expect((reply.code == 250) == expected, || {
                 format!("person {} as {sender} gets {reply:?}", person.number)
             });
-            smtp.expect("RSET", 250).await?;
+            if reply.code == 250 {
+                smtp.expect("RSET", 250).await?;
+            }
         }
+        self.check_rule(person, &mut smtp).await?;
         smtp.expect(&format!("MAIL FROM:<{address}>"), 250).await?;
         let reply = smtp.command(&format!("RCPT TO:<{GROUP}>")).await?;
         let is_internal = person.source != Source::Foreign;

@@ -5,6 +5,7 @@
 //! 1. A new account inherits nothing from an earlier holder of its address, and a renamed one keeps everything.
 //! 2. When access ends, all of it ends.
 //! 3. Nothing but mail crosses from one organisation to another.
+//! 4. A person who moves in from the old server of a split domain has the mail, shares and rules of their group.
 //!
 //! `POSTINO_PEOPLE_ROUNDS` makes the run longer. `POSTINO_PEOPLE_WITHOUT` names steps to leave out, such as those
 //! that an older build in `POSTINO_BIN` lacks.
@@ -14,6 +15,7 @@ mod checks;
 mod meetings;
 mod model;
 mod sources;
+mod split;
 mod steps;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -34,6 +36,10 @@ enum Step {
     /// Puts the domains into two organisations.
     Organise,
     Hire,
+    /// Replaces `Hire` once: the person joins a group while their domain is split, and then gets an account.
+    Split,
+    /// Follows `Split`: the account stops waiting, and split delivery ends.
+    Switch,
     /// Gives the person aliases, forwarding, shares, a redirect and meetings.
     Tie,
     Rename,
@@ -102,11 +108,16 @@ struct Company {
     far: NextHop,
     /// The server that scheduled messages are addressed to.
     later: NextHop,
+    /// The old server of the split domain.
+    old: NextHop,
+    /// The server that a rule forbids the group's members to write to.
+    _rival: NextHop,
     web: SocketAddr,
     /// The SCIM provider's token.
     token: String,
     random: Rng,
     world: World,
+    seen: checks::Seen,
     /// The current step, and the disagreements so far. A run goes on after one, to show them all.
     now: String,
     faults: Vec<String>,
@@ -117,10 +128,14 @@ impl Company {
     async fn start() -> Result<Self> {
         let (slapd, far) = (Slapd::new().await?, NextHop::start(Mode::Accept).await?);
         let later = NextHop::start(Mode::Accept).await?;
+        let old = NextHop::start(Mode::Accept).await?;
+        let rival = NextHop::start(Mode::Accept).await?;
         let routes = format!(
-            r#"["far.test={}","later.test={}"]"#,
+            r#"["far.test={}","later.test={}","commands.test={}","rival.test={}"]"#,
             far.address(),
-            later.address()
+            later.address(),
+            old.address(),
+            rival.address()
         );
         let builder = Cluster::builder()
             .tls()
@@ -144,8 +159,11 @@ impl Company {
             slapd,
             far,
             later,
+            old,
+            _rival: rival,
             random: seed::case(52),
             world: World::default(),
+            seen: checks::Seen::default(),
             now: String::new(),
             faults: Vec::new(),
             known: BTreeSet::new(),
@@ -178,7 +196,15 @@ impl Company {
                 careers.remove(at);
                 continue;
             };
-            if is_wanted(&step) {
+            let moves_in = step == Step::Hire
+                && career.source == Source::Commands
+                && self.world.mover.is_none()
+                && is_wanted(&Step::Split);
+            let steps = match moves_in {
+                true => vec![Step::Split, Step::Switch],
+                false => vec![step],
+            };
+            for step in steps.into_iter().filter(is_wanted) {
                 self.world.step += 1;
                 self.now = format!("step {}, {step:?} by {:?}", self.world.step, career.source);
                 println!("{}", self.now);

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A group for any sender. It has the first person, and the one who moves in from the old server.
+pub(super) const BOARD: &str = "board@commands.test";
+
 /// What manages a person's account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
@@ -62,6 +65,16 @@ pub(super) struct Meeting {
     pub(super) informed: BTreeSet<usize>,
 }
 
+/// The person who was added to [`BOARD`] before their account existed.
+#[derive(Debug, Clone)]
+pub(super) struct Mover {
+    pub(super) person: usize,
+    /// The address that the group was given.
+    pub(super) address: String,
+    /// Whether the person's mail still goes to the old server.
+    pub(super) waits: bool,
+}
+
 #[derive(Default)]
 pub(super) struct World {
     pub(super) step: usize,
@@ -71,6 +84,13 @@ pub(super) struct World {
     pub(super) meetings: Vec<Meeting>,
     /// The number of messages that the private addresses have got.
     pub(super) redirected: usize,
+    pub(super) mover: Option<Mover>,
+    /// The number of messages that the old server has got.
+    pub(super) passed_on: usize,
+}
+
+pub(super) fn with_tag(address: &str) -> String {
+    address.replace('@', "+tag@")
 }
 
 impl World {
@@ -114,9 +134,34 @@ impl World {
         person.map(|it| &self.people[it])
     }
 
-    /// Those who get a message to an address, once each.
-    pub(super) fn recipients(&self, address: &str) -> BTreeSet<usize> {
-        self.reached(self.addresses[address])
+    /// The addresses that get probes, each with those who get its mail, once each.
+    pub(super) fn destinations(&self) -> Vec<(String, BTreeSet<usize>)> {
+        let mut all = Vec::new();
+        for (address, person) in &self.addresses {
+            all.push((address.clone(), self.reached(*person)));
+        }
+        if let Some(mover) = &self.mover {
+            let holder = self.addresses[&mover.address];
+            all.push((with_tag(&mover.address), self.reached(holder)));
+            let mut members = self.reached(Some(0));
+            members.extend(self.reached(Some(mover.person).filter(|it| self.is_on_board(*it))));
+            all.push((BOARD.to_owned(), members));
+        }
+        all
+    }
+
+    pub(super) fn is_on_board(&self, person: usize) -> bool {
+        let stays = self.people[person].state != State::Offboarded;
+        stays
+            && self
+                .mover
+                .as_ref()
+                .is_some_and(|it| person == 0 || it.person == person)
+    }
+
+    pub(super) fn waits(&self, person: usize) -> bool {
+        let mover = self.mover.as_ref();
+        mover.is_some_and(|it| it.person == person && it.waits)
     }
 
     /// A person, and those whom the person's mail is forwarded to.

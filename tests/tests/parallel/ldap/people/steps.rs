@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 
-use super::model::{Person, Source, State};
+use super::model::{Person, Source, State, with_tag};
 use super::{Career, Company, Step};
 
 /// A group for internal senders. Its only member is the first person.
@@ -38,6 +38,9 @@ impl Company {
     pub(super) async fn take(&mut self, step: Step, career: &mut Career) -> Result<()> {
         let (number, person) = (career.person, self.world.people[career.person].clone());
         let address = &person.address;
+        if matches!(step, Step::Rename | Step::Restore) {
+            self.seen.clear();
+        }
         match step {
             Step::Organise => self.organise().await?,
             Step::Hire => {
@@ -45,6 +48,8 @@ impl Company {
                 career.person = new.number;
                 self.create(&new).await?;
             }
+            Step::Split => career.person = self.move_in().await?,
+            Step::Switch => self.switch(&person).await?,
             Step::Tie => self.tie(&person).await?,
             Step::Rename => {
                 let new = self.world.new_address(person.source);
@@ -151,7 +156,11 @@ impl Company {
 
         let from = self.colleague(person, |it| it.forwards_to.is_none());
         if let Ok(from) = from {
-            self.done(&format!("account forward set {} {address}", from.address))
+            let target = match number % 2 {
+                0 => with_tag(address),
+                _ => address.clone(),
+            };
+            self.done(&format!("account forward set {} {target}", from.address))
                 .await?;
             self.world.people[from.number].forwards_to = Some(number);
         }
