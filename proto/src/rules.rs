@@ -2,7 +2,8 @@
 
 use crate::mail::v1::{Rule, RuleAddress, RuleConditions, RuleDirection, RuleHeader};
 
-/// The bit of `larger_than` that marks the first of [`RuleConditions::LISTS`] as empty.
+/// The bit of `larger_than` that marks the first of [`RuleConditions::LISTS`] as empty. A field of its own
+/// would be dropped by 0.3.0 stores and commands; see `services/decisions/rules.md`.
 const FIRST_MARK: usize = 56;
 /// The bits of `larger_than` that hold the size.
 const SIZE: u64 = (1 << FIRST_MARK) - 1;
@@ -55,6 +56,16 @@ impl RuleConditions {
     #[doc(hidden)]
     pub fn unmark_empty(&mut self, list: &str) {
         self.larger_than &= !mark(list);
+    }
+
+    /// Unmarks each list that has a value.
+    #[doc(hidden)]
+    pub fn unmark_filled(&mut self) {
+        for (list, is_filled) in Self::LISTS.into_iter().zip(self.filled_lists()) {
+            if is_filled {
+                self.unmark_empty(list);
+            }
+        }
     }
 
     /// `larger_than` without the marks, in bytes.

@@ -207,18 +207,7 @@ impl RuleOptions {
         }
         replace(&mut when.headers, &self.header, RuleHeader::from_line);
         replace(&mut when.attachments, &self.attachment, str::to_owned);
-        for (list, given) in [
-            ("direction", &self.direction),
-            ("sender", &self.sender),
-            ("recipient", &self.recipient),
-            ("member", &self.member),
-            ("header", &self.header),
-            ("attachment", &self.attachment),
-        ] {
-            if !given.is_empty() {
-                when.unmark_empty(list);
-            }
-        }
+        when.unmark_filled();
         if let Some(size) = self.larger_than {
             when.set_size(size.get());
         }

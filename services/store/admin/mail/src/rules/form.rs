@@ -38,6 +38,8 @@ pub(super) fn normal(mut rule: Rule, domain: &str) -> Result<Rule, Status> {
             "a rule has at most {MAX_VALUES} addresses, headers and attachment names"
         )));
     }
+    // A 0.3.0 client keeps the mark of a list that it fills.
+    conditions.unmark_filled();
     if conditions.directions.is_empty() && !conditions.empty_lists().contains(&"direction") {
         let direction = default_direction(conditions, actions);
         conditions.directions.extend(direction.map(i32::from));
@@ -160,6 +162,21 @@ mod tests {
             assert_eq!(attachment(given).unwrap(), stored);
         }
         attachment(" . ").unwrap_err();
+    }
+
+    #[test]
+    fn a_list_with_a_value_is_no_longer_marked_as_empty() {
+        let mut rule = Rule {
+            name: "a".to_owned(),
+            ..Rule::default()
+        };
+        rule.actions.get_or_insert_default().stop = true;
+        let when = rule.conditions.get_or_insert_default();
+        when.mark_empty("sender");
+        when.mark_empty("header");
+        when.senders.push(RuleAddress::from_text("far.test"));
+        let stored = normal(rule, "").unwrap().conditions.unwrap();
+        assert_eq!(stored.empty_lists(), ["header"]);
     }
 
     #[test]
