@@ -12,7 +12,8 @@ use crate::spam_commands::{command, refused, result};
 const PROGRAM: &str = "From: ann@far.test\r\nSubject: Run me\r\nMIME-Version: 1.0\r\n\
     Content-Type: application/octet-stream; name=\"setup.EXE\"\r\n\r\nMZ\r\n";
 /// Its `winmail.dat` holds `setup.exe`.
-const WINMAIL: &str = "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n\
+const WINMAIL: &str = "From: ann@far.test\r\nSubject: Run me\r\nMIME-Version: 1.0\r\n\
+    Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n\
     eJ8+IgEAAgKQBgAAAAAAAAACEIAGAAoAAABzZXR1cC5leGUAAAA=\r\n";
 const PLAIN: &str = "Subject: Hello\r\n\r\nText\r\n";
 const MANIFEST: &str = r#"

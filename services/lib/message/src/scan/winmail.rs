@@ -43,7 +43,7 @@ impl WinmailReader {
         self.end_part();
         if is_winmail(fields) {
             let decoder = TransferDecoder::new(fields.transfer_encoding());
-            self.part = Some((decoder, Searched::without_body()));
+            self.part = Some((decoder, Searched::names_only()));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Keeps what a search needs of a stream, in bounded memory.
 
-use super::{BODY, Contents, FILE_DATA, MESSAGE_PROPERTIES, SIGNATURE};
+use super::{CODE_PAGE, Contents, FILE_DATA, FILE_PROPERTIES, FILE_START, FILE_TITLE, SIGNATURE};
 use crate::outlook::Reader;
 
 /// The signature and the key.
@@ -20,14 +20,16 @@ pub(crate) struct Searched {
     /// The bytes left of the current attribute, after its head.
     remaining: usize,
     is_skipping: bool,
-    skips_body: bool,
+    is_names_only: bool,
+    /// The start or the title of a file did not fit.
+    has_lost_files: bool,
 }
 
 impl Searched {
     /// Keeps only what [`Self::file_names`] needs.
-    pub(crate) fn without_body() -> Self {
+    pub(crate) fn names_only() -> Self {
         Self {
-            skips_body: true,
+            is_names_only: true,
             ..Self::default()
         }
     }
@@ -60,20 +62,27 @@ impl Searched {
         let mut reader = Reader(&self.kept[head + 1..]);
         let (id, _type, length) = (reader.u16(), reader.u16(), reader.u32());
         self.remaining = (length.unwrap_or_default() as usize).saturating_add(CHECKSUM);
-        let is_body = matches!(id, Some(BODY | MESSAGE_PROPERTIES));
-        self.is_skipping = id == Some(FILE_DATA)
-            || (is_body && self.skips_body)
-            || head.saturating_add(self.remaining) > MAX_KEPT;
+        let is_wanted = match id {
+            Some(CODE_PAGE | FILE_START | FILE_TITLE | FILE_PROPERTIES) => true,
+            Some(FILE_DATA) => false,
+            _ => !self.is_names_only,
+        };
+        let fits = head.saturating_add(self.remaining) <= MAX_KEPT;
+        self.has_lost_files |= !fits && matches!(id, Some(FILE_START | FILE_TITLE));
+        self.is_skipping = !is_wanted || !fits;
         if self.is_skipping {
             self.kept.truncate(head);
         }
     }
 
-    /// `None` if the stream has too many files. A stream that is not TNEF has none.
+    /// `None` if the stream has too many files, or more than fit. A stream that is not TNEF has none.
     pub(crate) fn file_names(&self) -> Option<Vec<String>> {
         let stream = &self.kept[..self.whole];
         if !stream.starts_with(&SIGNATURE.to_le_bytes()) {
             return Some(Vec::new());
+        }
+        if self.has_lost_files {
+            return None;
         }
         let files = Contents::read(stream)?.files;
         Some(files.into_iter().map(|file| file.name).collect())
@@ -87,5 +96,35 @@ impl Searched {
     /// The contents of the whole attributes.
     pub(crate) fn contents(&self) -> Contents<'_> {
         Contents::read(&self.kept[..self.whole]).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The names in a stream whose only file follows an attribute that fills the memory limit.
+    fn names_after(filler: u16) -> Option<Vec<String>> {
+        let mut stream = Searched::names_only();
+        stream.feed(b"\x78\x9f\x3e\x22\x01\x00");
+        let size = MAX_KEPT - STREAM_HEAD - ATTRIBUTE_HEAD - CHECKSUM;
+        for (id, data) in [
+            (filler, vec![0; size]),
+            (FILE_START, Vec::new()),
+            (FILE_TITLE, b"a.exe\0".to_vec()),
+        ] {
+            let [low, high] = id.to_le_bytes();
+            stream.feed(&[2, low, high, 6, 0]);
+            stream.feed(&u32::try_from(data.len()).unwrap().to_le_bytes());
+            stream.feed(&data);
+            stream.feed(&[0; CHECKSUM]);
+        }
+        stream.file_names()
+    }
+
+    #[test]
+    fn a_large_attribute_hides_no_file() {
+        assert_eq!(names_after(0x8011).unwrap(), ["a.exe"]);
+        assert_eq!(names_after(FILE_PROPERTIES), None);
     }
 }
