@@ -39,8 +39,12 @@ pub fn warnings(rule: &Rule) -> Vec<String> {
             ));
         }
     }
+    if is_covered(&when.senders, &when.except_senders) {
+        all.push(
+            "except-sender excludes every value of sender, so only a sender that may be forged matches".to_owned(),
+        );
+    }
     for (flag, listed, excepted) in [
-        ("sender", &when.senders, &when.except_senders),
         ("recipient", &when.recipients, &when.except_recipients),
         ("member", &when.members, &when.except_members),
     ] {
