@@ -197,8 +197,10 @@ function settingsOf(value: (name: string) => string): Settings {
   return settings.quarantine ? { ...settings, quarantineDays: Math.ceil(Number(value("quarantine"))) } : settings;
 }
 
-function stopsAllMail(settings: Settings): boolean {
-  const limits = (part: Part): boolean => part !== "directions" && isSet(settings, part) && settings[part] !== 0;
+/** A list in `empty` matches nothing until it has a value. */
+function stopsAllMail(settings: Settings, empty: string[] = []): boolean {
+  const limits = (part: Part): boolean =>
+    isSet(settings, part) ? part !== "directions" && settings[part] !== 0 : empty.includes(part);
   return (isSet(settings, "reject") || isSet(settings, "quarantine")) && !partsOf(CONDITIONS).some(limits);
 }
 
@@ -217,8 +219,8 @@ export function editRule(domain: string, old: Schemas["MailRule"] | undefined, o
         if (saved.warnings.length) toast({ text: saved.warnings.join("; "), durationMs: 30_000 });
         onDone();
       };
-      const isKnown = old && (old.empty?.length > 0 || stopsAllMail(old.settings));
-      if (isKnown || !stopsAllMail(settings)) return save();
+      const isKnown = old && stopsAllMail(old.settings, old.empty);
+      if (isKnown || !stopsAllMail(settings, old?.empty)) return save();
       ask({ title: name, body: <p>{own.stopsAll}</p>, submit: common.save, isDestructive: true, onSubmit: save });
     },
   });
