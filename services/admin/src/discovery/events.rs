@@ -8,15 +8,19 @@ use std::io::{self, Read, Seek, SeekFrom};
 use postino_calendar::Component;
 use postino_client::AdminClient;
 use postino_message::decode::{Encoding, TextDecoder};
+use postino_message::fields;
 use postino_proto::admin::v1::ReadAccountObjectsRequest;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{CollectionKind, ObjectKeys, ReadObjectsRequest};
 use serde::Serialize;
 
-use super::matcher::{each_chunk, structure};
+use super::matcher::{each_chunk, read_header, structure};
+use super::row::Row;
 use crate::{AdminError, output};
 
+/// The bytes of a message that are read to find an invitation. Mail clients put it before the attachments.
+pub(super) const PREFIX: u64 = 256 << 10;
 /// Bytes of a stored UID.
 const MAX_UID: usize = 1024;
 /// The check stops after this many calls have failed, since each can take a timeout.
@@ -30,19 +34,25 @@ pub(super) struct Event {
     title: String,
 }
 
-/// The account and the UID of each invitation among a removal's matches.
+/// The invitations among a removal's matches.
 #[derive(Default)]
-pub(super) struct Invitations(BTreeSet<(String, String)>);
+pub(super) struct Invitations {
+    /// The account and the UID of each.
+    found: BTreeSet<(String, String)>,
+    /// The number of messages that may have one in the part that was not read.
+    partly_read: u64,
+}
 
 impl Invitations {
-    /// Notes a whole message, if it is an invitation.
-    pub(super) fn add(
-        &mut self,
-        account: &str,
-        message: &mut (impl Read + Seek),
-    ) -> io::Result<()> {
+    /// Notes a match, if it is an invitation. `message` may be only its start.
+    pub(super) fn add(&mut self, row: &Row, message: &mut (impl Read + Seek)) -> io::Result<()> {
+        if !may_invite(&read_header(message)?.0) {
+            return Ok(());
+        }
         if let Some(uid) = calendar(message)?.as_ref().and_then(invited_uid) {
-            self.0.insert((account.to_owned(), uid));
+            self.found.insert((row.account.clone(), uid));
+        } else if message.seek(SeekFrom::End(0))? < row.bytes {
+            self.partly_read += 1;
         }
         Ok(())
     }
@@ -50,8 +60,15 @@ impl Invitations {
     /// Prints a warning for each event that exists, and returns them. Adds a line to `failures` for each
     /// failed check.
     pub(super) async fn warn(self, admin: &AdminClient, failures: &mut Vec<String>) -> Vec<Event> {
+        if self.partly_read > 0 {
+            output::warnings(&[format!(
+                "at most the first {} KiB of {} were checked for invitations",
+                PREFIX >> 10,
+                output::counted(self.partly_read, "message", "messages")
+            )]);
+        }
         let (mut events, mut failed) = (Vec::new(), 0);
-        for (account, uid) in self.0 {
+        for (account, uid) in self.found {
             if failed == FAILURES {
                 failures.push("later calendars: not checked".to_owned());
                 break;
@@ -77,6 +94,14 @@ impl Invitations {
         }
         events
     }
+}
+
+/// Whether a message with this header can have a calendar part.
+pub(super) fn may_invite(header: &[u8]) -> bool {
+    fields(header).filter(|it| it.is("Content-Type")).any(|it| {
+        let value = String::from_utf8_lossy(&it.unfolded()).to_ascii_lowercase();
+        value.contains("multipart") || value.contains("calendar")
+    })
 }
 
 /// The calendar part that delivery would apply.

@@ -113,7 +113,7 @@ pub(super) async fn remove(
     let scan = Scan {
         admin: &admin,
         matcher: &matcher,
-        depth: Depth::Message,
+        depth: Depth::Invitation,
         removal: Some(Removal {
             id,
             dry_run,
@@ -127,9 +127,7 @@ pub(super) async fn remove(
     let mut senders = BTreeMap::<String, u64>::new();
     let mut invitations = Invitations::default();
     let mut note = |row: Row, mut content: SpooledTempFile| {
-        invitations
-            .add(&row.account, &mut content)
-            .map_err(temporary)?;
+        invitations.add(&row, &mut content).map_err(temporary)?;
         *senders.entry(row.sender.clone()).or_default() += 1;
         messages += 1;
         bytes += row.bytes;

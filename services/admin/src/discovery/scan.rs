@@ -7,6 +7,7 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::{ListDeletedMailRequest, ReadDeletedMailRequest};
 use tempfile::SpooledTempFile;
 
+use super::events::{self, may_invite};
 use super::matcher::{Matcher, read_header};
 use super::removal::Removal;
 use super::row::{Listed, Place, Row};
@@ -27,6 +28,8 @@ const FAILURES: usize = 10;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     Header,
+    /// Also up to [`events::PREFIX`] bytes of a message that may be an invitation.
+    Invitation,
     Message,
 }
 
@@ -218,12 +221,23 @@ impl Scan<'_> {
             let matches = match self.matcher.header(&header) {
                 Some(matches) if length == size => matches,
                 None if length == size => self.matcher.text(&mut content).map_err(temporary)?,
-                Some(matches) if has_end && (!matches || self.depth == Depth::Header) => matches,
+                Some(matches) if has_end && (!matches || self.depth != Depth::Message) => matches,
                 _ => {
                     length = size;
                     continue;
                 }
             };
+            let prefix = size.min(events::PREFIX);
+            if matches && self.depth == Depth::Invitation && length < prefix && may_invite(&header)
+            {
+                match self.download(account, listed.place, prefix).await {
+                    Ok(Some(longer)) => content = longer,
+                    Ok(None) => return Ok(None),
+                    // A damaged body must not prevent the removal.
+                    Err(error) if error.code() == Some(tonic::Code::DataLoss) => {}
+                    Err(error) => return Err(error),
+                }
+            }
             return Ok(matches.then(|| (listed.into_row(account, &header), content)));
         }
         Ok(None)

@@ -158,18 +158,20 @@ async fn an_address_matches_exactly(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// The calendar part lies beyond the bytes that a search reads first.
+/// The calendar part lies beyond the bytes that a search reads first. The attachment ends beyond those that a
+/// removal reads.
 async fn the_event_of_an_invitation_is_listed(cluster: &Cluster) -> Result<()> {
     let filler = format!("{}\r\n", "filler ".repeat(10)).repeat(500);
+    let attachment = filler.repeat(8);
     let message = format!(
         "From: {ALICE}\r\nTo: {BOB}\r\nSubject: Webinar\r\nMIME-Version: 1.0\r\n\
-         Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\r\n{filler}--b\r\n\
+         Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n{filler}--b\r\n\
          Content-Type: text/calendar; method=REQUEST\r\n\
          Content-Transfer-Encoding: quoted-printable\r\n\r\n\
          BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\n\
          UID:prize=2D1\r\nDTSTAMP:20260101T000000Z\r\nDTSTART:20400101T100000Z\r\nDURATION:PT1H\r\n\
          SUMMARY:Claim it\r\nORGANIZER:mailto:{ALICE}\r\nATTENDEE:mailto:{BOB}\r\n\
-         END:VEVENT\r\nEND:VCALENDAR\r\n--b--\r\n"
+         END:VEVENT\r\nEND:VCALENDAR\r\n--b\r\n\r\n{attachment}--b--\r\n"
     );
     result(cluster, &format!("account quota {ALICE} none")).await?;
     let port = cluster.address("ingress-1", "submission")?;
