@@ -143,10 +143,10 @@ impl<'a> Securing<'a> {
             ("forwarding", self.stop_forwarding().await),
             ("shares", self.remove_shares().await),
             ("removed grantees", self.remove_dormant_shares().await),
-            ("identities", self.clear_identities().await),
             ("recipient limit", self.reset_limit().await),
-            // Last, so that it includes what the others have queued until now.
+            // After the steps above, so that it includes what they have queued until now.
             ("queue", self.hold_queue().await),
+            ("identities", self.clear_identities().await),
         ];
         let mut failures = Vec::new();
         for (step, outcome) in outcomes {
