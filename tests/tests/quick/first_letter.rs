@@ -442,6 +442,30 @@ async fn removal_at_a_terminal_shows_the_loss_and_asks() -> Result<()> {
     let agreed = typed("domain remove example.org", "yes\n").await?;
     agreed.success()?;
     assert!(!is_hosted().await?);
+
+    // A rule that stops all mail needs a confirmation too.
+    postino.until_risen().await?;
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("rules.toml");
+    std::fs::write(&file, "[[rules]]\nname = 'declared'\nreject = true\n")?;
+    let apply = format!("apply '{}'", file.display());
+    for (command, name) in [
+        ("rule add typed --quarantine", "typed"),
+        (apply.as_str(), "declared"),
+    ] {
+        for (answer, code) in [("n\n", 1), ("y\n", 0)] {
+            let asked = typed(command, answer).await?;
+            let text = asked.text();
+            assert!(
+                asked.code == code && text.contains("Save it? [y/N]"),
+                "{text}"
+            );
+            let rules = postino.done(&["rule", "list"]).await?;
+            assert_eq!(rules.contains(name), code == 0, "{rules}");
+        }
+    }
+    let unasked = typed("rule add unasked --reject --yes", "").await?;
+    assert!(!unasked.success()?.contains("[y/N]"));
     Ok(())
 }
 
