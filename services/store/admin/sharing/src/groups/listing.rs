@@ -120,7 +120,8 @@ pub(super) fn members(
             None => continue,
         };
         let holder = match member.principal {
-            0 => principals::at(rows, space, &address)?,
+            // A rename can make a member with a tag too long for an address.
+            0 if names::address(&address).is_ok() => principals::at(rows, space, &address)?,
             _ => None,
         };
         members.push(ListedMember {
