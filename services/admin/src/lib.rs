@@ -2,6 +2,8 @@
 
 pub mod account;
 pub mod acme;
+#[doc(hidden)]
+pub mod address;
 pub mod administrator;
 pub mod alias;
 pub mod audit;

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use postino_admin::acme::AcmeAction;
+use postino_admin::address::AddressAction;
 use postino_admin::archive::{ExportArgs, ImportCommand};
 use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
@@ -114,6 +115,13 @@ pub(crate) enum Command {
     Admin {
         #[command(subcommand)]
         action: administrator::Action,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Show where mail for an address goes, and what refers to the address.
+    Address {
+        #[command(subcommand)]
+        action: AddressAction,
         #[command(flatten)]
         target: Target,
     },

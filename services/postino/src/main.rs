@@ -70,6 +70,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         }
         Command::Domain { action, target } => (target.json, action.run(target).await),
         Command::Account { action, target } => (target.json, action.run(target).await),
+        Command::Address { action, target } => {
+            (target.json, admin::address::run(action, target).await)
+        }
         Command::Admin { action, target } => (target.json, action.run(target).await),
         Command::Alias { action, target } => (target.json, action.run(target).await),
         Command::Apply(arguments) => (

@@ -4,6 +4,7 @@
 //! directory holds for it. The resolver's `Search` decides the order of lookups for each address. If
 //! nothing takes a postmaster's message, it goes to the configured postmaster or the oldest account.
 
+pub(crate) mod explanation;
 mod group;
 mod reach;
 mod split;
@@ -18,6 +19,7 @@ use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse, Split
 use postino_resolver::{Answer, Form, Name, Purpose, Search, Taker};
 use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
 
+use self::explanation::Explanation;
 use self::reach::Reach;
 use self::trail::Trail;
 
@@ -114,6 +116,8 @@ pub struct Expansion<'a> {
     pub(crate) handover: Handover,
     /// A folded address that the old server has handed over or refused; may be empty.
     pub(crate) returned: String,
+    /// Set only for `postino address show`.
+    explanation: Option<Box<Explanation<'a>>>,
 }
 
 impl<'a> Expansion<'a> {
@@ -146,6 +150,7 @@ impl<'a> Expansion<'a> {
             split: None,
             handover: Handover::default(),
             returned: String::new(),
+            explanation: None,
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
@@ -222,7 +227,7 @@ impl<'a> Expansion<'a> {
     }
 
     /// Takes what the directory holds for the address that [`step`](Self::step) named.
-    pub fn answer(&mut self, found: LookupResponse) {
+    pub fn answer(&mut self, mut found: LookupResponse) {
         let Some(mut open) = self.open.pop_front() else {
             return;
         };
@@ -236,13 +241,17 @@ impl<'a> Expansion<'a> {
                 return;
             }
         }
+        let is_hidden = self.hide(&open, &mut found);
         // Postmaster of our own name is ours, though the name need not be a mail domain.
-        let is_ours =
-            found.domain_is_local || open.address.domain().as_str() == self.rules.hostname;
+        let is_ours = !is_hidden
+            && (found.domain_is_local || open.address.domain().as_str() == self.rules.hostname);
         if is_ours && open.is_postmaster() {
             self.postmaster.get_or_insert_with(|| open.clone());
         }
         let taker = open.search.answer(Answer::from(&found));
+        if let Some(taker) = taker.as_ref().filter(|_| !is_hidden) {
+            self.note(&open, taker, &mut found);
+        }
         self.split = found.split.filter(|_| self.follows_forwarding);
         match (taker, found.entry) {
             (Some(Taker::Outside), _) => self.remote(&open, is_ours),
@@ -342,10 +351,11 @@ impl<'a> Expansion<'a> {
 
     /// A postmaster without an account, alias or catch-all is whom the settings name.
     fn postmaster(&mut self, open: &Open) {
+        self.note_postmaster(open);
         match &self.rules.postmaster {
             // As an alias: it may lead outside. If it was met before, it leads nowhere.
-            Some(address) => self.follow(open, address.clone()),
-            None => self.oldest(open),
+            Some(address) if !self.is_restricted() => self.follow(open, address.clone()),
+            _ => self.oldest(open),
         }
     }
 
@@ -363,6 +373,7 @@ impl<'a> Expansion<'a> {
 
     /// Asks for the oldest account, once.
     fn oldest(&mut self, open: &Open) {
+        self.note_link(open, None);
         if self.seen.insert(OLDEST.to_owned()) {
             self.open.push_front(Open {
                 is_for_oldest: true,
@@ -413,6 +424,7 @@ impl<'a> Expansion<'a> {
     fn follow(&mut self, from: &Open, to: EmailAddress) {
         self.reach.link(from.address.folded(), to.folded());
         self.trail.link(&from.address, &to);
+        self.note_link(from, Some(&to));
         self.push(to, from.depth + 1);
     }
 

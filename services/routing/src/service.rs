@@ -1,6 +1,7 @@
 //! The `Routing` gRPC service.
 
 mod blocks;
+mod explain;
 mod groups;
 mod lookups;
 mod outbound;
@@ -13,6 +14,7 @@ use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, Host, Hosts, PlanRequest, PlanResponse, Refusal,
     ResolveRequest, ResolveResponse, Targets, TlsPolicy, plan_response, resolve_response,
 };
+use postino_proto::routing::v1::{ExplainAddressRequest, ExplainAddressResponse};
 use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::mark;
@@ -22,6 +24,7 @@ use tracing::{Instrument, Span};
 
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
+use crate::expansion::explanation::Line;
 use crate::expansion::{Expansion, Relay, Rules, Step};
 use crate::forwarding::Forwarding;
 use crate::metrics::Metrics;
@@ -51,6 +54,8 @@ struct Source<'a> {
     handover: Option<&'a Handover>,
     /// A folded address that the old server has handed over or refused; may be empty.
     returned: &'a str,
+    /// Set if there is no message, and the steps are wanted.
+    explained: Option<&'a ExplainAddressRequest>,
 }
 
 /// What an expansion has found beside its targets.
@@ -63,6 +68,8 @@ struct Findings {
     dead_targets: Vec<String>,
     /// Whether an answer came from a replica while shard 0 had no quorum.
     is_stale: bool,
+    /// The steps, if the expansion is explained.
+    lines: Vec<Line>,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -223,6 +230,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         source.author.clone_into(&mut expansion.author);
         source.returned.clone_into(&mut expansion.returned);
         expansion.handover = source.handover.cloned().unwrap_or_default();
+        if let Some(request) = source.explained {
+            expansion.explain(request);
+        }
         self.finish(expansion, sender).await
     }
 }
@@ -251,6 +261,7 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
             author: &author,
             handover: handover.as_ref(),
             returned: "",
+            explained: None,
         };
         let relay = match authenticated_account {
             0 => Relay::Denied,
@@ -310,6 +321,19 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
         let domain = domain.parse::<Domain>();
         let domain = domain.map_err(|error| Status::invalid_argument(error.to_string()))?;
         Ok(Response::new(self.probe(&domain, call_out).await))
+    }
+
+    async fn explain_address(
+        &self,
+        request: Request<ExplainAddressRequest>,
+    ) -> Result<Response<ExplainAddressResponse>, Status> {
+        let request = request.into_inner();
+        let address = request.address.parse::<EmailAddress>();
+        let address = address.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let explained = self.unless_cut_off(self.explain(&request, address)).await?;
+        explained
+            .map(Response::new)
+            .map_err(|error| Status::unavailable(error.to_string()))
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> Result<Response<PlanResponse>, Status> {

@@ -28,6 +28,7 @@ use postino_proto::routing::v1::{
 };
 use postino_proto::routing::v1::{DescribeZoneRequest, ZoneDescription};
 use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
+use postino_proto::routing::v1::{ExplainAddressRequest, ExplainAddressResponse};
 use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsResponse};
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
@@ -142,6 +143,9 @@ impl RoutingClient {
         /// The route of a split domain.
         #[doc(hidden)]
         Stub::probe_old_server(ProbeOldServerRequest) -> OldServer;
+        /// Each step from an address to its recipients.
+        #[doc(hidden)]
+        Stub::explain_address(ExplainAddressRequest) -> ExplainAddressResponse;
         /// Hosts for a domain.
         Stub::plan(PlanRequest) -> PlanResponse;
         /// The TXT records of a DKIM selector; none if the lookup fails.

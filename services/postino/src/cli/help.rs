@@ -15,6 +15,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Domains and users",
         &[
             "account",
+            "address",
             "admin",
             "alias",
             "apply",

@@ -61,6 +61,7 @@ impl Expansion<'_> {
     }
 
     fn pass(&mut self, open: &Open, address: &EmailAddress, leg: SplitLeg) {
+        self.note_pass(open, address);
         let folded = address.folded();
         if folded != open.address.folded() {
             self.reach.link(open.address.folded(), folded.clone());

@@ -89,6 +89,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             blocks,
             limited: expansion.limited(),
             is_domain_full: expansion.is_domain_full(),
+            lines: expansion.lines(),
             dead_targets: expansion.into_dead_targets(),
             is_stale,
         };

@@ -37,7 +37,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     }
 
     /// The route for all domains leads to a smart host, which would send the message back by MX.
-    fn old_server(&self, domain: &Domain) -> Option<&NextHop> {
+    pub(super) fn old_server(&self, domain: &Domain) -> Option<&NextHop> {
         let routes = self.planner.transports();
         let is_own = routes.rank(domain) > DomainPattern::Any.rank(Some(domain));
         routes.find(domain).filter(|_| is_own)

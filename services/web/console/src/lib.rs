@@ -6,6 +6,7 @@
 mod account_details;
 mod account_source;
 mod accounts;
+mod addresses;
 mod administrators;
 mod aliases;
 mod archive;

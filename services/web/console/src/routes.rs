@@ -4,11 +4,11 @@ use axum::Router;
 use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
-    Console, account_details, account_source, accounts, administrators, aliases, archive, audit,
-    cluster, deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains,
-    flow, global_scripts, groups, help_desk, holds, import, logins, mail_rules, messages, moves,
-    names, offboarding, openapi, organisations, quarantine, queue, removed, reports, retention,
-    rooms, scripts, security, shares, spam,
+    Console, account_details, account_source, accounts, addresses, administrators, aliases,
+    archive, audit, cluster, deleted_mail, directories, directory_syncs, domain_aliases,
+    domain_limits, domains, flow, global_scripts, groups, help_desk, holds, import, logins,
+    mail_rules, messages, moves, names, offboarding, openapi, organisations, quarantine, queue,
+    removed, reports, retention, rooms, scripts, security, shares, spam,
 };
 
 macro_rules! routes {
@@ -119,6 +119,7 @@ routes! {
     get "/api/admin/moves" => moves::list_moves;
     put "/api/admin/moves/{address}" => moves::move_account;
     delete "/api/admin/moves/{address}" => moves::cancel_move;
+    get "/api/admin/addresses/{address}" => addresses::describe_address;
     get "/api/admin/aliases" => aliases::list_aliases;
     put "/api/admin/aliases/{address}" => aliases::set_alias;
     patch "/api/admin/aliases/{address}" => aliases::change_alias;

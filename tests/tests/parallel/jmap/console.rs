@@ -1,6 +1,7 @@
 //! The admin console's API.
 
 mod account;
+mod addresses;
 mod audit;
 mod boundary;
 mod commands;

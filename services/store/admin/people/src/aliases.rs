@@ -1,6 +1,8 @@
 //! `Aliases`: operators add and remove members of an alias, and check where it leads.
 
 mod check;
+mod references;
+mod report;
 
 use std::collections::HashSet;
 
@@ -8,10 +10,12 @@ use postino_client::Channel;
 use postino_proto::admin::v1::aliases_client::AliasesClient;
 use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::{
-    ChangeAliasRequest, ChangeAliasResponse, CheckAliasRequest, CheckAliasResponse,
+    AddressReport, ChangeAliasRequest, ChangeAliasResponse, CheckAliasRequest, CheckAliasResponse,
+    DescribeAddressRequest,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{ChangeAliasCommand, SetAliasCommand};
+use postino_store_admin_base::console::View;
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
@@ -153,6 +157,15 @@ impl Aliases for PeopleAdmin {
             Ok(found)
         });
         checked.await.map(Response::new)
+    }
+
+    async fn describe_address(
+        &self,
+        request: Request<DescribeAddressRequest>,
+    ) -> Result<Response<AddressReport>, Status> {
+        let (group, request) = control_or_forward!(self, request, aliases_at.describe_address);
+        let report = self.address_report(&group, address(&request.address)?, View::default());
+        report.await.map(Response::new)
     }
 }
 

@@ -66,6 +66,12 @@ fn lenders(
     Ok(main.into_iter().chain(rename.map(|it| it.from)).collect())
 }
 
+/// The same for a domain whose row has not been read.
+pub fn lenders_of(rows: &impl Rows, space: Space, domain: &str) -> Result<Vec<String>, DbError> {
+    let alias_of = alias_of(rows, space, domain)?.unwrap_or_default();
+    lenders(rows, space, (domain, alias_of.as_str()))
+}
+
 /// The targets of an address that has no row of its own, through a domain alias or an unfinished rename.
 /// `domains` are its domain and the one that this is an alias of, which may be empty.
 pub fn borrowed(
@@ -92,8 +98,7 @@ fn row_name(
     name: &Name,
     assumed: Option<&Name>,
 ) -> Result<Option<Name>, DbError> {
-    let alias_of = alias_of(rows, space, &name.domain)?.unwrap_or_default();
-    let lenders = lenders(rows, space, (name.domain.as_str(), alias_of.as_str()))?;
+    let lenders = lenders_of(rows, space, &name.domain)?;
     for domain in std::iter::once(&name.domain).chain(&lenders) {
         let candidate = Name::new(domain, &name.local_part);
         if assumed == Some(&candidate)

@@ -133,6 +133,40 @@ export interface components {
             /** @description Null leaves the account without an active script. */
             name?: string | null;
         };
+        AddressReference: {
+            /** @description What is shared, and the rights; or `suspended` or `disabled`. */
+            detail: string;
+            /** @description The alias, account, group or rule, or the owner of a share. */
+            from: string;
+            /** @description Such as `alias`, `forwarding`, `group`, `rule`, `share` or `send-as`. */
+            kind: string;
+            /** @description The target, member, sender or grantee. */
+            to: string;
+        };
+        AddressReport: {
+            address: string;
+            /** @description At most 1,000. */
+            references: components["schemas"]["AddressReference"][];
+            /** @description Depth first; at most 2,000. */
+            steps: components["schemas"]["AddressStep"][];
+            /** @description One sentence for each part that is incomplete. */
+            warnings: string[];
+        };
+        AddressStep: {
+            /** @description Empty for the kinds `hidden` and `refused`. */
+            address: string;
+            /**
+             * Format: int32
+             * @description The step follows from the nearest earlier one with a lower depth.
+             */
+            depth: number;
+            /** @description The next hop, a group's sender policy, the catch-all, or the SMTP reply. */
+            detail: string;
+            /** @description Such as `alias`, `group` or `mailbox`. `hidden` is outside the caller's domains. */
+            kind: string;
+            /** @description It gets a copy. */
+            recipient: boolean;
+        };
         Administrator: {
             address: string;
             domains: string[];

@@ -11,7 +11,7 @@ use super::scope::{OLGA, olga};
 use super::{Api, Bench};
 use crate::jmap::client::text;
 
-async fn set_aliases(api: &Api, aliases: &[(&str, &[&str])]) -> Result<()> {
+pub(super) async fn set_aliases(api: &Api, aliases: &[(&str, &[&str])]) -> Result<()> {
     for (address, targets) in aliases {
         let targets = json!({ "targets": targets });
         api.call(&format!("PUT /aliases/{address}"), targets)
@@ -30,6 +30,14 @@ async fn a_target_at_the_old_server_is_not_dead(cluster: &Cluster, api: &Api) ->
     let is_split = async || cluster.command(&split).await.ok()?.success().ok();
     until("split delivery is on", seconds(60), is_split).await?;
     assert_eq!(dead().await?, Value::Null);
+
+    let show = ["address", "show", "info@example.org"];
+    let shown = async || cluster.command(&show).await.ok()?.success().ok();
+    let shown = until("the address is shown", seconds(60), shown).await?;
+    let expected = "info@example.org: alias\n  \
+        dana@example.org: unknown here, in a split domain\n    \
+        dana@example.org: at the old server, 127.0.0.1:";
+    assert!(shown.starts_with(expected), "{shown}");
     Ok(())
 }
 

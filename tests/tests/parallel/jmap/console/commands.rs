@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 use super::Bench;
 
 /// The commands whose subcommands are compared.
-const GROUPS: [&str; 11] = [
+const GROUPS: [&str; 12] = [
     "account",
+    "address",
     "admin",
     "alias",
     "directory",
@@ -66,6 +67,7 @@ account switch: (a step of a migration, which has no route either)
 account import: POST /accounts/import
 account move: PUT /moves/{address}, DELETE /moves/{address}
 account moves: GET /moves
+address show: GET /addresses/{address}
 admin grant: PUT /administrators/{address}
 admin revoke: DELETE /administrators/{address}
 admin list: GET /administrators

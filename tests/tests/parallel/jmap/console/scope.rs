@@ -89,6 +89,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /backups",
         "GET /archive",
         "GET /accounts/{address}/details",
+        "GET /addresses/{address}",
         "GET /accounts/{address}/source",
         "DELETE /accounts/{address}/password",
         "DELETE /accounts/{address}/totp",

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use postino_proto::admin::v1::AddressReport;
 use postino_proto::console::v1::{AccountDetails, Name};
 use postino_proto::store::v1::Account;
 use postino_store_admin_base::console::PAGE;
@@ -110,6 +111,13 @@ fn from_directory(
 }
 
 impl Session {
+    pub(crate) async fn describe_address(&self, request: Name) -> Result<AddressReport, Status> {
+        let name = address(&request.name)?;
+        self.own_domain(&name.domain)?;
+        let (people, view) = (&self.context.people, self.view("").await?);
+        people.address_report(&self.group, name, view).await
+    }
+
     pub(crate) async fn describe_account(&self, request: Name) -> Result<AccountDetails, Status> {
         let own = address(&request.name)?;
         let entry = self.get_account(request).await?;

@@ -1,0 +1,222 @@
+//! What refers to an address, or to the account or group that has it.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use postino_proto::admin::v1::{AddressReference, Share};
+use postino_proto::mail::v1::RuleAddress;
+use postino_proto::store::v1::{GroupMember, RuleList};
+use postino_resolver::Name;
+use postino_store_admin_base::console::View;
+use postino_store_admin_base::console::view::Side;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::directory::{self, AddressRow};
+use postino_store_state::model::targets::{self, Referrer};
+use postino_store_state::model::{Flow, Rows, addresses, aliases, decode, groups, rules};
+
+/// The reference, unless one of its ends is outside the view.
+fn shown(view: &View, kind: &str, from: &str, to: &str) -> Option<AddressReference> {
+    let is_shown = view.side(from) == Side::Own && view.side(to) != Side::Other;
+    is_shown.then(|| AddressReference {
+        kind: kind.to_owned(),
+        from: from.to_owned(),
+        to: to.to_owned(),
+        detail: String::new(),
+    })
+}
+
+struct Finder<'a, R> {
+    rows: &'a R,
+    space: Space,
+    view: &'a View,
+    name: &'a Name,
+    /// The account or group that has the address; 0: none.
+    holder: u64,
+    /// The address, and its forms in domain aliases.
+    spellings: Vec<Name>,
+    found: Vec<AddressReference>,
+}
+
+/// All references but shares. `row` is the address's own.
+pub(super) fn find(
+    rows: &impl Rows,
+    space: Space,
+    view: &View,
+    name: &Name,
+    row: Option<&AddressRow>,
+) -> Result<Vec<AddressReference>, DbError> {
+    let mut finder = Finder {
+        rows,
+        space,
+        view,
+        name,
+        holder: row.map_or(0, |it| it.account),
+        spellings: vec![name.clone()],
+        found: Vec::new(),
+    };
+    if row.is_some() {
+        finder.add_domain_aliases()?;
+    }
+    finder.add_targets()?;
+    finder.add_groups()?;
+    finder.add_rules()?;
+    Ok(finder.found)
+}
+
+/// One reference for the rights, and one for each grant to send.
+pub(super) fn of_share(view: &View, share: &Share) -> Vec<AddressReference> {
+    let state = if share.suspended { "suspended" } else { "" };
+    let parts = [
+        share.mailbox.as_str(),
+        share.calendar.as_str(),
+        share.address_book.as_str(),
+        share.rights.as_str(),
+        state,
+    ];
+    let rights = Vec::from_iter(parts.into_iter().filter(|it| !it.is_empty())).join(", ");
+    let mut found = Vec::new();
+    for (is_given, kind, detail) in [
+        (!share.rights.is_empty(), "share", rights.as_str()),
+        (share.send_as, "send-as", state),
+        (share.send_on_behalf, "send-on-behalf", state),
+    ] {
+        if is_given && let Some(mut it) = shown(view, kind, &share.owner, &share.grantee) {
+            detail.clone_into(&mut it.detail);
+            found.push(it);
+        }
+    }
+    found
+}
+
+impl<R: Rows> Finder<'_, R> {
+    fn add(&mut self, kind: &str, from: &str, to: &str) {
+        self.found.extend(shown(self.view, kind, from, to));
+    }
+
+    fn add_domain_aliases(&mut self) -> Result<(), DbError> {
+        let (rows, space, name) = (self.rows, self.space, self.name);
+        for domain in aliases::of(rows, space, &name.domain, usize::MAX)? {
+            if directory::find_address(rows, space, &domain, &name.local_part)?.is_none() {
+                let spelling = Name::new(&domain, &name.local_part);
+                self.add("domain-alias", &spelling.to_string(), &name.to_string());
+                self.spellings.push(spelling);
+            }
+        }
+        Ok(())
+    }
+
+    /// Aliases, catch-alls and forwarding, by the index of targets.
+    fn add_targets(&mut self) -> Result<(), DbError> {
+        let (rows, space, name) = (self.rows, self.space, self.name);
+        let mut referrers = BTreeSet::new();
+        for it in &self.spellings {
+            let prefix = targets::by_target(space, (&it.domain, &it.local_part));
+            referrers.extend(targets::referrers(rows, prefix)?);
+        }
+        for referrer in &referrers {
+            let Some(row) = row_of(rows, space, referrer)? else {
+                continue;
+            };
+            let (kind, all) = match row.account {
+                0 if row.address.starts_with('@') => ("catch-all", row.targets),
+                0 => ("alias", row.targets),
+                _ => ("forwarding", row.forward.unwrap_or_default().targets),
+            };
+            for target in all {
+                let is_near = Name::of_stored(&target).is_some_and(|it| {
+                    targets::untagged(&it.local_part) == targets::untagged(&name.local_part)
+                });
+                if is_near
+                    && addresses::target_row(rows, space, &target, Some(name))?.as_ref()
+                        == Some(name)
+                {
+                    self.add(kind, &row.address, &target);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The groups that contain it, also by nesting, and those that admit it as a sender by name.
+    fn add_groups(&mut self) -> Result<(), DbError> {
+        let (rows, space, address) = (self.rows, self.space, self.name.to_string());
+        let direct = groups::parents(rows, space, self.holder)?;
+        let mut open = Vec::new();
+        for group in groups::page(rows, space, 0, usize::MAX)? {
+            if group.named_senders.contains(&self.holder) {
+                self.add("group-sender", &group.address, &address);
+            }
+            if direct.contains(&group.id) {
+                open.push((group.id, address.clone()));
+            }
+            for spelling in &self.spellings {
+                let member = GroupMember {
+                    address: spelling.to_string(),
+                    ..GroupMember::default()
+                };
+                let key = groups::member(space, group.id, &member);
+                if rows.get(Family::Directory, key)?.is_some() {
+                    open.push((group.id, member.address));
+                }
+            }
+        }
+        let mut seen = BTreeSet::from([self.holder]);
+        while let Some((id, member)) = open.pop() {
+            let group = groups::find(rows, space, id)?.unwrap_or_default();
+            // The walk ends at a hidden group, so that it tells nothing about that group's members.
+            let Some(reference) = shown(self.view, "group", &group.address, &member) else {
+                continue;
+            };
+            self.found.push(reference);
+            if seen.insert(id) {
+                let above = groups::parents(rows, space, id)?.into_iter();
+                open.extend(above.map(|it| (it, group.address.clone())));
+            }
+        }
+        Ok(())
+    }
+
+    /// The rules that name it in a condition or an action. Patterns do not count.
+    fn add_rules(&mut self) -> Result<(), DbError> {
+        let (rows, view, holder) = (self.rows, self.view, self.holder);
+        let (address, range) = (self.name.to_string(), rules::all(self.space));
+        let is_named = |it: &RuleAddress| match it.principal {
+            0 => it.text == address,
+            id => id == holder,
+        };
+        rows.visit(Family::Directory, &range, &mut |_, value| {
+            let list: RuleList = decode(Bytes::copy_from_slice(value))?;
+            for rule in &list.rules {
+                // A global rule has no domain, so only a global administrator sees it.
+                if view.side_of_domain(&rule.domain) == Side::Own && rule.addresses().any(is_named)
+                {
+                    self.found.push(AddressReference {
+                        kind: "rule".to_owned(),
+                        from: rule.label(),
+                        to: address.clone(),
+                        detail: if rule.disabled { "disabled" } else { "" }.to_owned(),
+                    });
+                }
+            }
+            Ok(Flow::Continue(()))
+        })
+    }
+}
+
+/// The address row of an alias or of a forwarding account. A removed account has none.
+fn row_of(
+    rows: &impl Rows,
+    space: Space,
+    referrer: &Referrer,
+) -> Result<Option<AddressRow>, DbError> {
+    if let Referrer::Alias(domain, local_part) = referrer {
+        return directory::find_address(rows, space, domain, local_part);
+    }
+    if let Referrer::Account(id) = referrer
+        && let Some(account) = directory::find_account(rows, space, *id)?
+    {
+        let row = directory::find_address(rows, space, &account.domain, &account.local_part)?;
+        return Ok(row.filter(|it| it.account == *id));
+    }
+    Ok(None)
+}
