@@ -80,6 +80,7 @@ export const own = messages("frame", {
 
 const Groups = lazy(async () => (await import("./pages/Groups")).Groups);
 const Group = lazy(async () => (await import("./pages/Group")).Group);
+const Lookup = lazy(async () => (await import("./pages/Lookup")).Lookup);
 const Quarantine = lazy(async () => (await import("./pages/Quarantine")).Quarantine);
 const Quarantined = lazy(async () => (await import("./pages/Quarantine")).Quarantined);
 const Organisations = lazy(async () => (await import("./pages/Organisations")).Organisations);
@@ -166,6 +167,7 @@ export function Console(): JSX.Element {
       quarantine: <Quarantined key={id} id={id} />,
       domains: <Domain key={id} name={id} />,
       accounts: accountPage(id),
+      aliases: <Lookup />,
       groups: <Group key={id} address={id} />,
       directories: <Directory key={id} domain={id} />,
     }[current as string];

@@ -26,6 +26,8 @@ export interface ConsoleTexts extends SharedTexts {
   holdsPage: typeof import("../pages/Holds").own;
   importPage: typeof import("../pages/Import").own;
   importReportPage: typeof import("../pages/ImportReport").own;
+  lookupKinds: typeof import("../pages/Lookup").kinds;
+  lookupPage: typeof import("../pages/Lookup").own;
   messagePage: typeof import("../pages/Message").own;
   messagesPage: typeof import("../pages/Messages").own;
   offboarding: typeof import("../offboarding").own;

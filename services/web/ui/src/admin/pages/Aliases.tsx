@@ -6,6 +6,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
+import { href } from "../../shared/router";
 import { items, url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Input } from "../Input";
@@ -20,6 +21,7 @@ export const own = messages("aliasesPage", {
   add: "Add alias",
   addressHint: "@example.org takes all mail for unknown addresses of that domain.",
   exists: "This alias exists already. Edit it instead.",
+  lookUp: "Find out where mail goes",
   removal: "Mail for this address no longer reaches its targets.",
 });
 
@@ -75,6 +77,9 @@ export function Aliases(): JSX.Element {
   return (
     <Page title={text.aliases} actions={button} source={list}>
       <Filters fields={{ q: text.address }} />
+      <p>
+        <a href={href(["aliases", "lookup"])}>{own.lookUp}</a>
+      </p>
       <PagedTable
         label={text.aliases}
         list={list}

@@ -4,7 +4,45 @@ export const aliasesPage: ConsoleTexts["aliasesPage"] = {
   add: "Aggiungi alias",
   addressHint: "@example.org riceve tutta la posta per gli indirizzi sconosciuti di quel dominio.",
   exists: "Questo alias esiste già. Puoi modificarlo.",
+  lookUp: "Scopri dove va la posta",
   removal: "La posta per questo indirizzo non raggiungerà più le sue destinazioni.",
+};
+
+export const lookupPage: ConsoleTexts["lookupPage"] = {
+  title: "Ricerca di un indirizzo",
+  steps: "Dove va la sua posta",
+  references: "Che cosa vi fa riferimento",
+  kind: "Tipo",
+  from: "Da",
+  to: "A",
+  detail: "Dettaglio",
+  recipient: "Riceve una copia",
+};
+
+export const lookupKinds: ConsoleTexts["lookupKinds"] = {
+  alias: "Alias",
+  "domain-alias": "Alias di dominio",
+  "catch-all": "Catch-all",
+  tag: "Tag",
+  group: "Gruppo",
+  forwarding: "Inoltro",
+  waiting: "Account in attesa",
+  split: "Sconosciuto qui, in un dominio diviso",
+  postmaster: "Postmaster",
+  srs: "Indirizzo SRS",
+  mailbox: "Casella",
+  remote: "Indirizzo remoto",
+  "old-server": "Vecchio server",
+  unknown: "Indirizzo inesistente",
+  loop: "Ciclo",
+  repeated: "Raggiunto anche per altra via",
+  hidden: "Fuori dai tuoi domini",
+  refused: "Rifiutato",
+  "group-sender": "Può scrivere al gruppo",
+  rule: "Regola",
+  share: "Condivisione",
+  "send-as": "Invia come",
+  "send-on-behalf": "Invia per conto di",
 };
 
 export const directoryPage: ConsoleTexts["directoryPage"] = {
