@@ -112,11 +112,17 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// Fails if so many further levels exceed the limit.
+    pub(crate) fn check_depth(&self, levels: usize) -> Parsed<()> {
+        match self.depth + levels <= self.limits.depth {
+            true => Ok(()),
+            false => Err(SyntaxError("nested too deeply")),
+        }
+    }
+
     /// Runs `inner` one level deeper.
     pub(crate) fn nested<T>(&mut self, inner: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<T> {
-        if self.depth >= self.limits.depth {
-            return Err(SyntaxError("nested too deeply"));
-        }
+        self.check_depth(1)?;
         self.depth += 1;
         let result = inner(self);
         self.depth -= 1;

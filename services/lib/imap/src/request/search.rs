@@ -2,6 +2,7 @@
 //! result.
 
 mod key;
+mod operators;
 #[cfg(test)]
 mod tests;
 
@@ -275,7 +276,7 @@ fn program(
     let mut keys = Vec::new();
     loop {
         cursor.count()?;
-        keys.push(Key::parse(cursor, charset)?);
+        keys.push(operators::parse(cursor, charset)?);
         if cursor.end().is_ok() {
             return Ok(Some(keys));
         }

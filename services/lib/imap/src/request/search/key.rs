@@ -2,7 +2,7 @@
 
 use encoding_rs::Encoding;
 
-use super::{list, spaces};
+use super::spaces;
 use crate::command::{HEADER_KEYS, SearchKey};
 use crate::cursor::{Cursor, Parsed, SyntaxError};
 use crate::date::Date;
@@ -40,17 +40,17 @@ pub enum Key {
 }
 
 impl Key {
-    pub(super) fn parse(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Self> {
-        cursor.nested(|cursor| match cursor.peek() {
-            Some(b'(') => match list(cursor, |cursor| Self::parse(cursor, charset))? {
-                keys if keys.is_empty() => Err(SyntaxError("a search key is missing")),
-                keys => Ok(Self::And(keys)),
-            },
+    /// Reads a key that is not `NOT`, `OR` or a list.
+    pub(super) fn parse_simple(
+        cursor: &mut Cursor<'_>,
+        charset: &'static Encoding,
+    ) -> Parsed<Self> {
+        match cursor.peek() {
             Some(b'0'..=b'9' | b'*') => {
                 SequenceSet::parse(cursor).map(|set| Self::Base(SearchKey::Sequence(set)))
             }
             _ => Self::parse_named(cursor, charset),
-        })
+        }
     }
 
     fn parse_named(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Self> {
@@ -63,8 +63,6 @@ impl Key {
             _ => spaces(cursor)?,
         }
         Ok(match name {
-            "NOT" => Self::Not(Box::new(Self::parse(cursor, charset)?)),
-            "OR" => Self::parse_alternatives(cursor, charset)?,
             "UID" if cursor.take_word("$") => Self::Saved,
             "OLDER" => Self::Older(interval(cursor)?),
             "YOUNGER" => Self::Younger(interval(cursor)?),
@@ -85,33 +83,6 @@ impl Key {
             }
             _ => Self::Base(SearchKey::parse_argument(cursor, name)?),
         })
-    }
-
-    /// Reads what follows an `OR`. Clients list alternatives as a chain of them, which is not nesting: each
-    /// further `OR` asks for one more key. The keys form a balanced tree.
-    fn parse_alternatives(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Self> {
-        let (mut keys, mut wanted) = (Vec::new(), 2);
-        loop {
-            if cursor.take_word("OR") {
-                cursor.count()?;
-                wanted += 1;
-            } else {
-                keys.push(Self::parse(cursor, charset)?);
-                if keys.len() == wanted {
-                    return Ok(Self::any_of(keys));
-                }
-            }
-            spaces(cursor)?;
-        }
-    }
-
-    /// `keys` is not empty.
-    fn any_of(mut keys: Vec<Self>) -> Self {
-        if keys.len() == 1 {
-            return keys.remove(0);
-        }
-        let right = keys.split_off(keys.len() / 2);
-        Self::Or(Box::new(Self::any_of(keys)), Box::new(Self::any_of(right)))
     }
 }
 

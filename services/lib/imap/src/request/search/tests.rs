@@ -147,7 +147,13 @@ fn a_chain_of_alternatives_is_not_nesting() {
     let listed: Vec<_> = (1..=100).map(older).collect();
     let first = "OR ".repeat(99) + &listed.join(" ");
     let between = format!("OR {} OLDER 100", listed[..99].join(" OR "));
-    for chain in [first, between] {
+    let right = format!(
+        "OR ({}) (OLDER 100{}",
+        listed[..99].join(") (OR ("),
+        ")".repeat(99)
+    );
+    let left = format!("{}OLDER 1 {})", "(OR ".repeat(99), listed[1..].join(") "));
+    for chain in [first, between, right, left] {
         let found = keys(format!("SEARCH {chain} $"));
         let expected: Vec<_> = (1..=100).map(Key::Older).collect();
         assert_eq!(leaves(&found[0]), expected);
@@ -157,5 +163,25 @@ fn a_chain_of_alternatives_is_not_nesting() {
     assert_eq!(
         parse(format!("SEARCH {}", "OR ".repeat(10_000))).err(),
         Some(SyntaxError("too many arguments"))
+    );
+}
+
+#[test]
+fn parentheses_around_one_key_add_no_depth() {
+    let nested =
+        |open: &str, count: usize| format!("SEARCH {}${}", open.repeat(count), ")".repeat(count));
+    assert_eq!(keys(nested("(", 1000)), [Key::Saved]);
+    for open in ["(NOT ", "(SEEN "] {
+        assert!(parse(nested(open, 31)).is_ok(), "{open}");
+        let refusal = parse(nested(open, 32)).err();
+        assert_eq!(refusal, Some(SyntaxError("nested too deeply")), "{open}");
+    }
+    let refusal = parse(nested("(", 10_000)).err();
+    assert_eq!(refusal, Some(SyntaxError("too many arguments")));
+    let either = Key::Or(Box::new(Key::Older(2)), Box::new(Key::Older(3)));
+    let both = Key::And(vec![either, Key::Saved]);
+    assert_eq!(
+        keys("SEARCH OR OLDER 1 (OR OLDER 2 OLDER 3 $)"),
+        [Key::Or(Box::new(Key::Older(1)), Box::new(both))]
     );
 }
