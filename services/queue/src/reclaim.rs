@@ -33,6 +33,7 @@ fn belongs_here(account: &PrincipalEntry, failure: Option<&Attempted>) -> bool {
 }
 
 /// The reply may be to `MAIL` or to the content, so it must itself say that the recipient is unknown.
+/// A refusal of content for several recipients never gets here: each of them is retried alone.
 fn names_no_mailbox(failure: &Attempted) -> bool {
     /// RFC 3463 section 3.2. Exchange uses the last two.
     const STATUSES: [&str; 5] = ["5.1.1", "5.1.3", "5.1.6", "5.1.10", "5.4.1"];

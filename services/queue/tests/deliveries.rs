@@ -1125,3 +1125,35 @@ async fn a_submitted_message_waits_for_its_dkim_key() {
     );
     queue.stop().await;
 }
+
+#[tokio::test]
+async fn an_old_server_that_refuses_the_content_gets_each_recipient_alone() {
+    use RecipientStatus::{Bounced, Delivered};
+    const UNKNOWN: &str = "550 5.1.1 User unknown";
+    for (domain, expected, sizes) in [
+        (
+            "split.example",
+            [Delivered, Bounced, Delivered],
+            vec![3, 1, 1, 1],
+        ),
+        ("remote.example", [Bounced; 3], vec![3]),
+    ] {
+        let server = MailServer::start(Manners {
+            dots: vec![UNKNOWN, "250 2.0.0 taken", UNKNOWN],
+            ..Manners::default()
+        })
+        .await;
+        let store = MemoryStore::new();
+        let routing = MemoryRouting::to(&[(domain, &[server.address][..])]);
+        let queue = start_one(config(), &store, &routing);
+        let to = ["ann", "typo", "ben"].map(|name| format!("{name}@{domain}"));
+        let to = to.each_ref().map(String::as_str);
+        let states = settled(&store, "a@example.org", &to, LETTER).await;
+        let statuses = Vec::from_iter(states.iter().map(|state| state.status()));
+        assert_eq!(statuses, expected, "{domain}");
+        let received = server.received();
+        let counts = Vec::from_iter(received.iter().map(|it| it.recipients.len()));
+        assert_eq!(counts, sizes, "{domain}");
+        queue.stop().await;
+    }
+}

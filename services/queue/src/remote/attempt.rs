@@ -21,6 +21,7 @@ use crate::asked::Asked;
 use crate::feedback::Signal;
 use crate::group::GroupEnd;
 use crate::lease::Tenure;
+use crate::outcome::Outcome;
 use crate::proxy::{Fault, Proxy, ProxyError};
 use crate::shaping::Source;
 use crate::sites::Slot;
@@ -99,7 +100,7 @@ impl Remote {
             match self.admit(parcel, &lane, asked).await {
                 Ok(slot) => {
                     let sent = self
-                        .send(parcel, recipients, route, choices.clone(), &slot, tenure)
+                        .send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
                         .await;
                     end.results.extend(sent.results);
                     end.postponed = sent.postponed;
@@ -114,9 +115,43 @@ impl Remote {
         end
     }
 
+    /// Sends to the recipients together, and then separately to those whose refusal was ambiguous. All use one
+    /// slot: a rate limit could otherwise admit only the joint transaction, at every attempt.
+    async fn send_batch(
+        &self,
+        parcel: &Parcel,
+        recipients: &[(u32, EmailAddress)],
+        route: &Route,
+        choices: Choices,
+        slot: &Slot<Session>,
+        tenure: &Tenure,
+    ) -> GroupEnd {
+        let (mut end, alone) = self
+            .send(parcel, recipients, route, choices.clone(), slot, tenure)
+            .await;
+        let mut is_deferred = false;
+        for recipient in alone {
+            // The host may be down, and each further recipient would wait for a timeout.
+            if is_deferred || end.postponed.is_some() {
+                end.postponed = Some(self.soon());
+                break;
+            }
+            let only = [recipient];
+            let (sent, _) =
+                Box::pin(self.send(parcel, &only, route, choices.clone(), slot, tenure)).await;
+            is_deferred = sent
+                .results
+                .iter()
+                .any(|it| it.outcome == Outcome::Temporary);
+            end.results.extend(sent.results);
+            end.postponed = sent.postponed;
+        }
+        end
+    }
+
     /// Sends to some of a letter's recipients: first over unused connections, then to each host
     /// that was not asked yet. Postponed: we broke it off ourselves, or some have the letter, which is
-    /// to be settled before another host is asked for the others.
+    /// to be settled before another host is asked for the others. Also returns the recipients to retry alone.
     async fn send(
         &self,
         parcel: &Parcel,
@@ -125,7 +160,7 @@ impl Remote {
         mut choices: Choices,
         slot: &Slot<Session>,
         tenure: &Tenure,
-    ) -> GroupEnd {
+    ) -> (GroupEnd, Vec<(u32, EmailAddress)>) {
         let mut course = Course::new(recipients);
         choices.prefer_working();
         loop {
@@ -135,7 +170,7 @@ impl Remote {
                 .await
             {
                 Pass::Complete => break,
-                Pass::BrokenOff => return self.broken_off(course, slot),
+                Pass::BrokenOff => return (self.broken_off(course, slot), Vec::new()),
                 Pass::ProxyFailed(target, error) => {
                     let reply = proxy_reply(&target, &error);
                     for left in choices.discard(&target, error.fault) {
@@ -151,14 +186,15 @@ impl Remote {
             }
         }
         if course.has_filled() {
-            return self.broken_off(course, slot);
+            return (self.broken_off(course, slot), Vec::new());
         }
         match course.site() {
             Ok(()) => slot.learn(Signal::Answered),
             Err(reply) if course.has_reached_all() => slot.failed(&reply),
             Err(_) => {}
         }
-        GroupEnd::results(course.end())
+        let alone = course.take_alone();
+        (GroupEnd::results(course.end()), alone)
     }
 
     /// Tries the targets that `course` has not tried, until a proxy fails.

@@ -17,6 +17,8 @@ pub(super) enum Verdict {
     Final(Attempted),
     /// Another host may take the letter; if there is none, this is the result.
     Open(Attempted),
+    /// The refusal may be about another recipient, so this one needs a transaction of its own.
+    RetryAlone,
 }
 
 /// Why a host does not take part at all.
@@ -41,6 +43,8 @@ impl Failure {
 pub(super) struct Course {
     open: Vec<Open>,
     ended: Vec<Attempted>,
+    /// The recipients with [`Verdict::RetryAlone`]. They get no result.
+    alone: Vec<(u32, EmailAddress)>,
     tried: Vec<Target>,
     took_part: bool,
     last_failure: Option<Reply>,
@@ -67,6 +71,7 @@ impl Course {
         Self {
             open: recipients.iter().map(open).collect(),
             ended: Vec::new(),
+            alone: Vec::new(),
             tried: Vec::new(),
             took_part: false,
             last_failure: None,
@@ -116,8 +121,14 @@ impl Course {
                     recipient.note(attempted);
                     self.open.push(recipient);
                 }
+                Verdict::RetryAlone => self.alone.push((recipient.index, recipient.address)),
             }
         }
+    }
+
+    /// Takes the recipients that each need a transaction of their own.
+    pub(super) fn take_alone(&mut self) -> Vec<(u32, EmailAddress)> {
+        std::mem::take(&mut self.alone)
     }
 
     /// A host does not take part.

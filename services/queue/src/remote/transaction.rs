@@ -154,6 +154,13 @@ impl Remote {
             return Transacted::NotBegun(failure);
         }
         let lacks_tls = session.lacks_tls();
+        let refused = report
+            .recipients
+            .iter()
+            .filter(|it| is_content_refused(it))
+            .count();
+        // Exchange refuses the content if one recipient is unknown. LMTP answers for each recipient.
+        let is_ambiguous = refused > 1 && !parcel.split_fields.is_empty() && !target.lmtp;
         let verdicts: Vec<Verdict> = parcel
             .recipients
             .iter()
@@ -161,6 +168,7 @@ impl Remote {
             .map(
                 |(&(index, _), told)| match insists_on_tls(told, target).filter(|_| lacks_tls) {
                     Some(reply) => Verdict::Open(Attempted::ours(index, &reply)),
+                    None if is_ambiguous && is_content_refused(told) => Verdict::RetryAlone,
                     None => verdict(index, told, target),
                 },
             )
@@ -184,6 +192,12 @@ impl Remote {
         };
         Transacted::Done { verdicts, session }
     }
+}
+
+/// Whether the host accepted the recipient, and then refused the message permanently.
+fn is_content_refused(told: &RecipientReport) -> bool {
+    matches!(told.stage, Stage::Data | Stage::EndOfData)
+        && matches!(&told.outcome, Told::Refused(reply) if reply.failure() == Some(Permanence::Permanent))
 }
 
 /// What the host said, of a recipient that it refused if there is one.
@@ -474,6 +488,7 @@ mod tests {
         {
             let (gone_on, attempted) = match verdict(3, &told(stage, outcome), &target()) {
                 Verdict::Final(attempted) => (Next::None, attempted),
+                Verdict::RetryAlone => panic!("one recipient is already alone"),
                 Verdict::Open(attempted) => (Next::Host, attempted),
             };
             assert_eq!(gone_on, next, "{stage:?} {}", attempted.reply);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use postino_proto::mail::v1::{Envelope, LocalTarget, Origin, Recipient};
+use postino_proto::mail::v1::{Envelope, LocalTarget, Origin, Recipient, SplitLeg};
 use postino_proto::routing::v1::{Host, Hosts, Route, TlsLevel, TlsPolicy};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::*;
@@ -85,6 +85,7 @@ impl MemoryStore {
     }
 
     /// Spools a letter with remote recipients, or local ones written `account:address`.
+    /// Those in split.example are at an old server.
     pub(crate) fn spool(&self, reverse_path: &str, recipients: &[&str], message: &str) -> QueueId {
         let id = QueueId::mint(ShardId::new(1), now_ms(), fastrand::u64(..)).expect("fits");
         let recipient = |text: &&str| {
@@ -105,7 +106,7 @@ impl MemoryStore {
                 paths: Vec::new(),
                 notify: None,
                 held: Vec::new(),
-                split: None,
+                split: text.ends_with("@split.example").then(SplitLeg::default),
             }
         };
         let envelope = Envelope {
@@ -593,6 +594,15 @@ impl Routing for MemoryRouting {
             hop.set_tls(level);
         }
         Ok(Some(route))
+    }
+
+    async fn reroute(
+        &self,
+        domain: &Domain,
+        _: &str,
+        _: postino_proto::mail::v1::TlsOption,
+    ) -> Result<Result<Route, Reply>, CallError> {
+        Ok(self.plan(domain).await?.map(Route::from))
     }
 
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError> {
