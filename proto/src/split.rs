@@ -25,6 +25,14 @@ pub fn waiting_warning(address: &str, effect: &str) -> String {
 }
 
 impl SplitDomain {
+    /// Whether `domain`, whose lookup gave this, is a routing domain: a domain alias below the split domain,
+    /// such as `in.example.org`. It exists only for the old server's forwarding, and may have no DNS records.
+    #[doc(hidden)]
+    pub fn has_routing_domain(&self, domain: &str) -> bool {
+        let labels = domain.strip_suffix(self.domain.as_str());
+        labels.is_some_and(|labels| labels.ends_with('.'))
+    }
+
     /// What stands for a folded address in marks.
     #[doc(hidden)]
     pub fn token(&self, address: &str) -> u64 {

@@ -94,6 +94,15 @@ impl Forwarding {
         Ok(found.domain_is_local)
     }
 
+    /// The domain of the SRS addresses for a recipient's domain; `None` if that is not hosted.
+    async fn srs_domain(&self, domain: &Domain) -> Result<Option<Domain>, CallError> {
+        let found = self.directory.catch_all(domain).await?;
+        Ok(match &found.split {
+            Some(split) if split.has_routing_domain(domain.as_str()) => split.domain.parse().ok(),
+            _ => found.domain_is_local.then(|| domain.clone()),
+        })
+    }
+
     async fn rewritten(&self, request: &RewriteRequest) -> Result<Option<EmailAddress>, CallError> {
         let sender = request.sender.parse::<EmailAddress>();
         let (Ok(sender), Ok(recipient)) = (sender, request.recipient.parse::<EmailAddress>())
@@ -101,17 +110,20 @@ impl Forwarding {
             return Ok(None);
         };
         // A sender in one of our domains passes SPF as it is.
-        if !self.rewrites || self.is_ours(&sender).await? || !self.is_ours(&recipient).await? {
+        if !self.rewrites || self.is_ours(&sender).await? {
             return Ok(None);
         }
+        let Some(ours) = self.srs_domain(recipient.domain()).await? else {
+            return Ok(None);
+        };
         let Some(srs) = self.secret().await? else {
             return Ok(None);
         };
-        let inline = srs.forward(&sender, recipient.domain(), now_ms());
+        let inline = srs.forward(&sender, &ours, now_ms());
         if inline.as_ref().is_some_and(srs::fits) || !self.stores_senders().await? {
             return Ok(inline);
         }
-        self.store_sender(srs, &sender, recipient.domain()).await
+        self.store_sender(srs, &sender, &ours).await
     }
 
     async fn stores_senders(&self) -> Result<bool, CallError> {

@@ -60,6 +60,39 @@ async fn forwarded_mail_has_our_sender_and_its_bounce_finds_the_way_back() -> Re
 }
 
 #[tokio::test]
+async fn mail_for_a_routing_domain_is_forwarded_from_its_split_domain() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let [remote, old] =
+        ["remote.test", "example.org"].map(|it| format!("{it}={}", postfix.address()));
+    let postino = Postino::builder()
+        .arguments(["--route", &remote, "--route", &old])
+        .start()
+        .await?;
+    postino
+        .done(&["alias", "add", ALIAS, "far@remote.test"])
+        .await?;
+    let split = async || {
+        postino
+            .done(&["domain", "split", "example.org", "on"])
+            .await
+            .ok()
+    };
+    until("the domain is split", seconds(60), split).await?;
+    postino.done(&["domain", "add", "in.example.org"]).await?;
+    postino
+        .done(&["domain", "alias", "add", "in.example.org", "example.org"])
+        .await?;
+    let message = letter(&fresh_id(), SENDER, ALIAS, 500);
+    smtp::send(postino.smtp(), SENDER, &["away@in.example.org"], &message).await?;
+    let rewritten = field(&postfix.wait_letters(1).await?[0], "Return-Path:")?;
+    assert!(
+        rewritten.ends_with("=remote.test=ann@example.org"),
+        "{rewritten}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_long_sender_gets_a_short_address_and_its_bounce_returns() -> Result<()> {
     let postfix = Postfix::start("remote.test").await?;
     let route = format!("remote.test={}", postfix.address());

@@ -122,8 +122,13 @@ fn hashed_id(letter: char, text: &str) -> String {
 
 /// The stored identities, after the default ones are brought up to date.
 async fn read(call: &Call) -> Result<Documents, MethodError> {
-    let (login, senders) = defaults::senders(call).await?;
+    let (login, mut senders) = defaults::senders(call).await?;
     let mut stored = Documents::read(call, KIND).await?;
+    for address in defaults::new_in_subdomains(&stored, &senders, &login) {
+        if defaults::is_in_routing_domain(call, &address).await? {
+            senders.remove(&address);
+        }
+    }
     let writes = defaults::writes(&stored, senders, &login);
     if !writes.is_empty() {
         match documents::write(call, writes).await {

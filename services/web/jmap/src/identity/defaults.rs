@@ -1,6 +1,6 @@
 //! The default identities: the user's addresses, and those with a grant to send.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use postino_jmap::{MethodError, id};
 use postino_proto::store::v1::DocumentWrite;
@@ -60,6 +60,46 @@ pub(super) async fn senders(
         );
     }
     Ok((login, senders))
+}
+
+fn domain_of(address: &str) -> &str {
+    address.rsplit_once('@').map_or("", |(_, domain)| domain)
+}
+
+/// The user's aliases that have no identity yet, and are in a subdomain of another sender's domain. Only these
+/// need a lookup for [`is_in_routing_domain`]. An identity that exists stays, since it may have a signature.
+pub(super) fn new_in_subdomains(
+    stored: &Documents,
+    senders: &BTreeMap<String, Origin>,
+    login: &str,
+) -> Vec<String> {
+    let domains = BTreeSet::from_iter(senders.keys().map(|it| domain_of(it)));
+    let mut found = Vec::new();
+    for (address, origin) in senders {
+        let domain = domain_of(address);
+        let mut parents = domain.match_indices('.').map(|(at, _)| &domain[at + 1..]);
+        let is_alias = address != login && origin.delegation.is_null();
+        if is_alias && parents.any(|parent| domains.contains(parent)) {
+            let id = hashed_id('I', address);
+            if !stored.live().any(|it| it.id == id) {
+                found.push(address.clone());
+            }
+        }
+    }
+    found
+}
+
+/// Whether the address exists only for the forwarding of a split domain's old server.
+pub(super) async fn is_in_routing_domain(call: &Call, address: &str) -> Result<bool, MethodError> {
+    let (store, domain) = (call.store(), domain_of(address));
+    let found = store
+        .cached_lookup(format!("@{domain}"))
+        .await
+        .map_err(failed)?;
+    Ok(found
+        .split
+        .as_ref()
+        .is_some_and(|it| it.has_routing_domain(domain)))
 }
 
 /// The identity that a renamed account most likely used, so that it keeps its name and signature.

@@ -7,7 +7,7 @@ use postino_tests::imap::Imap;
 use postino_tests::smtp::{self, Smtp};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::commands::{
     commands_name_the_mail_that_they_miss, off_names_the_targets_that_would_lose_mail,
@@ -178,6 +178,16 @@ async fn mail_reaches_the_old_server(both: &Move) -> Result<()> {
     Ok(())
 }
 
+async fn a_routing_domain_gives_no_identities(both: &Move) -> Result<()> {
+    let jmap = both.site.jmap(MOVED).await?;
+    let found = jmap.call("Identity/get", json!({})).await?.to_string();
+    assert!(
+        found.contains(MOVED) && !found.contains("@in.split.test"),
+        "{found}"
+    );
+    Ok(())
+}
+
 async fn outsiders_stay_outside(both: &Move) -> Result<()> {
     let hop = "Received: from x (unknown [198.51.100.1]) by mx.split.test with ESMTP\r\n";
     let forged = [hop.as_bytes(), &message(STAYER, "forged")].concat();
@@ -260,6 +270,7 @@ async fn a_split_domain_passes_mail_on_and_ends_loops() -> Result<()> {
     mail_reaches_the_old_server(&both).await?;
     both.done(&format!("account forward clear {WAITING}"))
         .await?;
+    a_routing_domain_gives_no_identities(&both).await?;
     outsiders_stay_outside(&both).await?;
     loops_end(&both).await?;
     the_state_follows_the_account(&both).await?;
