@@ -1,11 +1,11 @@
 //! Aliases in a CSV file: a row for each alias, for each member of a group, or for each user.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::{AliasEntry, AliasKind, postfix, recipients};
 use crate::accounts::csv::ADDRESS;
 use crate::exchange::{self, proxies};
-use crate::status;
+use crate::status::{self, is_among};
 use crate::table::{self, Record, Table, Vocabulary, bare_address, trimmed};
 use crate::{Field, Mapping, Notes, Problem, Remedy};
 
@@ -65,7 +65,7 @@ pub(super) fn entries(
     let columns = Columns::of(&table)?;
     let statuses = status::columns(&table).map(|(column, _)| column);
     let mut read: Vec<usize> = statuses.chain(columns.domain).collect();
-    read.extend(columns.targets.iter().chain([&columns.name]));
+    read.extend(columns.targets.iter().chain(&columns.names));
     // A suspended member must not stay on a list. A blocked user keeps their own aliases.
     if !columns.is_by_user {
         status::check_unread(&table, &table.unread(&read))?;
@@ -100,8 +100,33 @@ fn joined(rows: Vec<AliasEntry>) -> Vec<AliasEntry> {
     entries
 }
 
+/// A column's normalised heading without the number at its end.
+fn stem(table: &Table, column: usize) -> String {
+    let heading = table::normalised(table.heading(column));
+    heading
+        .trim_end_matches(|one: char| one.is_ascii_digit())
+        .to_owned()
+}
+
+/// The other columns that are mapped to aliases, or repeat the heading of `first`, with or without a number.
+fn further_aliases(table: &Table, first: usize) -> Vec<usize> {
+    let name = stem(table, first);
+    let is_alias = |column: &usize| {
+        let is_repeated = !name.is_empty() && stem(table, *column) == name;
+        match table.columns.iter().find(|it| it.index == *column) {
+            Some(known) => known.field == Field::Alias && (known.rank == 0 || is_repeated),
+            None => is_repeated,
+        }
+    };
+    let headed = table.header.iter().flat_map(Record::filled);
+    let all = BTreeSet::from_iter(headed.chain(table.all(Field::Alias)));
+    all.into_iter()
+        .filter(|it| *it != first && is_alias(it))
+        .collect()
+}
+
 struct Columns {
-    name: usize,
+    names: Vec<usize>,
     targets: Vec<usize>,
     /// The columns from this one on have no heading, and hold further targets.
     further: Option<usize>,
@@ -121,15 +146,21 @@ impl Columns {
         let last = headed.chain(table.columns.iter().map(|it| it.index)).max();
         // "Member 1", "Member 2".
         let is_numbered = |column: &usize| {
-            let heading = table::normalised(table.heading(*column));
-            let name = heading.trim_end_matches(|one: char| one.is_ascii_digit());
-            name != heading && HEADINGS[1].1.split(' ').any(|known| known == name)
+            let name = stem(table, *column);
+            name != table::normalised(table.heading(*column)) && is_among(HEADINGS[1].1, &name)
         };
         let mut targets: Vec<usize> = table.all(Field::Target).collect();
         targets.extend(table.unread(&targets).into_iter().filter(is_numbered));
         let is_nickname =
             |it: usize| exchange::is_export(table) && exchange::is_nickname(table, it);
         let alias = table.all(Field::Alias).find(|it| !is_nickname(*it));
+        // "Alias 1", "Alias 2".
+        let numbered = || {
+            let known = Vec::from_iter(table.columns.iter().map(|it| it.index));
+            let mut unknown = table.unread(&known).into_iter();
+            unknown.find(|it| targets.is_empty() && stem(table, *it) == "alias")
+        };
+        let alias = alias.or_else(numbered);
         let is_by_user = targets.is_empty() && alias.is_some() && address().is_some();
         if is_by_user {
             targets.extend(address());
@@ -154,8 +185,12 @@ impl Columns {
             }
         };
         let is_open = targets.is_empty() || !is_by_user && targets.iter().max() == last.as_ref();
+        let mut names = vec![name];
+        if alias.is_some() {
+            names.extend(further_aliases(table, name));
+        }
         Ok(Self {
-            name,
+            names,
             targets,
             further: is_open.then(|| last.unwrap_or(0).max(name) + 1),
             domain: table.all(Field::Domain).next(),
@@ -184,8 +219,10 @@ impl Columns {
         let cells = self.targets.iter().copied().chain(further);
         let targets = cells.flat_map(|column| addresses(row.value(column)));
         let targets: Vec<String> = targets.map(qualified).collect();
-        let names = addresses(row.value(self.name)).into_iter();
+        let names = self.names.iter().flat_map(|it| addresses(row.value(*it)));
         let mut names: Vec<String> = names.map(qualified).collect();
+        let mut seen = HashSet::new();
+        names.retain(|name| seen.insert(name.to_lowercase()));
         if self.is_by_user {
             // A disabled account still receives mail, so the user's status does not matter.
             names.retain(|name| !targets.iter().any(|own| own.eq_ignore_ascii_case(name)));

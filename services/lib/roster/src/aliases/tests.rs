@@ -80,3 +80,22 @@ fn a_column_that_may_block_a_member_is_not_ignored() {
         ["team@ -> ann@"]
     );
 }
+
+#[test]
+fn every_repeated_column_is_read() {
+    for (text, columns) in [
+        ("email,alias,alias\nann@,a@,b@", &[][..]),
+        ("email,alias,alias,alias,alias\nann@,,a@,b@,A@", &[]),
+        ("Email;Alias 1;Alias 2\nann@;a@;b@", &[]),
+        ("alias,alias.1,target\na@,b@,ann@", &[]),
+        ("email,x,x\nann@,a@,b@", &["x=alias"]),
+        ("email,x,y\nann@,a@,b@", &["x=alias", "y=alias"]),
+        ("email,alias,alias,alias\nann@,a@,c@,b@", &["3=ignore"]),
+        ("PrimarySmtpAddress,alias,alias\nann@,a@,b@", &[]),
+    ] {
+        let read = read_with(text, columns);
+        assert_eq!(read, ["a@ -> ann@", "b@ -> ann@"], "{text}");
+    }
+    let read = read_with("alias,x,x\nteam@,ann@,ben@", &["x=target"]);
+    assert_eq!(read, ["team@ -> ann@ ben@"]);
+}

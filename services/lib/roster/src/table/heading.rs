@@ -112,6 +112,14 @@ impl Mapping {
         find(&|cell| cell.to_lowercase() == exact)
             .or_else(|| find(&|cell| !loose.is_empty() && normalised(cell) == loose))
     }
+
+    /// That column, and those that repeat its heading.
+    fn find_all(&self, header: &Record) -> Vec<usize> {
+        let heading = self.find(header).map(|at| header.value(at));
+        let all = header.filled();
+        all.filter(|at| heading == Some(header.value(*at)))
+            .collect()
+    }
 }
 
 /// A heading or value in lower case, without punctuation, accents and a remark in brackets.
@@ -154,7 +162,11 @@ impl Vocabulary<'_> {
     /// The columns whose headings are mapped or known.
     pub(crate) fn columns(&self, header: &Record) -> Vec<Column> {
         let mapped = self.mappings.iter().filter(|it| it.number().is_none());
-        let mapped = mapped.filter_map(|it| Some((it.find(header)?, it.field)));
+        let mapped = mapped.flat_map(|it| {
+            it.find_all(header)
+                .into_iter()
+                .map(move |at| (at, it.field))
+        });
         let mut columns: Vec<Column> = mapped.map(by_mapping).collect();
         let known = header.filled().filter_map(|index| {
             let (field, rank) = self.field(&normalised(header.value(index)))?;
