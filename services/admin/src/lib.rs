@@ -4,6 +4,7 @@ pub mod account;
 pub mod acme;
 #[doc(hidden)]
 pub mod address;
+mod address_file;
 pub mod administrator;
 pub mod alias;
 pub mod audit;

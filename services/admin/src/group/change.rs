@@ -1,16 +1,13 @@
 //! Creates groups and changes them. Many members take several calls.
 
 use postino_client::AdminClient;
-use postino_command::input;
 use postino_proto::admin::v1::{ChangeGroupRequest, ChangeGroupResponse, RestoreGroupRequest};
 use postino_proto::groups::{MAX_CHANGES, MAX_MEMBERS};
-use postino_textfile::table::trimmed;
-use postino_types::EmailAddress;
 
 use super::listing::{describe, row};
 use super::{GroupMemberAction, Members, Settings};
 use crate::target::Target;
-use crate::{AdminError, output};
+use crate::{AdminError, address_file, output};
 
 /// The size limit of a file of members, in MiB.
 const FILE_MIB: u64 = 64;
@@ -134,22 +131,10 @@ impl Members {
     fn read(&self) -> Result<Vec<String>, AdminError> {
         let mut all = self.members.clone();
         if let Some(path) = &self.file {
-            let wrong = |why: String| AdminError::Input(format!("{}: {why}", path.display()));
-            let text =
-                input::text(path, FILE_MIB << 20).map_err(|error| wrong(error.to_string()))?;
-            let lines = text.lines().map(trimmed);
-            for (number, line) in (1..).zip(lines) {
-                if line.is_empty() || line.starts_with('#') {
-                    continue;
-                }
-                let parsed = line.parse::<EmailAddress>();
-                parsed.map_err(|error| wrong(format!("line {number}: {error}")))?;
-                all.push(line.to_owned());
-                if all.len() as u64 > MAX_MEMBERS {
-                    return Err(wrong(format!(
-                        "a group has at most {MAX_MEMBERS} direct members"
-                    )));
-                }
+            all.extend(address_file::read(path, FILE_MIB << 20)?);
+            if all.len() as u64 > MAX_MEMBERS {
+                let why = format!("a group has at most {MAX_MEMBERS} direct members");
+                return Err(AdminError::Input(format!("{}: {why}", path.display())));
             }
         }
         Ok(all)

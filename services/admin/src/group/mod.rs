@@ -107,7 +107,7 @@ pub struct Members {
     /// Accounts, groups and outside addresses.
     #[arg(value_name = "MEMBER")]
     members: Vec<String>,
-    /// A file with one member on each line; "-" reads standard input.
+    /// A file with one member on each line, or CSV with a header row; "-" reads standard input.
     #[arg(long)]
     file: Option<PathBuf>,
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::forwarding::{Direction, Mailbox, Server};
 use super::{is_on, old_server, queued, renames, waits};
 use crate::target::Target;
-use crate::{AdminError, details, output, pages};
+use crate::{AdminError, address_file, details, output, pages};
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
@@ -24,7 +24,7 @@ pub struct SwitchArgs {
     /// The accounts' addresses.
     #[arg(required_unless_present = "file")]
     addresses: Vec<String>,
-    /// A file with one address per line; "-" is standard input.
+    /// A file with one address per line, or CSV with a header row; "-" is standard input.
     #[arg(long)]
     file: Option<PathBuf>,
     /// Send their mail to the old server again.
@@ -131,18 +131,14 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
 
 /// The named addresses, folded and each once.
 fn by_domain(arguments: &SwitchArgs) -> Result<BTreeMap<String, Vec<String>>, AdminError> {
-    let mut text = String::new();
-    if let Some(path) = &arguments.file {
-        let read = postino_command::input::text(path, MAX_FILE_BYTES);
-        text = read.map_err(|error| AdminError::Input(format!("{}: {error}", path.display())))?;
-    }
-    let lines = text.lines().map(str::trim);
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let listed = match &arguments.file {
+        Some(path) => address_file::read(path, MAX_FILE_BYTES)?,
+        None => Vec::new(),
+    };
     let (mut all, mut seen) = (BTreeMap::<String, Vec<String>>::new(), HashSet::new());
-    for text in arguments.addresses.iter().map(String::as_str).chain(lines) {
-        // A spreadsheet may quote its only column.
-        let cell = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-        let address = cell.unwrap_or(text).parse::<EmailAddress>();
+    for text in arguments.addresses.iter().chain(&listed) {
+        let unquoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let address = unquoted.unwrap_or(text.as_str()).parse::<EmailAddress>();
         let address = address.map_err(|error| {
             AdminError::Input(format!("{text:.254}: {error}; nothing was changed"))
         })?;

@@ -12,6 +12,7 @@ mod accounts;
 mod aliases;
 mod exchange;
 mod generated;
+mod list;
 mod logins;
 mod problem;
 mod quota;
@@ -26,6 +27,8 @@ pub use aliases::{
 #[doc(hidden)]
 pub use exchange::is_internal_domain;
 pub use generated::{generate_password, password_list};
+#[doc(hidden)]
+pub use list::read_addresses;
 #[doc(hidden)]
 pub use logins::{Login, read_logins};
 pub use problem::{Notes, Problem, Remedy};

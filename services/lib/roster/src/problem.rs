@@ -1,5 +1,7 @@
 //! What is wrong with a file or a row, and which option helps.
 
+use std::path::Path;
+
 /// A problem of a row, or of the whole file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
@@ -41,6 +43,15 @@ impl Problem {
     pub(crate) fn with(mut self, remedy: Remedy) -> Self {
         self.remedy = Some(remedy);
         self
+    }
+
+    /// The reason after the name of the file and the line.
+    #[doc(hidden)]
+    pub fn in_file(&self, path: &Path) -> String {
+        match self.line {
+            0 => format!("{}: {self}", path.display()),
+            line => format!("{}: line {line}: {self}", path.display()),
+        }
     }
 
     /// The reason, followed by the flag or command of the remedy.

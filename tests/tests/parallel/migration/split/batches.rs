@@ -75,7 +75,12 @@ async fn a_hundred_users_move_in_three_batches_and_get_each_message_once() -> Re
     let mut forwarding = String::new();
     for (round, batch) in BATCHES.into_iter().enumerate() {
         let (list, batch) = (both.file("batch"), Vec::from_iter(batch.map(user)));
-        fs::write(&list, batch.join("\r\n"))?;
+        let header = [
+            "",
+            "EmailAddress\r\n",
+            "#TYPE Mailbox\r\n\"PrimarySmtpAddress\"\r\n",
+        ][round];
+        fs::write(&list, format!("{header}{}", batch.join("\r\n")))?;
         both.migrate(&batch.join(" ")).await?;
         let switch = async {
             let command = format!("account switch --file {list} --for postfix");
