@@ -1,6 +1,7 @@
 //! The SMTP addresses of Exchange's X.500 addresses.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use crate::party::{
     ACTUAL_RECEIVER, AUTHOR, Party, RECEIVER, RECIPIENT, SENDER, contact_roles, smtp_address,
@@ -11,9 +12,24 @@ use crate::{Item, mail};
 /// Bounds the memory to about 30 MiB.
 const MAX_ENTRIES: usize = 100_000;
 
+/// The X.500 addresses of a directory export. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct AddressList(Arc<HashMap<blake3::Hash, String>>);
+
+impl AddressList {
+    /// Takes X.500 addresses, each with its SMTP address.
+    pub fn new(pairs: &[(String, String)]) -> Self {
+        let valid = pairs
+            .iter()
+            .filter_map(|(native, smtp)| Some((key(native), smtp_address(smtp)?)));
+        Self(Arc::new(valid.collect()))
+    }
+}
+
 /// Maps X.500 addresses (legacyExchangeDN) to SMTP addresses.
 #[derive(Debug, Default)]
 pub struct Directory {
+    list: AddressList,
     addresses: HashMap<blake3::Hash, String>,
     /// From `From` fields, which a mailing list may have rewritten.
     guesses: HashMap<blake3::Hash, String>,
@@ -45,6 +61,11 @@ impl Directory {
         }
     }
 
+    /// Adds an export. It has the current addresses, so it takes precedence over what was learned.
+    pub fn set_list(&mut self, list: AddressList) {
+        self.list = list;
+    }
+
     /// Names the mailbox's owner. A meeting has the owner's answer apart from its attendees.
     pub fn set_owner(&mut self, address: &str) {
         self.owner = smtp_address(address);
@@ -56,7 +77,8 @@ impl Directory {
 
     pub(crate) fn find(&self, native: &str) -> Option<String> {
         let key = key(native);
-        self.addresses.get(&key).or(self.guesses.get(&key)).cloned()
+        let known = self.list.0.get(&key).or(self.addresses.get(&key));
+        known.or(self.guesses.get(&key)).cloned()
     }
 }
 

@@ -18,7 +18,7 @@ mod source;
 mod tests;
 mod warnings;
 
-pub use directory::Directory;
+pub use directory::{AddressList, Directory};
 pub use item::{Attachment, Guid, Item, Key, Properties, Value};
 pub use postino_message::outlook::{decode, windows_code_page};
 

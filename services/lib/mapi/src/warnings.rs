@@ -6,7 +6,7 @@ use crate::source::Source;
 use crate::{Object, extras};
 
 const UNRESOLVED: &str = "the file has no SMTP address for a sender, recipient or attendee; the name \
-    is kept, with an address at unknown.invalid";
+    is kept, with an address at unknown.invalid; --addresses resolves those of colleagues";
 const CUSTOM_FIELDS: &str = "a message's custom fields are not imported";
 const FORMATTING: &str = "the text of an event, task or contact loses its formatting";
 

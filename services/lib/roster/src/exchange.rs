@@ -3,6 +3,7 @@
 
 mod kind;
 pub(crate) mod proxies;
+pub(crate) mod x500;
 
 use crate::table::{Record, Table, bare_address, normalised};
 use crate::{Field, Problem, Remedy};
@@ -15,6 +16,8 @@ pub(crate) const FORWARDING: &str = "forwardingaddress forwardingsmtpaddress";
 pub(crate) const COPY: &str = "delivertomailboxandforward";
 /// The heading of a contact's own address.
 pub(crate) const EXTERNAL: &str = "externalemailaddress";
+/// The heading of a recipient's own X.500 address.
+pub(crate) const LEGACY_DN: &str = "legacyexchangedn";
 /// Headings that only Exchange has.
 const PROPERTIES: &str = "primarysmtpaddress recipienttypedetails forwardingsmtpaddress";
 

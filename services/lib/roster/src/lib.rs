@@ -26,6 +26,8 @@ pub use aliases::{
 };
 #[doc(hidden)]
 pub use exchange::is_internal_domain;
+#[doc(hidden)]
+pub use exchange::x500::read_x500_addresses;
 pub use generated::{generate_password, password_list};
 #[doc(hidden)]
 pub use list::read_addresses;

@@ -73,6 +73,9 @@ pub struct ImportCommand {
     /// The Windows code page, such as 1251, of Outlook items that are not Unicode and name none.
     #[arg(long, value_name = "NUMBER", value_parser = outlook::code_page)]
     code_page: Option<u32>,
+    /// A CSV export of Exchange, which gives the X.500 addresses in Outlook items their SMTP addresses.
+    #[arg(long, value_name = "FILE")]
+    addresses: Option<PathBuf>,
 }
 
 impl ImportCommand {
@@ -95,6 +98,7 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
         arguments,
         train_spam: false,
         code_page: None,
+        addresses: None,
     })
     .await
 }
@@ -108,6 +112,8 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
         pop3_uidl_format,
         target,
     } = command.arguments;
+    let list = command.addresses.as_deref().map(outlook::address_list);
+    let list = list.transpose()?.unwrap_or_default();
     if command.train_spam && !dry_run {
         spam::status::require(&target.admin()?).await?;
     }
@@ -125,7 +131,7 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let (searched, code_page) = (path.clone(), command.code_page);
     let found = spawn_blocking(move || -> io::Result<_> {
         let mut plan = Plan::new(&searched, &top)?;
-        let outlook = Outlook::open(plan.take_outlook_files(), owner, code_page)?;
+        let outlook = Outlook::open(plan.take_outlook_files(), owner, code_page, list)?;
         Ok((plan, outlook))
     });
     let found = found.await.map_err(io::Error::other).flatten();

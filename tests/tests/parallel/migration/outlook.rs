@@ -272,5 +272,35 @@ async fn outlook_files_are_imported_once_and_damage_is_listed() -> Result<()> {
         );
     }
     assert_eq!(bob.count("Project").await?, 3);
+
+    // An export resolves a sender who has only an X.500 address, in both kinds of file.
+    let mut internal = mail("Internal");
+    internal.properties.extend(tags([
+        (0x0064, text("EX")),
+        (0x0065, text("/O=ORG/CN=EVE")),
+    ]));
+    let (single, export) = (
+        directory.path().join("e.msg"),
+        directory.path().join("mailboxes.csv"),
+    );
+    fs::write(&single, msg::write(&internal)?)?;
+    let mut pst = Writer::create(&file, UNICODE)?;
+    internal
+        .properties
+        .extend(tags([(0x0037, text("Another"))]));
+    pst.add(TOP, &internal)?;
+    pst.finish()?;
+    fs::write(
+        &export,
+        "PrimarySmtpAddress,LegacyExchangeDN\r\neve@example.org,/o=Org/cn=eve\r\n",
+    )?;
+    let export = export.display().to_string();
+    for (path, mailbox) in [(&single, "Msg"), (&file, "Pst")] {
+        let options = ["--mailbox", mailbox, "--addresses", export.as_str()];
+        let (code, summary) = import(&cluster, BOB, path, &options).await?;
+        assert_eq!(code, 0, "{summary}");
+        let stored = String::from_utf8(bob.messages(mailbox).await?.concat())?;
+        assert!(stored.contains("eve@example.org"), "{stored}");
+    }
     Ok(())
 }

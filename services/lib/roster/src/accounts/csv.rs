@@ -79,6 +79,7 @@ pub(super) fn rows(
         return Err(Problem::new(table.line(), why).with(Remedy::GeneratePasswords));
     }
     read.extend(warn_of_export(&table, &columns, &unread, notes));
+    read.extend(table.headed(exchange::LEGACY_DN));
     table.warn_of_unread(&read, notes);
     let mut rows = Vec::new();
     for record in &table.rows {

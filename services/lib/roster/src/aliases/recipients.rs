@@ -121,6 +121,7 @@ impl Columns {
     fn warn_of_unread(&self, table: &Table, notes: &mut Notes) {
         let mut read: Vec<usize> = self.identity.columns().collect();
         read.extend(self.copy.into_iter().chain(self.external));
+        read.extend(table.headed(exchange::LEGACY_DN));
         let lists = [&self.aliases, &self.forwards, &self.directory_names];
         read.extend(lists.into_iter().flatten());
         // These are for the import of accounts.

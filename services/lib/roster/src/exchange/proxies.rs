@@ -1,5 +1,7 @@
 //! Lists of proxy addresses, such as `SMTP:a@x smtp:b@x X500:/o=x/cn=a`.
 
+use std::ops::Range;
+
 /// The content of one cell.
 #[derive(Debug, Default)]
 pub(crate) struct Proxies {
@@ -9,6 +11,8 @@ pub(crate) struct Proxies {
     pub(crate) primary: Option<String>,
     /// Whether there are addresses of other protocols.
     pub(crate) has_others: bool,
+    /// Where the X.500 addresses are in the cell.
+    pub(crate) x500: Vec<Range<usize>>,
 }
 
 /// The protocol before an address. `mailto:` is none.
@@ -64,6 +68,13 @@ pub(crate) fn read(cell: &str) -> Proxies {
         let prefix = protocol(word);
         if let Some(name) = prefix {
             (current, word) = (name, &word[name.len() + 1..]);
+        }
+        if current.eq_ignore_ascii_case("x500") {
+            if prefix.is_some() {
+                found.x500.push(end - word.len()..end);
+            } else if let Some(last) = found.x500.last_mut().filter(|_| !word.is_empty()) {
+                last.end = end;
+            }
         }
         if !current.eq_ignore_ascii_case("smtp") {
             found.has_others = true;

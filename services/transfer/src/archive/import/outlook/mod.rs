@@ -7,17 +7,25 @@ mod places;
 
 use std::fs::File;
 use std::io::{self, BufReader};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use postino_archive::read::OutlookFile;
-use postino_mapi::Context;
+use postino_command::input;
+use postino_mapi::{AddressList, Context};
 use postino_outlook::{Error, Folder, Pst, Visibility, read_msg};
+use postino_roster::{Notes, read_x500_addresses};
 use postino_types::{MailboxName, SpecialUse};
 
 use super::Found;
-use crate::output::counted;
+use crate::AdminError;
+use crate::archive::export::at;
+use crate::output::{counted, warnings};
 use items::{Origin, Output};
 use places::Place;
+
+/// The size limit of `--addresses`, in bytes.
+const MAX_LIST_BYTES: u64 = 256 << 20;
 
 /// Hands something to the task that stores it. Fails once the import has stopped.
 type Emit<'a> = dyn Fn(Found) -> io::Result<()> + 'a;
@@ -30,12 +38,24 @@ pub(super) fn code_page(text: &str) -> Result<u32, &'static str> {
     }
 }
 
+/// Reads `--addresses`, and prints its warnings.
+pub(super) fn address_list(path: &Path) -> Result<AddressList, AdminError> {
+    let bytes = input::bytes(path, MAX_LIST_BYTES).map_err(|error| at(path, &error))?;
+    let mut notes = Notes::default();
+    let pairs = read_x500_addresses(&bytes, &mut notes);
+    let problems = notes.skipped.iter().chain(&notes.warnings);
+    warnings(&Vec::from_iter(problems.map(|it| it.in_file(path))));
+    let pairs = pairs.map_err(|problem| AdminError::Input(problem.in_file(path)))?;
+    Ok(AddressList::new(&pairs))
+}
+
 /// Outlook's files at the imported path.
 pub(super) struct Outlook {
     files: Vec<OutlookFile>,
     /// The account's address, which gets the user's answers to meetings.
     owner: String,
     code_page: Option<u32>,
+    list: AddressList,
     /// If the only file is one. There is a place for each folder.
     pst: Option<(Pst, Vec<Place>)>,
 }
@@ -46,12 +66,14 @@ impl Outlook {
         files: Vec<OutlookFile>,
         owner: String,
         code_page: Option<u32>,
+        list: AddressList,
     ) -> io::Result<Self> {
         let pst = match files.first().filter(|it| it.is_pst) {
             Some(file) => {
                 let mut pst =
                     Pst::open(File::open(&file.path)?, code_page).map_err(io::Error::other)?;
                 pst.context.directory.set_owner(&owner);
+                pst.context.directory.set_list(list.clone());
                 layout::complete(&mut pst.folders);
                 let places = places::of(&pst.folders, &file.mailbox);
                 Some((pst, places))
@@ -62,6 +84,7 @@ impl Outlook {
             files,
             owner,
             code_page,
+            list,
             pst,
         })
     }
@@ -113,6 +136,7 @@ impl Outlook {
             ..Context::default()
         };
         context.directory.set_owner(&self.owner);
+        context.directory.set_list(self.list.clone());
         context.directory.learn(&parsed.item);
         let origin = Origin {
             label: file.label.clone(),
