@@ -18,6 +18,7 @@
 //! build does not know. A replica whose shard is beyond its build does not start, or halts.
 
 use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::{
     Credential, DeliverTarget, DocumentKind, DocumentWrite, ImportRowsCommand,
 };
@@ -176,6 +177,8 @@ pub const KNOWN_ROLES: u32 = 11;
 /// The level at which a group member that is stored as an address is bound to the first holder of that address.
 #[doc(hidden)]
 pub const BOUND_MEMBERS: u32 = 11;
+/// The level at which a merge settles queued and quarantined recipients.
+const MERGED_OUTCOMES: u32 = 11;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -319,6 +322,9 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
         Kind::Checksum(_) | Kind::RaiseLevel(_) => MARKS,
         Kind::SetEpoch(_) => RESTORES,
+        Kind::Merge(merge) if matches!(merge.subject, Some(Subject::Outcomes(_))) => {
+            MERGED_OUTCOMES
+        }
         Kind::Merge(_) => ARCHIVE,
         Kind::Settle(settle) if has_splices(settle) => SPLICES,
         Kind::Archived(_) | Kind::Closed(_) => ARCHIVE,

@@ -1233,6 +1233,18 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 f22919 1217 0a0171 1001 1a0165 22016d 2a0174 3200 3a0175 4008 4809",
         ),
         (
+            Kind::Merge(proto::MergeCommand {
+                subject: Some(proto::merge_command::Subject::Outcomes(
+                    proto::MergedOutcomes {
+                        queue_id: "q".into(),
+                        step: 2,
+                        recipients: vec![proto::RecipientState::default()],
+                    },
+                )),
+            }),
+            "01 f22909 1a07 0a0171 1002 1a00",
+        ),
+        (
             Kind::RestoreKept(proto::RestoreKeptCommand {
                 account: 1,
                 ids: vec![2],

@@ -9,8 +9,10 @@
 //!
 //! While the cluster record exists, no deduplication record expires.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use postino_proto::store::v1::MergePoint;
+use postino_proto::store::v1::{AttemptEnd, MergePoint, RecipientState, RecipientStatus};
 use postino_types::QueueId;
 use prost::Message as _;
 
@@ -50,6 +52,29 @@ pub fn is_later(point: &MergePoint, shards: u32, email: u64) -> bool {
     // A shard that was added later has no entry.
     let last = point.last_emails.get(shard as usize).copied().unwrap_or(0);
     (1..=shards).contains(&shard) && number > last && number - last < LATER
+}
+
+/// The recipients that have a final outcome in a delivery history, in order. A later outcome replaces one
+/// that a restore has undone.
+pub fn final_states(ends: &[AttemptEnd]) -> Vec<RecipientState> {
+    let mut states = BTreeMap::new();
+    for end in ends
+        .iter()
+        .filter(|it| it.status() != RecipientStatus::Pending)
+    {
+        for &recipient in &end.recipients {
+            let state = RecipientState {
+                recipient,
+                status: end.status,
+                attempts: end.attempt,
+                last_reply: end.reply.clone(),
+                last_remote: end.remote.clone(),
+                ..RecipientState::default()
+            };
+            states.insert(recipient, state);
+        }
+    }
+    states.into_values().collect()
 }
 
 #[cfg(test)]

@@ -29,9 +29,15 @@ pub(super) fn merge(commit: &mut Commit<'_>, command: MergeCommand) -> Outcome {
     let known = match command.subject {
         Some(Subject::Emails(emails)) => mark_emails(commit, &emails)?,
         Some(Subject::Message(message)) => vec![requeue(commit, message)?],
+        Some(Subject::Outcomes(outcomes)) => {
+            return super::merged_outcomes::apply(commit, &outcomes).map(Answer::Merged);
+        }
         None => return Err(refuse(RefusalKind::Invalid, "the merge has no subject")),
     };
-    Ok(Answer::Merged(MergeAnswer { known }))
+    Ok(Answer::Merged(MergeAnswer {
+        known,
+        ..MergeAnswer::default()
+    }))
 }
 
 fn mark_emails(commit: &mut Commit<'_>, command: &MergedEmails) -> Outcome<Vec<bool>> {

@@ -52,6 +52,7 @@ mod mailbox_edit;
 pub mod mend;
 #[doc(hidden)]
 pub mod merge;
+mod merged_outcomes;
 mod message_writes;
 mod metadata;
 mod names;

@@ -1,7 +1,7 @@
 //! The quarantine. None of its steps needs the lease.
 //!
 //! A quarantined recipient is pending and due at [`NEVER_MS`], and the queue's controls skip it. It leaves
-//! by a step here, by its sender's cancel, or by the final outcome of an attempt that began before.
+//! by a step here, by its sender's cancel, by a merge, or by the final outcome of an attempt that began before.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -99,25 +99,38 @@ fn change_message(
     }
     // Also without a change, so that a stale row does not come due for ever.
     index(commit, &id)?;
-    let key = spool::progress(space, &id);
-    let old = commit.rows.row::<ProgressRow>(Family::Spool, key)?;
-    let Some(old) = old.filter(|_| changed > 0) else {
-        return Ok(changed);
+    if changed > 0 {
+        update_progress(commit, &id, states, &removed)?;
+    }
+    Ok(changed)
+}
+
+/// Updates a message's due time and history after its stored `states` have changed. `settled` has those
+/// that became final.
+pub(super) fn update_progress(
+    commit: &mut Commit<'_>,
+    id: &QueueId,
+    mut states: Vec<RecipientState>,
+    settled: &[RecipientState],
+) -> Outcome<()> {
+    let key = spool::progress(commit.space(), id);
+    let Some(old) = commit.rows.row::<ProgressRow>(Family::Spool, key)? else {
+        return Ok(());
     };
-    if removed.is_empty() {
+    if settled.is_empty() {
         states.retain(|state| state.status() == RecipientStatus::Pending);
         let due_ms = states.iter().map(|state| state.next_attempt_ms).min();
         let due_ms = due_ms.unwrap_or(NEVER_MS);
-        put_progress(commit, &id, Some(&old), ProgressRow { due_ms, ..old });
+        put_progress(commit, id, Some(&old), ProgressRow { due_ms, ..old });
         if due_ms == old.due_ms {
             // The queue may have postponed the message in memory.
             commit.tell_due(due_ms, &id.to_string());
         }
     } else {
-        let told = story::told(commit, &removed, &[]);
-        close_or_plan(commit, &id, &old, told)?;
+        let told = story::told(commit, settled, &[]);
+        close_or_plan(commit, id, &old, told)?;
     }
-    Ok(changed)
+    Ok(())
 }
 
 /// Applies the command's step to one recipient; false if it changes nothing.

@@ -15,6 +15,7 @@
 //! | PENDING   | REMOVED   | EndSchedule: canceled                                           |
 //! | PENDING   | PENDING   | Quarantine: entered, released, to be bounced (`quarantine`)     |
 //! | PENDING   | REMOVED   | Quarantine: deleted, expired                                    |
+//! | PENDING   | any       | Merge: as on the former primary (`merged_outcomes`)             |
 //!
 //! A letter without PENDING recipients has no rows but its mark and its story (`story`). A letter that
 //! was filed for all recipients never had others than the mark. DELIVERED, BOUNCED and REMOVED are final:

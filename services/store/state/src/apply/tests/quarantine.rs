@@ -184,3 +184,51 @@ fn an_attempt_that_began_before_counts_only_if_it_is_final() {
     bench.done(Kind::Settle(settle(1, 1, &both)));
     assert_eq!((row(&bench), bench.gone()), (None, 100));
 }
+
+fn merge(bench: &mut Bench, step: MergeStep, recipients: &[RecipientState]) -> MergeAnswer {
+    let subject = Some(merge_command::Subject::Outcomes(MergedOutcomes {
+        queue_id: id(1).to_string(),
+        step: step.into(),
+        recipients: recipients.to_vec(),
+    }));
+    let command = Kind::Merge(MergeCommand { subject });
+    assert_eq!(crate::levels::needed(&command), 11);
+    match bench.apply(command) {
+        Answer::Merged(answer) => answer,
+        answer => panic!("{answer:?}"),
+    }
+}
+
+#[test]
+fn a_merge_holds_quarantines_and_settles_pending_recipients() {
+    let mut bench = quarantined(&[0], false, 0);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 11 }));
+    let sent = [0, 1].map(|recipient| RecipientState {
+        recipient,
+        status: RecipientStatus::Delivered.into(),
+        last_reply: "250 ok".into(),
+        last_remote: "mx.far.test".into(),
+        ..RecipientState::default()
+    });
+    let stopped = [RecipientState {
+        recipient: 1,
+        status: RecipientStatus::Pending.into(),
+        quarantine: why(false),
+        ..RecipientState::default()
+    }];
+    assert_eq!(merge(&mut bench, MergeStep::End, &stopped).known, [false]);
+    assert!(!row(&bench).unwrap().queued);
+
+    // A release during the merge starts no delivery.
+    merge(&mut bench, MergeStep::Begin, &sent[..1]);
+    assert_eq!(step(&mut bench, QuarantineStep::Release, &[0], 0), 1);
+    assert_eq!(due(&bench), [NEVER_MS]);
+
+    assert_eq!(merge(&mut bench, MergeStep::End, &sent[..1]).known, [false]);
+    let answer = merge(&mut bench, MergeStep::End, &sent);
+    assert_eq!(answer.known, [true, false]);
+    assert_eq!((row(&bench), states(&bench, 1)), (None, vec![]));
+    let history = merge(&mut bench, MergeStep::Unspecified, &[]).recipients;
+    let decode = |state: Bytes| RecipientState::decode(state).unwrap();
+    assert_eq!(Vec::from_iter(history.into_iter().map(decode)), sent);
+}
