@@ -49,7 +49,7 @@ pub use store::{Readiness, Store, StoreError};
 pub mod backup {
     pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     #[doc(hidden)]
-    pub use crate::extract::{LaterAccount, LaterMail, Originals, SavedTargets};
+    pub use crate::extract::{LaterAccount, LaterMail, Originals, SavedHistory, SavedTargets};
     #[doc(hidden)]
     pub use postino_store_cluster::backup::{
         BadObject, ObjectCheck, Objects, RENEWING, Renewed, SalvageReport, ShardOrigin, Skipped,

@@ -13,14 +13,14 @@ use postino_store_request::body::Octets;
 use postino_store_state::model::email::EmailRow;
 use postino_store_state::model::mailbox::{INBOX, MailboxRow};
 use postino_store_state::model::recovery::{KeptRow, KeptState};
-use postino_store_state::model::spool::{self, LetterRow};
+use postino_store_state::model::spool::{self, LetterRow, ShardRow};
 use postino_store_state::model::uidl::Uidl;
 use postino_store_state::model::{RowType, last_u32, last_u64, merge, message};
 use postino_types::QueueId;
 
 use super::contents::{Contents, Email, Layout};
 use super::scan::{Whereabouts, octets, parsed, visit, whereabouts};
-use super::{SavedAccount, blocking, inconsistent};
+use super::{SavedAccount, SavedHistory, blocking, inconsistent};
 
 /// The mail of one shard of a backup that is newer than a merge point, and its whole queue.
 #[derive(Default)]
@@ -30,6 +30,8 @@ pub struct LaterMail {
     pub accounts: BTreeMap<u64, LaterAccount>,
     /// The queued messages, without their uploads.
     pub queued: Vec<MergedMessage>,
+    /// The outcomes of the messages that were queued.
+    pub history: SavedHistory,
     /// The queue id of each email that was delivered.
     origins: BTreeMap<u64, QueueId>,
     /// The recipients that got a delivery, by its queue id and their account.
@@ -153,6 +155,13 @@ impl Scan {
                 if let Ok(at) = queued.binary_search_by(|it| it.queue_id.cmp(&id)) {
                     queued[at].recipients.push(parsed(value)?);
                 }
+            }
+            RowType::Shard => {
+                self.mail.history.floor_ms = parsed::<ShardRow>(value)?.filed_floor_ms;
+            }
+            RowType::Story => {
+                let (id, row) = (spool::parse_story(key)?, parsed(value)?);
+                self.mail.history.add(id, row, self.point.promoted_ms);
             }
             RowType::Email if self.wanted.remove(&last_u64(key)?) => {
                 self.email(last_u64(key)?, parsed(value)?)?;

@@ -7,6 +7,7 @@ mod collections;
 mod contents;
 mod copied;
 mod directory;
+mod history;
 mod later;
 mod originals;
 mod scan;
@@ -22,6 +23,7 @@ use postino_types::{EmailAddress, MailboxName, SpecialUse};
 
 pub use collections::SavedCollection;
 pub use contents::{Content, Contents};
+pub use history::SavedHistory;
 pub use later::{LaterAccount, LaterMail};
 pub use originals::Originals;
 pub use targets::SavedTargets;

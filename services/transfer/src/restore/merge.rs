@@ -2,8 +2,11 @@
 //!
 //! It reads each shard of the backup once. The stores decide what is known, and remember what was merged.
 
+mod compare;
+mod live;
 mod mailboxes;
 mod queue;
+mod settle;
 mod summary;
 
 use std::collections::HashMap;
@@ -14,13 +17,15 @@ use postino_client::{AdminClient, Channel};
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::admin::v1::{FinishMergeRequest, GetMergePointRequest, MergeMailRequest};
 use postino_proto::store::v1::merge_command::Subject;
-use postino_proto::store::v1::{AccountEntry, AccountState, MergeCommand, MergePoint};
+use postino_proto::store::v1::{AccountEntry, AccountState, MergeAnswer, MergeCommand, MergePoint};
 use postino_store::backup::{LaterMail, Location, Source};
 use serde_json::json;
 
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
 use crate::{AdminError, output, pages};
+use live::Live;
+use settle::Saved;
 use summary::Summary;
 
 const NOTHING: &str = "this cluster has nothing to merge: it was not promoted in a failover, or \
@@ -118,25 +123,44 @@ struct Merge<'a> {
 impl Merge<'_> {
     async fn shards(&self, point: &MergePoint, summary: &mut Summary) -> Result<(), AdminError> {
         let shards = self.source.shard_count();
+        let live = Live::list(&self.admin).await?;
+        // A message and its copies can be on different shards, so all are read before any changes.
+        let (mut saved, mut read, mut outcome) = (Saved::default(), Vec::new(), Ok(()));
         for shard in 1..=shards {
             self.progress
-                .step(&format!("merging shard {shard} of {shards}"));
-            let mail = LaterMail::read(&self.source, shard, point).await?;
-            self.mailboxes(&mail, summary).await?;
-            self.queue(shard, &mail, summary).await?;
+                .step(&format!("reading shard {shard} of {shards}"));
+            match LaterMail::read(&self.source, shard, point).await {
+                Ok(mut mail) => {
+                    saved.add(shard, &mut mail, &live);
+                    read.push((shard, mail));
+                }
+                Err(error) => outcome = outcome.and(Err(AdminError::from(error))),
+            }
         }
-        Ok(())
+        let mut settlement = self.begin_settling(&saved, &live, summary).await?;
+        for (shard, mail) in read {
+            self.progress
+                .step(&format!("merging shard {shard} of {shards}"));
+            self.mailboxes(&mail, &mut settlement, summary).await?;
+            self.queue(shard, &mail, &settlement, summary).await?;
+        }
+        self.end_settling(settlement, summary).await?;
+        outcome
     }
 
     /// Returns, for each email or for the message, whether the cluster knows it.
     async fn propose(&self, shard: u32, subject: Subject) -> Result<Vec<bool>, AdminError> {
+        Ok(self.ask(shard, subject).await?.known)
+    }
+
+    async fn ask(&self, shard: u32, subject: Subject) -> Result<MergeAnswer, AdminError> {
         let subject = Some(subject);
         let request = MergeMailRequest {
             shard,
             command: Some(MergeCommand { subject }),
             ..self.request.clone()
         };
-        Ok(self.admin.merge_mail(request).await?.known)
+        Ok(self.admin.merge_mail(request).await?)
     }
 
     fn bucket(&self) -> Result<BucketClient<Channel>, AdminError> {

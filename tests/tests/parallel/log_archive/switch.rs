@@ -1,5 +1,7 @@
 //! A failover while the primary still takes mail, its merge, and the way back.
 
+mod settle;
+
 use std::fs;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};

@@ -10,6 +10,7 @@ use postino_store::backup::{LaterAccount, LaterMail};
 use postino_types::MailboxName;
 
 use super::Merge;
+use super::settle::Settlement;
 use super::summary::Summary;
 use crate::AdminError;
 use crate::archive::sink::Sink;
@@ -68,6 +69,7 @@ impl Merge<'_> {
     pub(super) async fn mailboxes(
         &self,
         mail: &LaterMail,
+        settlement: &mut Settlement,
         summary: &mut Summary,
     ) -> Result<(), AdminError> {
         let mut receivers = Vec::new();
@@ -80,7 +82,7 @@ impl Merge<'_> {
                 summary.omit(&saved.address, "all", saved.messages.len(), NO_ACCOUNT);
                 continue;
             };
-            let arrivals = self.begin(live, arrivals(mail, *id, saved), summary);
+            let arrivals = self.begin(live, arrivals(mail, *id, saved), settlement, summary);
             receivers.push(Receiver {
                 saved,
                 live,
@@ -104,6 +106,9 @@ impl Merge<'_> {
             receiver.arrivals.retain(is_whole);
             self.mark(receiver.live, &receiver.arrivals, MergeStep::End)
                 .await?;
+            for arrival in &receiver.arrivals {
+                settlement.record(&arrival.email);
+            }
         }
         Ok(())
     }
@@ -113,8 +118,15 @@ impl Merge<'_> {
         &self,
         live: &AccountEntry,
         arrivals: Vec<Arrival<'a>>,
+        settlement: &mut Settlement,
         summary: &mut Summary,
     ) -> Result<Vec<Arrival<'a>>, AdminError> {
+        let (skipped, arrivals): (Vec<_>, Vec<_>) = arrivals
+            .into_iter()
+            .partition(|it| settlement.skips(&it.email));
+        for arrival in skipped {
+            summary.row(&live.address).known += arrival.messages.len() as u64;
+        }
         let step = match self.request.dry_run {
             true => MergeStep::Unspecified,
             false => MergeStep::Begin,
@@ -123,7 +135,10 @@ impl Merge<'_> {
         let mut lacking = Vec::new();
         for (arrival, is_known) in arrivals.into_iter().zip(known) {
             match is_known {
-                true => summary.row(&live.address).known += arrival.messages.len() as u64,
+                true => {
+                    summary.row(&live.address).known += arrival.messages.len() as u64;
+                    settlement.record(&arrival.email);
+                }
                 false => lacking.push(arrival),
             }
         }

@@ -1,6 +1,6 @@
 //! Queues the messages that were still in the former primary's queue, under their old ids.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use postino_proto::admin::v1::MergeMailRequest;
@@ -13,6 +13,7 @@ use prost::Message as _;
 use tonic::Code;
 
 use super::Merge;
+use super::settle::Settlement;
 use super::summary::Summary;
 use crate::AdminError;
 
@@ -20,7 +21,7 @@ use crate::AdminError;
 const CHUNK: usize = 512 << 10;
 
 /// What the summary has in place of an account.
-const QUEUE: &str = "the queue";
+pub(super) const QUEUE: &str = "the queue";
 const NO_SHARD: &str = "this cluster lacks its shard; add it with postino cluster shards, and \
     repeat the merge";
 const NO_ACCOUNT: &str = "this cluster has no such account, so the message bounces";
@@ -30,14 +31,19 @@ impl Merge<'_> {
         &self,
         shard: u32,
         mail: &LaterMail,
+        settlement: &Settlement,
         summary: &mut Summary,
     ) -> Result<(), AdminError> {
-        let mut lacking = BTreeSet::new();
-        for (position, message) in (0..).zip(&mail.queued) {
+        let mut lacking = BTreeMap::new();
+        for (position, message) in (0_u64..).zip(&mail.queued) {
             // Nobody waits for a probe's message, and `accounts` lacks its account.
             if Envelope::decode(message.envelope.clone()).is_ok_and(|it| probe::has_sent(&it)) {
                 continue;
             }
+            let Some(message) = settlement.remainder(message) else {
+                summary.queue.known += 1;
+                continue;
+            };
             let check = MergedMessage {
                 queue_id: message.queue_id.clone(),
                 check: true,
@@ -45,17 +51,19 @@ impl Merge<'_> {
             };
             match self.propose(shard, Subject::Message(check)).await {
                 Ok(known) if known == [true] => summary.queue.known += 1,
-                Ok(_) => drop(lacking.insert(position)),
+                Ok(_) => drop(lacking.insert(position, message)),
                 Err(AdminError::Call(error)) if error.code() == Some(Code::NotFound) => {
                     summary.omit(QUEUE, &message.queue_id, 1, NO_SHARD);
                 }
                 Err(error) => return Err(error),
             }
         }
-        let mut contents = mail.bodies(&lacking, &self.source, self.bucket()?);
+        let positions = lacking.keys().copied().collect();
+        let mut contents = mail.bodies(&positions, &self.source, self.bucket()?);
         while let Some(content) = contents.next().await? {
-            let position = usize::try_from(content.email).unwrap_or(usize::MAX);
-            let mut message = mail.queued[position].clone();
+            let Some(mut message) = lacking.remove(&content.email) else {
+                continue;
+            };
             let pieces = match content.pieces {
                 Ok(pieces) => pieces,
                 Err(why) => {

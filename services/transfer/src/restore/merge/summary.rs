@@ -25,6 +25,13 @@ struct Omission {
     reason: String,
 }
 
+/// A queued message that the merge could not settle as on the former primary. It loses no mail.
+#[derive(Debug, Serialize)]
+struct QueueWarning {
+    queue_id: String,
+    reason: &'static str,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Summary {
     cluster: String,
@@ -32,6 +39,9 @@ pub(super) struct Summary {
     dry_run: bool,
     accounts: BTreeMap<String, Counts>,
     pub(super) queue: Counts,
+    /// Recipients that got the former primary's outcome.
+    pub(super) settled: u64,
+    queue_warnings: Vec<QueueWarning>,
     unplaced: Vec<Omission>,
 }
 
@@ -47,6 +57,10 @@ impl Summary {
 
     pub(super) fn row(&mut self, address: &str) -> &mut Counts {
         self.accounts.entry(address.to_owned()).or_default()
+    }
+
+    pub(super) fn warn(&mut self, queue_id: String, reason: &'static str) {
+        self.queue_warnings.push(QueueWarning { queue_id, reason });
     }
 
     /// Lists messages that are left out, unless there are none.
@@ -82,6 +96,8 @@ impl Summary {
             "known": known,
             "accounts": rows,
             "queue": self.queue,
+            "settled": self.settled,
+            "queue_warnings": self.queue_warnings,
             "unplaced": self.unplaced,
             "complete": is_complete,
             "error": error,
@@ -90,6 +106,10 @@ impl Summary {
             output::rows(false, &["account", "merged", "known"], &rows);
         }
         output::done(json, &self.sentence(merged, known), &result);
+        if !json && !self.queue_warnings.is_empty() {
+            output::line(&"\nnot settled:");
+            output::rows(false, &["queue_id", "reason"], &self.queue_warnings);
+        }
         if !json && !self.unplaced.is_empty() {
             output::line(&"\nnot merged:");
             let columns = ["account", "which", "messages", "reason"];
@@ -112,6 +132,15 @@ impl Summary {
             self.queue.merged,
             known + self.queue.known
         );
+        if self.settled > 0 {
+            let verb = if self.dry_run {
+                "would settle"
+            } else {
+                "settled"
+            };
+            let recipients = output::counted(self.settled, "recipient", "recipients");
+            sentence += &format!("\n{verb} {recipients} in the queue and the quarantine");
+        }
         if self.queue.merged > 0 && !self.dry_run {
             sentence +=
                 "\nthe queued messages do not leave for other servers until: postino queue release";
