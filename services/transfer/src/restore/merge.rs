@@ -137,7 +137,7 @@ impl Merge<'_> {
                 Err(error) => outcome = outcome.and(Err(AdminError::from(error))),
             }
         }
-        let mut settlement = self.begin_settling(&saved, &live, summary).await?;
+        let mut settlement = self.begin_settling(point, &saved, &live, summary).await?;
         for (shard, mail) in read {
             self.progress
                 .step(&format!("merging shard {shard} of {shards}"));

@@ -19,6 +19,8 @@ pub(super) type States = BTreeMap<QueueId, Vec<RecipientState>>;
 const DELIVERED: &str = "the former primary has delivered it; if its recipients have it, delete it \
     from the quarantine, else run postino quarantine release and postino queue release with this id";
 const NOT_CANCELED: &str = "its sender has canceled it, but this cluster has delivered it";
+const REWOUND: &str = "it was removed or quarantined after the moment of the rewind; repeat that \
+    if it was no mistake";
 
 /// What the merge does with a recipient.
 #[derive(Debug, PartialEq)]
@@ -33,6 +35,16 @@ pub(super) enum Action<'a> {
     Hold(&'static str),
     /// Warns the operator.
     Warn(&'static str),
+}
+
+impl Action<'_> {
+    /// A rewind may have undone an administrator's mistake, which the merge must not repeat.
+    pub(super) fn after_rewind(self) -> Self {
+        match self {
+            Self::Settle(end) if is_removed(end) || end.is_quarantined() => Self::Warn(REWOUND),
+            action => action,
+        }
+    }
 }
 
 /// A recipient's way from a message through the children that it has moved to.
@@ -230,6 +242,20 @@ mod tests {
             };
             assert_eq!(action, expected, "there: {there}; here: {here}");
         }
+    }
+
+    #[test]
+    fn a_rewind_keeps_cancellations_but_not_removals() {
+        let is_kept = |word: &str| {
+            let end = state(word);
+            Action::Settle(&end).after_rewind() == Action::Settle(&end)
+        };
+        assert!(["sent", "canceled"].into_iter().all(is_kept));
+        assert!(
+            !["deleted", "refused", "quarantined"]
+                .into_iter()
+                .any(is_kept)
+        );
     }
 
     #[test]

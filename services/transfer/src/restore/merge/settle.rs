@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::merged_emails::Email;
 use postino_proto::store::v1::{
-    MergeAnswer, MergeStep, MergedMessage, MergedOutcomes, RecipientState, RecipientStatus,
+    MergeAnswer, MergePoint, MergeStep, MergedMessage, MergedOutcomes, RecipientState,
+    RecipientStatus,
 };
 use postino_store::backup::LaterMail;
 use postino_types::QueueId;
@@ -161,6 +162,7 @@ impl Merge<'_> {
     /// Runs before any mail is added.
     pub(super) async fn begin_settling(
         &self,
+        point: &MergePoint,
         saved: &Saved,
         live: &Live,
         summary: &mut Summary,
@@ -180,7 +182,11 @@ impl Merge<'_> {
             for state in states {
                 let there = Route::follow(&saved.states, (id, state.recipient));
                 let here = Route::follow(&own, (id, state.recipient));
-                match decide(&there, &here) {
+                let mut action = decide(&there, &here);
+                if point.rewound {
+                    action = action.map(Action::after_rewind);
+                }
+                match action {
                     Some(Action::Settle(outcome)) => changes.settle(here.last, outcome),
                     Some(Action::Replace(outcome)) => {
                         changes.hold(here.last);
