@@ -1,5 +1,7 @@
-//! What the DSN says of a cancelled recipient. No process recognises these texts, so they may be reworded.
+//! What the DSN says of a cancelled recipient. A merge recognises [`QUARANTINE_DELETED`]; the other texts may be
+//! reworded.
 
+use postino_proto::QUARANTINE_DELETED;
 use postino_proto::store::v1::{CancelCause, Letter, RecipientState};
 use postino_types::{EnhancedStatus, Reply};
 
@@ -10,9 +12,7 @@ use crate::record::state_of;
 pub(crate) fn result(letter: &Letter, recipient: u32) -> Attempted {
     let refused = |why: String| Reply::new(550, EnhancedStatus::permanent(7, 1), why);
     let reply = match state_of(letter, recipient).map(RecipientState::cancellation) {
-        Some((CancelCause::QuarantineDeleted, _)) => {
-            refused("the message was held for review, and was not released".to_owned())
-        }
+        Some((CancelCause::QuarantineDeleted, _)) => refused(QUARANTINE_DELETED.to_owned()),
         Some((CancelCause::SenderRefused, reason)) => {
             refused(format!("the scheduled message was not sent: {reason}"))
         }
@@ -41,7 +41,7 @@ mod tests {
             recipients: (0..4).map(state).collect(),
             ..Letter::default()
         };
-        letter.recipients[0].last_reply = postino_proto::QUARANTINE_DELETED.into();
+        letter.recipients[0].last_reply = QUARANTINE_DELETED.into();
         letter.recipients[1].set_cancel_cause(CancelCause::QuarantineDeleted);
         letter.recipients[2].set_sender_refused("the account is disabled");
         for (recipient, start, part) in [
