@@ -43,6 +43,18 @@ impl ChildKind {
     }
 }
 
+/// Starts the text of a group's reply 250 2.0.0. It is stored, so it must not change.
+pub const GROUP_EXPANDED: &str = "group expanded";
+
+/// The queue id of the last page of members that a group's reply names. `remote` is the host that gave the reply.
+pub fn page_named_by<'a>(reply: &'a str, remote: &str) -> Option<&'a str> {
+    let text = reply.strip_prefix("250 2.0.0 ")?;
+    let (_, id) = text
+        .strip_prefix(GROUP_EXPANDED)?
+        .split_once("; queued as ")?;
+    remote.is_empty().then_some(id)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -54,5 +66,13 @@ mod tests {
         assert_eq!(named, Some((ChildKind::Edited, "X")));
         assert_eq!(ChildKind::named_by(reply, "mx.far.test"), None);
         assert_eq!(ChildKind::named_by("250 2.0.0 queued as X", ""), None);
+    }
+
+    #[test]
+    fn only_our_own_reply_names_a_page() {
+        let reply = "250 2.0.0 group expanded; members skipped: 1; queued as X";
+        assert_eq!(page_named_by(reply, ""), Some("X"));
+        assert_eq!(page_named_by(reply, "mx.far.test"), None);
+        assert_eq!(page_named_by("250 2.0.0 group expanded", ""), None);
     }
 }

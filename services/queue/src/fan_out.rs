@@ -8,6 +8,7 @@ mod members;
 
 use bytes::Bytes;
 use postino_clock::now_ms;
+use postino_proto::child::GROUP_EXPANDED;
 use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
@@ -194,7 +195,7 @@ fn reply(tally: Tally, last: Option<&NewLetter>) -> Reply {
         let text = "no member of the group accepts this message";
         return Reply::new(550, EnhancedStatus::permanent(2, 4), text);
     }
-    let mut text = "group expanded".to_owned();
+    let mut text = GROUP_EXPANDED.to_owned();
     if tally.skipped > 0 {
         text += &format!("; members skipped: {}", tally.skipped);
     }

@@ -51,6 +51,12 @@ impl QueueId {
         Self::mint(shard, self.unix_millis().max(not_before_ms), bits)
     }
 
+    /// Whether two ids differ at most in their time, as those that [`Self::derive`] makes from the same facts do.
+    #[doc(hidden)]
+    pub fn has_same_facts(self, other: Self) -> bool {
+        self.shard == other.shard && (self.unique ^ other.unique) & ((1 << 52) - 1) == 0
+    }
+
     /// The shard whose spool holds the letter.
     pub fn shard(self) -> ShardId {
         self.shard

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::CANCELED_BY_SENDER;
-use postino_proto::child::ChildKind;
+use postino_proto::child::{ChildKind, page_named_by};
 use postino_proto::store::v1::{AttemptEnd, RecipientState, RecipientStatus};
 use postino_store_state::model::merge::final_states;
 use postino_store_state::model::spool::{self, StoryRow};
@@ -23,6 +23,10 @@ pub struct SavedHistory {
     notable: BTreeSet<QueueId>,
 }
 
+fn page(end: &AttemptEnd) -> Option<QueueId> {
+    page_named_by(&end.reply, &end.remote)?.parse().ok()
+}
+
 impl SavedHistory {
     pub(super) fn add(&mut self, id: QueueId, row: StoryRow, promoted_ms: u64) {
         let is_recent = row.at_ms.saturating_add(LAG_MS) >= promoted_ms;
@@ -33,7 +37,8 @@ impl SavedHistory {
                 Some((kind, _)) => is_recent && kind != ChildKind::Journal,
                 None => is_recent && end.reply == CANCELED_BY_SENDER,
             };
-            if is_notable {
+            // So does a page's id, which otherwise has its parent's time.
+            if is_notable || page(&end).is_some_and(|it| it.unix_millis() != id.unix_millis()) {
                 self.notable.insert(id);
             }
             if end.status() != RecipientStatus::Pending {
@@ -43,7 +48,7 @@ impl SavedHistory {
     }
 
     /// Returns the settled recipients of the `wanted` messages, of those that were released, changed or
-    /// canceled, and of their children. Frees all histories.
+    /// canceled, and of their children and pages. Frees all histories.
     pub fn take(
         &mut self,
         wanted: impl Iterator<Item = QueueId>,
@@ -61,6 +66,7 @@ impl SavedHistory {
             let children = ends.iter();
             let children = children.filter_map(|it| ChildKind::named_by(&it.reply, &it.remote));
             open.extend(children.filter_map(|(_, child)| child.parse::<QueueId>().ok()));
+            open.extend(ends.iter().filter_map(page));
             taken.insert(id, final_states(&ends));
         }
         taken

@@ -8,6 +8,7 @@ mod mailboxes;
 mod queue;
 mod settle;
 mod summary;
+mod twins;
 
 use std::collections::HashMap;
 use std::path::PathBuf;

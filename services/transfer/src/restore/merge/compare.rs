@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use postino_proto::child::ChildKind;
+use postino_proto::child::{ChildKind, page_named_by};
 use postino_proto::store::v1::{RecipientState, RecipientStatus};
 use postino_proto::{CANCELED_BY_SENDER, QUARANTINE_DELETED};
 use postino_types::QueueId;
@@ -19,6 +19,10 @@ pub(super) type States = BTreeMap<QueueId, Vec<RecipientState>>;
 const DELIVERED: &str = "the former primary has delivered it; if its recipients have it, delete it \
     from the quarantine, else run postino quarantine release and postino queue release with this id";
 const NOT_CANCELED: &str = "its sender has canceled it, but this cluster has delivered it";
+pub(super) const TWICE: &str = "possible duplicate: both clusters have released it or passed it on, \
+    so a recipient, a group's member or a journal archive may get it twice";
+/// Ends the reply of a recipient that a merge has settled as sent. It is stored, so it must not change.
+pub(super) const SENT_THERE: &str = " (sent by the former primary)";
 const REWOUND: &str = "it was removed or quarantined after the moment of the rewind; repeat that \
     if it was no mistake";
 
@@ -51,8 +55,9 @@ impl Action<'_> {
 pub(super) struct Route<'a> {
     /// Its state in the first message.
     first: Option<&'a RecipientState>,
-    children: Vec<QueueId>,
-    is_released: bool,
+    /// Its place in each child.
+    pub(super) children: Vec<Recipient>,
+    pub(super) is_released: bool,
     pub(super) last: Recipient,
     /// Its state in the last message. A child that was delivered at once has none.
     pub(super) state: Option<&'a RecipientState>,
@@ -68,6 +73,17 @@ pub(super) fn child(state: &RecipientState) -> Option<(ChildKind, QueueId)> {
     let (kind, id) = ChildKind::named_by(&state.last_reply, &state.last_remote)?;
     let id: QueueId = id.parse().ok()?;
     (state.status() == RecipientStatus::Delivered).then_some((kind, id))
+}
+
+/// The last page of members that a group has been expanded to.
+pub(super) fn page(state: &RecipientState) -> Option<QueueId> {
+    page_named_by(&state.last_reply, &state.last_remote)?
+        .parse()
+        .ok()
+}
+
+fn is_sent(state: &RecipientState) -> bool {
+    state.status() == RecipientStatus::Delivered && !state.last_remote.is_empty()
 }
 
 pub(super) fn is_pending(state: &RecipientState) -> bool {
@@ -101,7 +117,7 @@ impl<'a> Route<'a> {
         };
         while let Some(state) = route.state {
             route.is_released |= state.released_ms != 0;
-            let Some((kind, id)) = child(state).filter(|it| !route.children.contains(&it.1)) else {
+            let Some((kind, id)) = child(state).filter(|it| !route.passes(it.1)) else {
                 break;
             };
             // A child has its recipients in the order of its parent.
@@ -111,11 +127,23 @@ impl<'a> Route<'a> {
                 .filter(|it| it.last_reply == state.last_reply)
                 .count();
             route.is_released |= kind == ChildKind::Released;
-            route.children.push(id);
             route.last = (id, u32::try_from(index).unwrap_or(u32::MAX));
+            route.children.push(route.last);
             route.state = state_of(route.last);
         }
         route
+    }
+
+    /// The route of a recipient that a release has added to a child or a page of this one.
+    pub(super) fn branch(&self, messages: &'a States, start: Recipient) -> Self {
+        let mut route = Self::follow(messages, start);
+        route.children.insert(0, start);
+        (route.first, route.is_released) = (self.first, true);
+        route
+    }
+
+    fn passes(&self, child: QueueId) -> bool {
+        self.children.iter().any(|it| it.0 == child)
     }
 
     pub(super) fn has_moved(&self) -> bool {
@@ -128,23 +156,31 @@ impl<'a> Route<'a> {
 pub(super) fn decide<'a>(there: &Route<'a>, here: &Route<'_>) -> Option<Action<'a>> {
     let first = there.first?;
     // A child that both clusters have is compared by itself.
-    if here.children.iter().any(|id| there.children.contains(id)) {
+    if here.children.iter().any(|it| there.passes(it.0)) {
         return None;
     }
     let is_delivered = |it: &RecipientState| it.status() == RecipientStatus::Delivered;
     if here.state.map_or(here.has_moved(), is_delivered) {
-        return match there.state.is_some_and(is_canceled) {
-            true => Some(Action::Warn(NOT_CANCELED)),
-            false => (here.has_moved() || there.has_moved()).then_some(Action::Skip),
+        let is_own = |it: &RecipientState| is_sent(it) && !it.last_reply.ends_with(SENT_THERE);
+        return match there.state {
+            Some(end) if is_canceled(end) => Some(Action::Warn(NOT_CANCELED)),
+            _ if !here.has_moved() && !there.has_moved() => None,
+            Some(end) if is_sent(end) && here.state.is_some_and(is_own) => {
+                Some(Action::Warn(TWICE))
+            }
+            _ => Some(Action::Skip),
         };
     }
     let own = here.state.filter(|it| is_pending(it) && !it.cancelled)?;
+    // A rule has quarantined the copy only here, where it may expire.
+    let may_expire = own.quarantine.as_ref().is_some_and(|it| it.removal == 0)
+        && !there.state.is_some_and(RecipientState::is_quarantined);
     match there.state {
-        Some(end) if is_canceled(end) => Some(Action::Settle(end)),
-        Some(end) if is_delivered(end) && !end.last_remote.is_empty() => Some(Action::Settle(end)),
+        Some(end) if is_canceled(end) || is_sent(end) => Some(Action::Settle(end)),
         // A release in this cluster is the later decision.
         Some(end) if is_removed(end) => (!here.is_released).then_some(Action::Settle(end)),
         Some(end) if end.cancelled || !(is_delivered(end) || is_pending(end)) => None,
+        _ if here.has_moved() && may_expire => Some(Action::Warn(TWICE)),
         _ if here.has_moved() => Some(Action::Skip),
         _ if there.has_moved() => Some(Action::Replace(first)),
         _ if own.is_quarantined() => is_delivered(first).then_some(Action::Hold(DELIVERED)),
@@ -169,6 +205,7 @@ mod tests {
         let (status, last_reply) = match word {
             "queued" | "quarantined" | "released" => (Pending, String::new()),
             "sent" | "delivered" => (Delivered, "250 ok".to_owned()),
+            "settled" => (Delivered, format!("250 ok{SENT_THERE}")),
             "bounced" => (Bounced, "550 blocked".to_owned()),
             "refused" => (Bounced, format!("550 5.7.1 {QUARANTINE_DELETED}")),
             "canceled" => (Removed, CANCELED_BY_SENDER.to_owned()),
@@ -179,10 +216,11 @@ mod tests {
                 (Delivered, format!("250 2.0.0 {text}{child}"))
             }
         };
+        let is_remote = matches!(word, "sent" | "settled");
         RecipientState {
             status: status.into(),
             last_reply,
-            last_remote: if word == "sent" { "mx.far.test" } else { "" }.to_owned(),
+            last_remote: if is_remote { "mx.far.test" } else { "" }.to_owned(),
             quarantine: (word == "quarantined").then(QuarantineState::default),
             released_ms: u64::from(word == "released"),
             ..RecipientState::default()
@@ -227,6 +265,10 @@ mod tests {
             ("1 delivered", "2", "skip"),
             ("1 queued", "2 queued", "skip"),
             ("1 sent", "2 queued", "settle"),
+            ("1 sent", "2 sent", "warn"),
+            ("1 sent", "2 settled", "skip"),
+            ("1 delivered", "2 quarantined", "warn"),
+            ("1 quarantined", "2 quarantined", "skip"),
             ("1 delivered", "2 bounced", "none"),
             ("1 delivered", "1", "none"),
         ] {

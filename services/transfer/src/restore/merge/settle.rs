@@ -17,11 +17,13 @@ use tonic::Code;
 
 use super::Merge;
 use super::compare::{
-    Action, Recipient, Route, States, child, decide, find, is_canceled, is_pending,
+    Action, Recipient, Route, SENT_THERE, States, TWICE, child, decide, find, is_canceled,
+    is_pending, page,
 };
 use super::live::Live;
 use super::queue::QUEUE;
 use super::summary::Summary;
+use super::twins::{Pairs, has_fork};
 use crate::AdminError;
 
 /// Recipients of one command.
@@ -33,6 +35,9 @@ const EXPIRED: &str = "it has left the former primary's queue, and its history h
     held: to deliver it, run postino queue release with this id";
 const NO_COPY: &str = "the former primary has passed it on, but that copy is not merged; it is \
     held: repeat the merge, or run postino queue release with this id";
+const UNSUPPORTED: &str = "it is not settled; upgrade all stores, and repeat the merge";
+const UNCOMPARED: &str = "possible duplicate if this cluster has released it too; the merge can \
+    only tell once all stores are upgraded";
 const CHANGED: &str = "this cluster has settled it during the merge, so it may arrive twice";
 
 /// What the former primary knows of its queue.
@@ -151,10 +156,14 @@ impl Changes {
     }
 
     fn settle(&mut self, (id, recipient): Recipient, outcome: &RecipientState) {
-        self.settled.entry(id).or_default().push(RecipientState {
+        let mut state = RecipientState {
             recipient,
             ..outcome.clone()
-        });
+        };
+        if !is_pending(&state) && !state.last_remote.is_empty() {
+            state.last_reply.push_str(SENT_THERE);
+        }
+        self.settled.entry(id).or_default().push(state);
     }
 }
 
@@ -172,17 +181,25 @@ impl Merge<'_> {
             let is_affected = states.iter().any(|it| live.is_affected(id, it));
             let is_notable =
                 |it: &RecipientState| is_canceled(it) || saved.has_copy((id, it.recipient));
-            if !is_affected && !states.iter().any(is_notable) {
+            let is_forked = states.iter().any(|it| has_fork(id, it));
+            if !is_affected && !is_forked && !states.iter().any(is_notable) {
                 continue;
             }
-            let own = self
-                .family(id, is_affected.then_some(&mut *summary))
-                .await?;
+            let Some(own) = self.family(id).await? else {
+                if is_affected {
+                    summary.omit(QUEUE, &id.to_string(), 1, UNSUPPORTED);
+                } else if is_forked {
+                    summary.warn(id.to_string(), UNCOMPARED);
+                }
+                continue;
+            };
+            let pairs = Pairs::of(id, &saved.states, &saved.delivered, &own);
             let mut changes = Changes::default();
-            for state in states {
-                let there = Route::follow(&saved.states, (id, state.recipient));
-                let here = Route::follow(&own, (id, state.recipient));
-                let mut action = decide(&there, &here);
+            if pairs.is_incomplete {
+                changes.warnings.insert((id, TWICE));
+            }
+            for (there, here) in &pairs.routes {
+                let mut action = decide(there, here);
                 if point.rewound {
                     action = action.map(Action::after_rewind);
                 }
@@ -209,7 +226,10 @@ impl Merge<'_> {
             self.commit(changes, summary).await?;
         }
         for &id in &saved.expired {
-            let own = self.family(id, Some(&mut *summary)).await?;
+            let Some(own) = self.family(id).await? else {
+                summary.omit(QUEUE, &id.to_string(), 1, UNSUPPORTED);
+                continue;
+            };
             let mut changes = Changes::default();
             for state in own
                 .get(&id)
@@ -282,32 +302,20 @@ impl Merge<'_> {
         Ok(())
     }
 
-    /// Reads a message of this cluster and its descendants. If the shard's feature level is too low, the
-    /// result is empty, and `summary` lists the message.
-    async fn family(
-        &self,
-        id: QueueId,
-        summary: Option<&mut Summary>,
-    ) -> Result<States, AdminError> {
+    /// Reads a message of this cluster and its descendants; `None` if the shard's feature level is too low.
+    async fn family(&self, id: QueueId) -> Result<Option<States>, AdminError> {
         let (mut family, mut open) = (BTreeMap::new(), BTreeSet::from([id]));
         while let Some(next) = open.pop_first() {
             let states = match self.states(next).await {
-                Err(AdminError::Call(error)) if is_unsupported(error.code()) => {
-                    if let Some(summary) = summary {
-                        let why = format!(
-                            "it is not settled: {error}; upgrade all stores, and repeat the merge"
-                        );
-                        summary.omit(QUEUE, &id.to_string(), 1, &why);
-                    }
-                    return Ok(States::new());
-                }
+                Err(AdminError::Call(error)) if is_unsupported(error.code()) => return Ok(None),
                 states => states?,
             };
             open.extend(states.iter().filter_map(child).map(|it| it.1));
+            open.extend(states.iter().filter_map(page));
             family.insert(next, states);
             open.retain(|it| !family.contains_key(it));
         }
-        Ok(family)
+        Ok(Some(family))
     }
 
     async fn states(&self, id: QueueId) -> Result<Vec<RecipientState>, AdminError> {

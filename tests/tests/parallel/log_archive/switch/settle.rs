@@ -14,6 +14,8 @@ use serde_json::Value;
 
 use super::{REMOTE, SENDER, json, message, now_ms, point, site, subjects};
 
+const STAFF: &str = "staff@example.org";
+
 #[tokio::test]
 async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> Result<()> {
     let directory = tempfile::tempdir()?;
@@ -39,9 +41,11 @@ async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> 
         "--quarantine",
     ];
     json(old, &rule).await?;
-    let both = quarantined(old, "both").await?;
-    let once = quarantined(old, "once").await?;
-    let deleted = quarantined(old, "deleted").await?;
+    json(old, &["group", "add", STAFF, BOB, "--senders", "anyone"]).await?;
+    let both = quarantined(old, BOB, "both").await?;
+    let group = quarantined(old, STAFF, "group").await?;
+    let once = quarantined(old, BOB, "once").await?;
+    let deleted = quarantined(old, BOB, "deleted").await?;
     let (jmap, scheduled) = schedule(old).await?;
     let submission = old.address("ingress-1", "submission")?;
     let deferred = message("deferred", 200);
@@ -52,8 +56,7 @@ async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> 
     point(&mount, &broken)?;
     let id = status["identity"]["cluster"].as_str().context("an id")?;
     new.promote(&["--fence", id]).await?;
-    json(old, &["quarantine", "release", &both]).await?;
-    json(old, &["quarantine", "release", &once]).await?;
+    json(old, &["quarantine", "release", &both, &group, &once]).await?;
     json(old, &["quarantine", "delete", &deleted]).await?;
     let cancel = serde_json::json!({"update": {&scheduled: {"undoStatus": "canceled"}}});
     jmap.call("EmailSubmission/set", cancel).await?;
@@ -68,8 +71,8 @@ async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> 
     json(old, &["backup", "create", &backup]).await?;
     old.down().await?;
 
-    json(new, &["quarantine", "release", &both]).await?;
-    let has_it = async || (subjects(new, BOB, "INBOX").await.ok()? == "both").then_some(());
+    json(new, &["quarantine", "release", &both, &group]).await?;
+    let has_it = async || (subjects(new, BOB, "INBOX").await.ok()? == "both group").then_some(());
     until("the release is delivered", seconds(60), has_it).await?;
     let report = json(new, &["cluster", "merge", &backup, "--dry-run"]).await?;
     assert_eq!(report["settled"], 4, "{report:#}");
@@ -81,19 +84,19 @@ async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> 
         new.until_queue_is_empty(seconds(60)).await?;
         let quarantine = json(new, &["quarantine", "list"]).await?;
         assert_eq!(quarantine.as_array().map(Vec::len), Some(0), "{quarantine}");
-        assert_eq!(subjects(new, BOB, "INBOX").await?, "both once");
+        assert_eq!(subjects(new, BOB, "INBOX").await?, "both group once");
     }
     Ok(())
 }
 
-/// Sends Bob a program. Returns the queue id.
-async fn quarantined(cluster: &Cluster, subject: &str) -> Result<String> {
+/// Sends a program. Returns the queue id.
+async fn quarantined(cluster: &Cluster, to: &str, subject: &str) -> Result<String> {
     let program = format!(
         "From: {SENDER}\r\nSubject: {subject}\r\nMIME-Version: 1.0\r\n\
          Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\ntext\r\n--b\r\n\
          Content-Type: application/octet-stream; name=\"bill.exe\"\r\n\r\nMZ\r\n--b--\r\n"
     );
-    smtp::send(cluster.smtp()?, SENDER, &[BOB], program.as_bytes()).await
+    smtp::send(cluster.smtp()?, SENDER, &[to], program.as_bytes()).await
 }
 
 /// Schedules a message from Alice to Bob. Returns her session, and the id of the submission.
