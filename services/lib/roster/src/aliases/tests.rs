@@ -98,4 +98,6 @@ fn every_repeated_column_is_read() {
     }
     let read = read_with("alias,x,x\nteam@,ann@,ben@", &["x=target"]);
     assert_eq!(read, ["team@ -> ann@ ben@"]);
+    let read = read_with("email,email\na@,ann@", &["email=alias"]);
+    assert_eq!(read, ["a@ -> ann@"]);
 }

@@ -112,14 +112,6 @@ impl Mapping {
         find(&|cell| cell.to_lowercase() == exact)
             .or_else(|| find(&|cell| !loose.is_empty() && normalised(cell) == loose))
     }
-
-    /// That column, and those that repeat its heading.
-    fn find_all(&self, header: &Record) -> Vec<usize> {
-        let heading = self.find(header).map(|at| header.value(at));
-        let all = header.filled();
-        all.filter(|at| heading == Some(header.value(*at)))
-            .collect()
-    }
 }
 
 /// A heading or value in lower case, without punctuation, accents and a remark in brackets.
@@ -162,10 +154,17 @@ impl Vocabulary<'_> {
     /// The columns whose headings are mapped or known.
     pub(crate) fn columns(&self, header: &Record) -> Vec<Column> {
         let mapped = self.mappings.iter().filter(|it| it.number().is_none());
-        let mapped = mapped.flat_map(|it| {
-            it.find_all(header)
-                .into_iter()
-                .map(move |at| (at, it.field))
+        let mapped = mapped.filter_map(|it| Some((it.find(header)?, it.field)));
+        // A mapping also covers repetitions of an unknown heading. Those of a known one keep their meaning.
+        let mapped = mapped.flat_map(|(first, field)| {
+            let heading = header.value(first);
+            let is_unknown = self.field(&normalised(heading)).is_none();
+            let is_covered =
+                move |at: &usize| *at == first || (is_unknown && header.value(*at) == heading);
+            header
+                .filled()
+                .filter(is_covered)
+                .map(move |at| (at, field))
         });
         let mut columns: Vec<Column> = mapped.map(by_mapping).collect();
         let known = header.filled().filter_map(|index| {
