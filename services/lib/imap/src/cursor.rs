@@ -112,7 +112,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Fails if so many further levels exceed the limit.
+    /// Fails if `levels` more levels would exceed the depth limit.
     pub(crate) fn check_depth(&self, levels: usize) -> Parsed<()> {
         match self.depth + levels <= self.limits.depth {
             true => Ok(()),
