@@ -30,6 +30,9 @@ pub(super) struct Header {
     pub(super) key: Vec<u8>,
     #[prost(message, repeated, tag = "4")]
     pub(super) runs: Vec<RunHeader>,
+    /// The size of the content, so that a listing shows a truncated file. 0.3.0 does not set it.
+    #[prost(uint64, tag = "5")]
+    pub(super) content_bytes: u64,
 }
 
 /// Describes a [`Run`]. A catalog keeps a day of them in memory, so the lists stay packed.

@@ -152,23 +152,26 @@ impl Segment {
         }
         let key = keys.map(|keys| (keys, DataKey::random()));
         let wrapped = key.as_ref().map(|(keys, key)| keys.wrap(key, PURPOSE));
-        let header = Header {
+        let mut header = Header {
             name: SegmentFile::name(self.time_ms, &self.writer, self.sequence),
             history: self.history,
             key: wrapped.unwrap_or_default(),
             runs: self.runs.iter().map(RunHeader::of).collect(),
+            content_bytes: 0,
         };
         let runs = self.runs.into_iter().map(|run| run.entries);
         let mut content = Content {
             runs: runs.map(|entries| Entries { entries }).collect(),
         };
         content.share()?;
+        let content_bytes = content.encoded_len();
+        header.content_bytes = content_bytes as u64;
 
         let encoded = header.encode_to_vec();
         let length = u32::try_from(encoded.len()).map_err(|_| "its header is too large")?;
         let mut head = [MAGIC, &[VERSION], &length.to_be_bytes(), &encoded].concat();
         append_checksum(&mut head, 0);
-        let mut file = spare.take(head.len() + content.encoded_len() + CHECKSUM);
+        let mut file = spare.take(head.len() + content_bytes + CHECKSUM);
         let start = file.len();
         file.extend_from_slice(&head);
         content.encode(&mut file).expect("a vector grows as needed");
@@ -179,6 +182,14 @@ impl Segment {
             None => append_checksum(&mut file, start),
         }
         Ok((header.name, Bytes::from(file).slice(start..)))
+    }
+}
+
+impl Header {
+    /// A smaller file is truncated.
+    pub(super) fn least_size(&self) -> u64 {
+        let frame = PREFIX + self.encoded_len() + 2 * CHECKSUM;
+        self.content_bytes.saturating_add(frame as u64)
     }
 }
 

@@ -21,6 +21,13 @@ const PLAIN: &str = "\
     f924430a580a2908011005222308eb07121e0a01631a06736563726574a21f103031323334353637383961626364\
     65660a06080210061a000a2308021007221d08e90712180a01631006a21f10303132333435363738396162636465\
     66063eac7c7b36159237926dda7c28da02";
+/// With the size of its content, which 0.3.0 does not write.
+const SIZED: &str = "\
+    504c4701000000490a016812256c6f672f3030303030302f30303030303030302f30303030303030303032303030\
+    2d772d37221b08031001180420e8072a06000701000004320303010938dc0b4802285ab314e1500b11a8a2d1f08c\
+    96aecb41170a580a2908011005222308eb07121e0a01631a06736563726574a21f10303132333435363738396162\
+    636465660a06080210061a000a2308021007221d08e90712180a01631006a21f1030313233343536373839616263\
+    646566947b4d29251740a56d3a2c75ce040b43";
 /// Under the master key of 32 bytes of 1.
 const SEALED: &str = "\
     504c4701000000920a016812256c6f672f3030303030302f30303030303030302f30303030303030303032303030\
@@ -71,8 +78,10 @@ fn segments_are_golden() {
     let (name, file) = segment("h", 2000, vec![sample()])
         .encode(None, &Spare::default())
         .unwrap();
-    assert_eq!((name.as_str(), &*HEXLOWER.encode(&file)), (NAME, PLAIN));
-    for golden in [PLAIN, SEALED].map(bytes) {
+    assert_eq!((name.as_str(), &*HEXLOWER.encode(&file)), (NAME, SIZED));
+    let size = decode_header(&file, "h", NAME).unwrap().least_size();
+    assert_eq!(size, file.len() as u64);
+    for golden in [PLAIN, SIZED, SEALED].map(bytes) {
         assert_eq!(
             decode(&golden, Some(&keys(&[1]))),
             Ok(vec![sample().entries])
