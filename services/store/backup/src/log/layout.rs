@@ -6,6 +6,8 @@
 //! | `HISTORY/base/NAME/`                        | a base backup                                |
 //! | `HISTORY/log/DAY/SLOT/TIME-WRITER-SEQUENCE` | a segment                                    |
 //! | `HISTORY/gaps/SHARD-INDEX-TIME`             | nothing: entries up to `INDEX` were given up |
+//! | the same, with a sentence                   | the entry `INDEX` was lost                   |
+//! | `HISTORY/gaps/base-TIME`                    | why the base backup of that time is damaged  |
 //! | `HISTORY/demoted.json`                      | the marker of a demotion                     |
 //! | `HISTORY/promoting`                         | a promotion may rely on that marker          |
 //!
@@ -181,19 +183,39 @@ impl GapMarker {
         format!("{GAPS}/{:04}-{}-{}", self.shard, self.index, self.time_ms)
     }
 
+    /// `None` for another file.
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        let mut parts = name.rsplit('/').next()?.splitn(3, '-');
+        Some(Self {
+            shard: parts.next()?.parse().ok()?,
+            index: parts.next()?.parse().ok()?,
+            time_ms: parts.next()?.parse().ok()?,
+        })
+    }
+
     /// In the order of shard, index and time.
     pub(super) fn list(history: &Storage) -> Result<Vec<Self>, BackupError> {
-        let parse = |name: &str| {
-            let mut parts = name.rsplit('/').next()?.splitn(3, '-');
-            Some(Self {
-                shard: parts.next()?.parse().ok()?,
-                index: parts.next()?.parse().ok()?,
-                time_ms: parts.next()?.parse().ok()?,
-            })
-        };
         let files = history.list(GAPS)?;
-        let mut markers: Vec<_> = files.iter().filter_map(|(name, _)| parse(name)).collect();
+        let names = files.iter().map(|(name, _)| name.as_str());
+        let mut markers: Vec<_> = names.filter_map(Self::parse).collect();
         markers.sort_unstable();
         Ok(markers)
     }
+
+    /// Those of entries that the shards gave up, which are an empty line.
+    pub(super) fn given_up(history: &Storage) -> Result<Vec<Self>, BackupError> {
+        let files = history.list(GAPS)?;
+        let empty = files.iter().filter(|(_, size)| *size <= 1);
+        Ok(empty.filter_map(|(name, _)| Self::parse(name)).collect())
+    }
+}
+
+/// The record of a damaged base backup.
+pub(super) fn damaged_base_name(taken_ms: u64) -> String {
+    format!("{GAPS}/base-{taken_ms}")
+}
+
+/// The time in such a name; `None` for another file.
+pub(super) fn damaged_base(name: &str) -> Option<u64> {
+    name.rsplit('/').next()?.strip_prefix("base-")?.parse().ok()
 }

@@ -7,11 +7,14 @@
 //! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories |
 //! | read and replay | `schedule` orders the segments; `reading` fetches and applies them |
 //! | report and prune | `window`, `pruning` |
+//! | find and record damage | `continuity` checks the log; `verify` checks bases, and reads everything; `damage` |
 
 mod archive;
 mod catalog;
 mod chain;
 mod claim;
+mod continuity;
+mod damage;
 mod ends;
 mod header;
 mod layout;
@@ -20,16 +23,20 @@ mod reading;
 mod route;
 mod schedule;
 mod segment;
+mod verify;
 mod window;
 
 pub use archive::{Archive, Base, Uploaded};
 pub use catalog::Catalog;
 pub use claim::{Claim, Demotion, Fork, holds_archive, new_history};
+pub use continuity::Continuity;
+pub use damage::{Damage, Part};
 pub use ends::{End, Ends, Stalled, Tails};
 pub use header::Need;
 pub use pruning::Pruned;
 pub use route::{Leg, Route, Target};
 pub use segment::{Run, Segment};
+pub use verify::Verified;
 pub use window::{Gap, Interval, Reached, Recent, Window};
 
 use std::collections::BTreeMap;

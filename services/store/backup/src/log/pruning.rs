@@ -66,6 +66,9 @@ impl Archive {
                 storage.delete(&marker.name())?;
             }
         }
+        for &taken_ms in self.damaged_bases(history)?.range(..before_ms) {
+            storage.delete(&layout::damaged_base_name(taken_ms))?;
+        }
         Ok(pruned)
     }
 

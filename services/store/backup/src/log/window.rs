@@ -1,5 +1,5 @@
 //! The times that an archive can restore, from its bases, its gap markers and a few headers. No key is
-//! needed. A segment that was damaged or deleted shows only when it is read.
+//! needed. Damage shows only once it is recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -102,7 +102,7 @@ impl fmt::Display for Window {
 }
 
 /// A state from which a log can be replayed: its time and its positions.
-type Origin = (u64, Positions);
+pub(super) type Origin = (u64, Positions);
 
 impl Archive {
     /// Reads the newest headers of a history.
@@ -135,7 +135,9 @@ impl Archive {
     pub fn window(&self) -> Result<Window, BackupError> {
         let (mut window, mut restorable) = (Window::default(), BTreeSet::<String>::new());
         for claim in self.claims()? {
+            let damaged = self.damaged_bases(&claim.history)?;
             let bases = self.bases(&claim.history)?.into_iter();
+            let bases = bases.filter(|base| !damaged.contains(&base.taken_ms));
             let bases = bases.map(|base| (base.taken_ms, base.positions));
             let fork = claim
                 .fork

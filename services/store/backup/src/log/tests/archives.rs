@@ -12,7 +12,9 @@ use tempfile::TempDir;
 use super::{body, heartbeat, indexes, positions, run, segment};
 use crate::Location;
 use crate::log::layout::DAY_MS;
-use crate::log::{Archive, Catalog, Claim, End, Fork, Run, Tails, Target};
+use crate::log::{
+    Archive, Catalog, Claim, Continuity, Damage, End, Fork, Part, Run, Tails, Target,
+};
 use crate::tests::fixture::{keys, take};
 
 const HOUR: u64 = 3_600_000;
@@ -289,4 +291,89 @@ fn pruning_goes_by_index_and_not_by_name() {
     assert_eq!(left(), [false, true, false, true]);
     assert_eq!(it.archive.delete_log("a").unwrap().segments, 2);
     assert!(!it.directory.path().join("a/log").exists());
+}
+
+fn parts(damage: &[Damage]) -> Vec<Part> {
+    damage.iter().map(|it| it.part).collect()
+}
+
+#[test]
+fn a_deleted_or_truncated_segment_is_a_hole_and_its_record_is_a_gap() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    it.upload("a", 21, vec![run(0, 9..=20, 21)]);
+    let middle = it.upload("a", 31, vec![run(0, 21..=30, 31)]);
+    it.upload("a", 41, vec![heartbeat(0, 30, 41)]);
+    let holes = |log: &mut Continuity| log.holes(&[(10, positions(&[10]))]).unwrap();
+    let new = || Continuity::new(it.archive.clone(), "a");
+    let (mut log, whole) = (new(), std::fs::read(&middle).unwrap());
+    assert!(holes(&mut log).is_empty());
+    let hole = [Part::Log {
+        shard: 0,
+        index: 21,
+    }];
+    std::fs::write(&middle, &whole[..whole.len() - 1]).unwrap();
+    assert_eq!(parts(&holes(&mut log)), hole);
+    assert_eq!(parts(&holes(&mut new())), hole);
+    std::fs::remove_file(&middle).unwrap();
+    let found = holes(&mut log);
+    assert_eq!(parts(&found), hole);
+
+    assert_eq!(it.intervals(), [(10, 41)]);
+    it.archive.record(&found[0]).unwrap();
+    assert_eq!(it.archive.recorded("a").unwrap(), found);
+    assert_eq!(it.intervals(), [(10, 21)]);
+    it.base("a", 30);
+    assert_eq!(it.intervals(), [(10, 21), (30, 41)]);
+}
+
+#[test]
+fn misnamed_segments_and_given_up_entries_are_no_damage() {
+    let (it, time_ms) = (Fixture::new(), 2 * DAY_MS);
+    it.upload("a", time_ms - DAY_MS, vec![run(0, 11..=20, 0)]);
+    it.upload("a", time_ms, vec![run(0, 21..=25, time_ms)]);
+    let resumed = Run {
+        gap_upto: 30,
+        ..run(0, 31..=40, time_ms + 1)
+    };
+    it.upload("a", time_ms + 1, vec![resumed]);
+    let mut log = Continuity::new(it.archive.clone(), "a");
+    assert!(
+        log.holes(&[(time_ms, positions(&[10]))])
+            .unwrap()
+            .is_empty()
+    );
+    assert!(it.archive.recorded("a").unwrap().is_empty());
+}
+
+#[test]
+fn verify_finds_changed_bytes_before_the_last_base() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    let segment = it.upload("a", 21, vec![run(0, 11..=20, 21)]);
+    it.base("a", 20);
+    it.upload("a", 31, vec![run(0, 21..=30, 31)]);
+    let verify = || it.archive.verify(&|_| {}).unwrap();
+    let clean = verify();
+    assert!(clean.intact.len() == 2 && clean.damage.is_empty() && clean.files.is_empty());
+
+    damage_content(&segment);
+    let chunks = it.directory.path().join("a/base/20/chunks/0000");
+    for chunk in std::fs::read_dir(&chunks).unwrap() {
+        std::fs::write(chunk.unwrap().path(), "damaged").unwrap();
+    }
+    let (found, base) = (verify(), Part::Base { taken_ms: 20 });
+    let hole = Part::Log {
+        shard: 0,
+        index: 11,
+    };
+    assert_eq!(parts(&found.damage), [base, hole]);
+    assert_eq!((found.intact.len(), found.files.len()), (1, 1));
+    let check = |name| it.archive.check_base("a", name, 20).unwrap();
+    assert!(check("10").is_none() && check("20").is_some() && check("gone").is_some());
+
+    it.archive.record(&found.damage[0]).unwrap();
+    assert_eq!(it.archive.damaged_bases("a").unwrap().len(), 1);
+    it.archive.prune_log("a", &positions(&[30]), 30).unwrap();
+    assert!(it.archive.damaged_bases("a").unwrap().is_empty());
 }
