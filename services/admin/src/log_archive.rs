@@ -1,23 +1,33 @@
 //! `postino archive`: the continuous archive of the cluster's log.
 
+mod verify;
+
 use std::time::Duration;
 
 use clap::Subcommand;
 use postino_client::Channel;
 use postino_proto::admin::v1::archive_status::{Interval, Shard, State};
 use postino_proto::admin::v1::log_archive_client::LogArchiveClient;
-use postino_proto::admin::v1::{AdoptArchiveRequest, ArchiveStatus, GetArchiveStatusRequest};
+use postino_proto::admin::v1::{
+    AdoptArchiveRequest, ArchiveStatus, GetArchiveStatusRequest, TakeArchiveBaseRequest,
+};
 use postino_store::backup::log::time_text;
 use serde_json::{Value, json};
 
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, output};
 use crate::cluster::status::OVERVIEW;
+#[doc(hidden)]
+pub use verify::VerifyArgs;
 
 /// The store first watches whether the owner still writes.
 const ADOPTING: Duration = Duration::from_secs(120);
 /// A shard whose reach is older than this is named. An idle one reports every 15 seconds.
 const BEHIND_MS: u64 = 60_000;
+/// How often `base` asks whether the base backup is complete.
+const POLL: Duration = Duration::from_millis(500);
+/// The status prints this many records of damage. One lost segment has one for each of its shards.
+const SHOWN_DAMAGE: usize = 10;
 
 /// The subcommands of `postino archive`.
 #[derive(Debug, Subcommand)]
@@ -35,20 +45,27 @@ pub enum ArchiveAction {
         #[arg(long, value_name = "CLUSTER_ID")]
         fence: Option<String>,
     },
+    /// Take a base backup now, and wait until it is complete and was read back.
+    Base,
+    /// Read all base backups and segments of an archive. Exits with 1 if any is missing or damaged. Needs
+    /// no running system; a store of the primary that is named records the damage.
+    Verify(VerifyArgs),
 }
 
 /// Runs `postino archive`.
 #[postino_boxed::boxed(local)]
 pub async fn run(action: ArchiveAction, target: Target) -> Result<(), AdminError> {
-    let client = client(&target)?;
     match action {
+        ArchiveAction::Base => take_base(&target).await,
+        ArchiveAction::Verify(arguments) => arguments.run(&target).await,
         ArchiveAction::Status => {
+            let client = client(&target)?;
             let get = async |request| client.clone().get_archive_status(request).await;
             let status = patiently(ANSWER, GetArchiveStatusRequest { quick: false }, get).await?;
             show(&status, target.json)
         }
         ArchiveAction::Adopt { fence } => {
-            let fence = fence.unwrap_or_default();
+            let (client, fence) = (client(&target)?, fence.unwrap_or_default());
             let adopt = async |request| client.clone().adopt_archive(request).await;
             let claim = patiently(ADOPTING, AdoptArchiveRequest { fence }, adopt).await?;
             let sentence = match claim.claimed {
@@ -69,6 +86,28 @@ pub async fn run(action: ArchiveAction, target: Target) -> Result<(), AdminError
             Ok(())
         }
     }
+}
+
+async fn take_base(target: &Target) -> Result<(), AdminError> {
+    let (client, mut since_ms) = (client(target)?, 0);
+    let base = loop {
+        let take = async |request| client.clone().take_archive_base(request).await;
+        let answer = patiently(ANSWER, TakeArchiveBaseRequest { since_ms }, take).await?;
+        if answer.base_ms > 0 {
+            break answer;
+        } else if !answer.error.is_empty() {
+            return Err(AdminError::Stuck(format!(
+                "{}; the stores try again, see postino archive status",
+                answer.error
+            )));
+        }
+        since_ms = answer.since_ms;
+        tokio::time::sleep(POLL).await;
+    };
+    let sentence = output::harmless(&format!("took the base backup {}", base.name));
+    let result = json!({ "name": base.name, "base_ms": base.base_ms });
+    output::done(target.json, &sentence, &result);
+    Ok(())
 }
 
 fn client(target: &Target) -> Result<LogArchiveClient<Channel>, AdminError> {
@@ -129,6 +168,8 @@ fn figures(status: &ArchiveStatus) -> Value {
         "reach_ms": number(status.reach_ms),
         "reason": text(&status.reason),
         "errors": status.errors,
+        "checked_ms": number(status.checked_ms),
+        "damage": status.damage,
     })
 }
 
@@ -196,6 +237,20 @@ fn described(status: &ArchiveStatus) -> String {
     if status.base_started_ms > 0 {
         let since = output::time(status.base_started_ms);
         lines.push(format!("a base backup is running since {since}"));
+    }
+    if status.base_ms > 0 {
+        lines.push(match status.checked_ms {
+            0 => "the last base backup and its log are not checked yet".to_owned(),
+            ms => format!(
+                "last check: {}, for missing and truncated files since the last base backup",
+                output::time(ms)
+            ),
+        });
+    }
+    let damage = status.damage.iter().take(SHOWN_DAMAGE);
+    lines.extend(damage.map(|what| format!("damage: {what}")));
+    if status.damage.len() > SHOWN_DAMAGE {
+        lines.push("--json lists more damage".to_owned());
     }
     for shard in behind(status) {
         lines.push(match shard.reach_ms {

@@ -283,7 +283,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Show and adopt the log archive, from which the cluster can be restored to any second.
+    /// Show, verify and adopt the log archive, from which the cluster can be restored to any second.
     Archive {
         #[command(subcommand)]
         action: ArchiveAction,

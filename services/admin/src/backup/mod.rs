@@ -17,6 +17,7 @@ pub use crate::released::backup::{BackupAction, RestoreArgs, restore, run};
 pub use command::{BackupCommand, CreateArgs, KeepArgs};
 pub use postino_command::KeyArgs;
 pub use salvage::{RenewArgs, SalvageArgs};
+pub(crate) use verify::named_store;
 
 /// Of the one thing that this process does.
 pub(crate) static PROGRESS: LazyLock<Progress> = LazyLock::new(|| Progress::new(Unit::Octets, 0));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use postino_store::backup::{Location, ObjectCheck, Source, check_objects};
+use postino_store::backup::{Location, ObjectCheck, Source, check_objects, restorable_times};
 use serde_json::json;
 
 use super::{KeyArgs, PROGRESS, TELL, report};
@@ -23,7 +23,14 @@ pub(super) async fn verify(
     scope: Scope,
     target: &Target,
 ) -> Result<(), AdminError> {
-    let source = Source::open(&Location::parse(backup)?, keys.keyring()?).await?;
+    let location = Location::parse(backup)?;
+    let opened = Source::open(&location, keys.keyring()?).await;
+    if opened.is_err() && matches!(restorable_times(&location).await, Ok(Some(_))) {
+        return Err(AdminError::Input(format!(
+            "{location} is a log archive; check it with postino archive verify {location}"
+        )));
+    }
+    let source = opened?;
     source.verify(TELL).await?;
     let summary = source.summary();
     let check = match scope == Scope::All && summary.bucket_bytes > 0 {
@@ -54,7 +61,7 @@ pub(super) async fn verify(
 }
 
 /// The store that a flag or a variable names. The default one may be of another system.
-fn named_store(target: &Target) -> Vec<String> {
+pub(crate) fn named_store(target: &Target) -> Vec<String> {
     match target.is_named().then(|| target.endpoint()) {
         Some(Ok(endpoint)) => vec![endpoint],
         Some(Err(error)) => {

@@ -1,14 +1,16 @@
 //! The job of shard 0's leader: it takes base backups, and prunes the archive. The two fail and retry
 //! separately, since a full disk stops only the first, and a key that cannot delete only the second.
 
+mod check;
 mod known;
 mod need;
+mod requests;
 
 use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_store_cluster::backup::bases::{Bases, Complete, Schedule};
-use postino_store_cluster::backup::log::{Archive, Claim};
+use postino_store_cluster::backup::log::{Archive, Claim, Continuity};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -34,8 +36,10 @@ pub(crate) async fn run(archiver: &Archiver) {
             continue;
         };
         let mut job = Job::new(archiver, archive, &mandate);
+        let log = Continuity::new(archive.clone(), &mandate.claim.history);
         tokio::select! {
             () = until_changed(archiver, &mandate) => {}
+            () = archiver.keep_checking(&mandate.claim, log), if !mandate.is_closed => {}
             () = job.run() => {}
         }
     }
@@ -106,7 +110,9 @@ impl<'a> Job<'a> {
         let (known, interval) = (self.known(), self.archiver.config().interval.get());
         let _forget = known.begin();
         loop {
-            if self.taking.is_due() {
+            let mut is_urged = false;
+            known.change(|facts| is_urged = std::mem::take(&mut facts.is_urged));
+            if is_urged || self.taking.is_due() {
                 let outcome = self.keep_base().await;
                 if outcome.is_err() {
                     self.is_stale = true;
@@ -146,9 +152,11 @@ impl<'a> Job<'a> {
             interval_ms: self.archiver.config().base_interval.as_millis(),
             now_ms: now_ms(),
         };
+        let facts = self.known().facts();
         let is_due = match Need::of(&nodes, history, self.mandate.mail_shards, newest.as_ref()) {
             Need::Unknown => false,
             Need::First | Need::Gap | Need::Shards => true,
+            Need::Nothing if facts.wanted_ms > 0 || facts.is_damaged() => true,
             Need::Nothing => newest.as_ref().is_some_and(|it| schedule.is_due(it)),
         };
         if is_due {
@@ -159,6 +167,13 @@ impl<'a> Job<'a> {
             tracing::info!(location = %base.location, bytes = base.bytes, "took a base backup");
             self.is_stale = true;
             newest = self.newest().await?;
+            // A request that is later than the snapshot needs another base.
+            let served_ms = facts.wanted_ms.max(base.taken_ms);
+            self.known().change(|facts| {
+                if facts.wanted_ms <= served_ms {
+                    facts.wanted_ms = 0;
+                }
+            });
         }
         if let Some(base) = newest.filter(|base| !base.is_verified) {
             let (bases, history) = (self.bases.clone(), history.clone());
@@ -220,10 +235,7 @@ impl<'a> Job<'a> {
     }
 
     async fn confirm(&self) -> Result<(), Status> {
-        match self.archiver.confirm().await? == self.mandate.claim {
-            true => Ok(()),
-            false => Err(Status::aborted("the archive has a new claim")),
-        }
+        self.archiver.confirm_claim(&self.mandate.claim).await
     }
 }
 

@@ -3,7 +3,8 @@
 //! Each node runs two loops. The first checks who owns the archive (`owner`, `standing`, `rollback`) and uploads
 //! segments (`upload`, `duty`, `runs`). The second asks the other nodes for their progress (`progress`, `survey`), and tells the
 //! shards that this node leads how far they are archived (`steer`, `verdict`). Only the first waits for the archive.
-//! The leader of shard 0 also takes base backups and prunes (`bases`). `service` answers `postino archive`.
+//! The leader of shard 0 also takes base backups, prunes and checks the archive (`bases`).
+//! `service` answers `postino archive`.
 
 mod bases;
 mod blocking;
@@ -93,6 +94,9 @@ struct Inner {
     counters: metrics::Counters,
     upload_now: Notify,
     steer_now: Notify,
+    check_now: Notify,
+    /// Held while damage is recorded.
+    recording: tokio::sync::Mutex<()>,
 }
 
 impl Archiver {
@@ -109,6 +113,8 @@ impl Archiver {
                 counters: metrics::Counters::default(),
                 upload_now: Notify::new(),
                 steer_now: Notify::new(),
+                check_now: Notify::new(),
+                recording: tokio::sync::Mutex::default(),
             }),
         }
     }

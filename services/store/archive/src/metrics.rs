@@ -24,6 +24,7 @@ pub(crate) struct Counters {
     pub(crate) bytes: AtomicU64,
     pub(crate) errors: AtomicU64,
     pub(crate) gaps: AtomicU64,
+    pub(crate) damage: AtomicU64,
 }
 
 impl Archiver {
@@ -90,6 +91,11 @@ impl Archiver {
                 "postino_store_archive_errors",
                 "Failed uploads and checks of the archive's claim",
                 &counters.errors,
+            ),
+            (
+                "postino_store_archive_damage",
+                "Holes in the archive's log and damaged base backups that this node has recorded",
+                &counters.damage,
             ),
         ] {
             to.counter(name, help)

@@ -8,6 +8,8 @@ use postino_proto::admin::v1::log_archive_client::LogArchiveClient;
 use postino_proto::admin::v1::log_archive_server::LogArchive;
 use postino_proto::admin::v1::{
     AdoptArchiveRequest, AdoptArchiveResponse, ArchiveStatus, GetArchiveStatusRequest,
+    RecordArchiveDamageRequest, RecordArchiveDamageResponse, TakeArchiveBaseRequest,
+    TakeArchiveBaseResponse,
 };
 use postino_proto::cluster::v1::{ArchiveStanding, NodeProgress};
 use postino_store_cluster::backup::bases::owner_is_writing;
@@ -92,6 +94,38 @@ impl LogArchive for Archiver {
         (answer.epoch, answer.history) = (claim.epoch, claim.history);
         Ok(Response::new(answer))
     }
+
+    async fn take_archive_base(
+        &self,
+        request: Request<TakeArchiveBaseRequest>,
+    ) -> Result<Response<TakeArchiveBaseResponse>, Status> {
+        self.reachable()?;
+        let group = self.shards().group(ShardId::CONTROL)?;
+        if !group.is_leader() {
+            let mut request = self.shards().forwarded(&group, request)?;
+            request.set_timeout(STATUS);
+            let mut leader = LogArchiveClient::new(self.shards().leader_channel(&group)?);
+            return leader.take_archive_base(request).await;
+        }
+        let since_ms = request.into_inner().since_ms;
+        self.want_base(since_ms).await.map(Response::new)
+    }
+
+    async fn record_archive_damage(
+        &self,
+        request: Request<RecordArchiveDamageRequest>,
+    ) -> Result<Response<RecordArchiveDamageResponse>, Status> {
+        self.reachable()?;
+        let group = self.shards().group(ShardId::CONTROL)?;
+        if !group.is_leader() {
+            let mut request = self.shards().forwarded(&group, request)?;
+            request.set_timeout(ADOPTING);
+            let mut leader = LogArchiveClient::new(self.shards().leader_channel(&group)?);
+            return leader.record_archive_damage(request).await;
+        }
+        self.report_damage(request.into_inner()).await?;
+        Ok(Response::new(RecordArchiveDamageResponse {}))
+    }
 }
 
 async fn newest_claim(archive: &Archive) -> Result<Option<Claim>, Status> {
@@ -156,6 +190,7 @@ impl Archiver {
             ArchiveStanding::Unclaimed | ArchiveStanding::Foreign | ArchiveStanding::Lost => {
                 State::Foreign
             }
+            _ if facts.is_damaged() => State::Gap,
             _ if facts.base().is_none() => State::Starting,
             _ if self.need(&nodes, facts.base()) == Need::Gap => State::Gap,
             _ => State::Archiving,
@@ -169,7 +204,7 @@ impl Archiver {
             history: own.history,
             owner: self.owned().map(|it| it.cluster).unwrap_or_default(),
             oldest_ms: facts.oldest_ms,
-            base_ms: facts.base().map_or(0, |base| base.taken_ms),
+            base_ms: facts.intact_base().map_or(0, |base| base.taken_ms),
             base_started_ms: facts.started_ms,
             reach_ms: shards.iter().map(|it| it.reach_ms).min().unwrap_or(0),
             now_ms: postino_clock::now_ms(),
@@ -177,7 +212,10 @@ impl Archiver {
             shards,
             errors: errors(&nodes, &self.config().url),
             reason: own.reason,
+            checked_ms: facts.checked_ms,
+            damage: facts.damage.iter().map(|it| it.what.clone()).collect(),
         };
+        status.errors.extend(facts.overdue_check());
         // Only the job knows the newest base, and it runs on the leader.
         let is_guessed = state == State::Starting && facts.newest.is_none();
         let failures = [facts.base_error, facts.prune_error].into_iter();
@@ -186,6 +224,10 @@ impl Archiver {
             status
                 .errors
                 .push(format!("the archive cannot be read: {}", error.message()));
+        } else if !is_quick && state == State::Archiving && status.intervals.is_empty() {
+            let error = "no time can be restored: the archive has no intact base backup";
+            status.errors.push(error.to_owned());
+            self.inner.check_now.notify_one();
         }
         if is_guessed
             && status

@@ -119,12 +119,15 @@ fn archiving(builder: Builder, url: &str) -> Builder {
 }
 
 /// What a command prints with `--json`, whatever its exit code.
-async fn json(cluster: &Cluster, arguments: &[&str]) -> Option<Value> {
+pub(super) async fn json(cluster: &Cluster, arguments: &[&str]) -> Option<Value> {
     let output = cluster.command(&[arguments, &["--json"]].concat()).await;
     serde_json::from_slice(&output.ok()?.stdout).ok()
 }
 
-async fn until_status(cluster: &Cluster, holds: impl Fn(&Value) -> bool) -> Result<Value> {
+pub(super) async fn until_status(
+    cluster: &Cluster,
+    holds: impl Fn(&Value) -> bool,
+) -> Result<Value> {
     let mut last = Value::Null;
     let found = until("the archive's status", seconds(120), async || {
         last = json(cluster, &["archive", "status"]).await?;
@@ -135,7 +138,7 @@ async fn until_status(cluster: &Cluster, holds: impl Fn(&Value) -> bool) -> Resu
 }
 
 /// The files below a directory, which may change meanwhile.
-fn files(directory: &Path) -> Vec<std::path::PathBuf> {
+pub(super) fn files(directory: &Path) -> Vec<std::path::PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let below = entries.flat_map(|entry| match entry.path() {
         path if path.is_dir() => files(&path),

@@ -1,6 +1,7 @@
 //! The log archive, restores from it, and the standby.
 
 mod bases;
+mod damage;
 mod lost_region;
 mod moves;
 mod outage;

@@ -49,6 +49,8 @@ async fn an_outage_is_made_up_for_until_the_budget_ends_and_a_drill_writes_nothi
     until_total(cluster, "backlog_bytes", |bytes| bytes <= budget).await?;
     point(&mount, &disk)?;
     until_restorable(cluster, 1).await?;
+    // Neither an outage nor given-up entries are damage.
+    assert_eq!(total(cluster, "damage_total").await, Some(0.0));
 
     // Nothing waits for this message to be archived, but the stores do when they stop.
     send(cluster, 1, 1000).await?;
@@ -84,7 +86,7 @@ pub(super) fn point(link: &Path, target: &Path) -> Result<()> {
 }
 
 /// Sends Bob messages of a size, and waits for their delivery.
-async fn send(cluster: &Cluster, count: usize, size: usize) -> Result<()> {
+pub(super) async fn send(cluster: &Cluster, count: usize, size: usize) -> Result<()> {
     for _ in 0..count {
         let (_, message) = named_letter(SENDER, BOB, size);
         smtp::send(cluster.smtp()?, SENDER, &[BOB], &message).await?;
@@ -93,7 +95,7 @@ async fn send(cluster: &Cluster, count: usize, size: usize) -> Result<()> {
 }
 
 /// The sum of one of the archive's metrics over all stores.
-async fn total(cluster: &Cluster, name: &str) -> Option<f64> {
+pub(super) async fn total(cluster: &Cluster, name: &str) -> Option<f64> {
     let mut sum = 0.0;
     for store in STORES {
         let (_, page) = get(cluster.address(store, "http").ok()?, "/metrics")

@@ -19,8 +19,8 @@ use serde::Serialize;
 
 use super::{BackupError, Source, Tell, Told, blocking};
 
-pub(super) use check::check_for_series;
 pub use check::check_objects;
+pub(super) use check::{check_for_series, check_new_objects};
 pub(super) use copy::{complete, unpin_if_copied};
 pub(super) use upload::Upload;
 

@@ -7,6 +7,7 @@
 //! | `expiry` | which bases and histories the window no longer needs |
 //! | `prune` | deletes those, and the log before them |
 //! | `pinning` | keeps the packs that any time in the window needs |
+//! | `verify` | reads the whole archive, for `postino archive verify` |
 //! | `watch` | whether the owner still writes, before another cluster takes over |
 
 mod expiry;
@@ -14,6 +15,7 @@ mod pinning;
 mod prune;
 mod schedule;
 mod take;
+mod verify;
 mod watch;
 
 use postino_client::Channels;
@@ -26,6 +28,7 @@ use super::nodes::Nodes;
 use super::{BackupError, Location, Told, blocking};
 
 pub use schedule::Schedule;
+pub use verify::{check_base_objects, verify_archive};
 pub use watch::owner_is_writing;
 pub(super) use watch::segments_arrive;
 

@@ -18,7 +18,12 @@ impl Bases {
         let (mut listed, mut histories) = (Vec::new(), Vec::new());
         for claim in &claims {
             let all = list(&self.archive, &claim.history).await?;
-            histories.push((claim, Vec::from_iter(all.iter().filter_map(Complete::of))));
+            let (archive, history) = (self.archive.clone(), claim.history.clone());
+            let damaged = blocking(move || archive.damaged_bases(&history)).await?;
+            let mut complete = Vec::from_iter(all.iter().filter_map(Complete::of));
+            // The window must not start with a damaged base while an earlier one can stand in.
+            complete.retain(|base| !damaged.contains(&base.taken_ms));
+            histories.push((claim, complete));
             listed.push(all);
         }
         let kept = expiry::decide(&histories, start_ms);

@@ -17,14 +17,14 @@ impl Bases {
     #[postino_boxed::boxed]
     pub async fn take(&self, history: &str, schedule: Schedule) -> Result<Summary, BackupError> {
         let root = self.archive.base_storage(history);
-        let storage = root.clone();
+        let (storage, archive, own) = (root.clone(), self.archive.clone(), history.to_owned());
         let all = blocking(move || {
             if storage.get(MARKER)?.is_none() {
                 storage.put(MARKER, MARKER_TEXT.into())?;
             }
-            survey(&storage)
+            Ok((survey(&storage)?, archive.damaged_bases(&own)?))
         });
-        let all = all.await?;
+        let (all, damaged) = all.await?;
         let mut nodes = self.nodes().await?;
         let (cluster, keys) = (nodes.cluster.to_string(), self.archive.keys());
         let resumed = unfinished(&all).filter(|(_, draft)| {
@@ -42,7 +42,11 @@ impl Bases {
             keys: keys.cloned(),
             is_series: true,
         };
-        if let Some(earlier) = earlier {
+        let is_damaged = |name: &String| {
+            let mut bases = all.iter();
+            bases.any(|it| it.name == *name && damaged.contains(&it.time_ms))
+        };
+        if let Some(earlier) = earlier.filter(|name| !is_damaged(name)) {
             let owner = owner::glance(&nodes).await;
             match open_earlier(root.child(earlier), &nodes, &owner, &plan, &tell).await {
                 Ok(opened) => plan.earlier = opened,

@@ -1,6 +1,6 @@
 //! Finds the objects that a backup needs and the cluster's bucket lacks, by their sizes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
@@ -33,6 +33,20 @@ pub async fn check_objects(
     tell: &Tell,
 ) -> Result<ObjectCheck, BackupError> {
     let packs = Needs::of(source).await?.in_bucket;
+    check(source, &packs, channels, endpoints, tell).await
+}
+
+/// The same for the objects whose names are not in `seen`. It adds them.
+#[postino_boxed::boxed]
+pub(in crate::backup) async fn check_new_objects(
+    source: &Source,
+    seen: &mut HashSet<String>,
+    channels: &Channels,
+    endpoints: &[String],
+    tell: &Tell,
+) -> Result<ObjectCheck, BackupError> {
+    let mut packs = Needs::of(source).await?.in_bucket;
+    packs.retain(|pack| seen.insert(object_name(pack)));
     check(source, &packs, channels, endpoints, tell).await
 }
 
