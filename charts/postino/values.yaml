@@ -519,7 +519,10 @@ archive:
   standby: false
   # The archive's own key, as in `encryption`. Without it, the master key of `encryption` is used, if there is one.
   encryption: {existingSecret: "", key: key, previousKeys: []}
-  # The bucket's values are those of objectStorage, for the store pods and the restore Job.
+  # A CronJob that runs `postino archive verify`, with backup.resources and backup.timeZone. Each run downloads the
+  # whole archive.
+  verify: {enabled: false, schedule: "43 3 * * 1", deadlineSeconds: 86400}
+  # The bucket's values are those of objectStorage, for the store pods and the restore and verify Jobs.
   endpoint: ""
   region: ""
   existingSecret: ""

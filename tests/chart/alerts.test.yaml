@@ -746,6 +746,17 @@ tests:
         alertname: PostinoArchiveBaseFails
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: damage in the archive is reported for an hour
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_archive_damage_total{namespace="post",pod="mail-postino-store-0"}', values: 0x9 2x89}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: PostinoArchiveDamaged}
+      - eval_time: 10m
+        alertname: PostinoArchiveDamaged
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 75m, alertname: PostinoArchiveDamaged}
+
   - name: a restored cluster adopts the archive, and is fenced later
     interval: 1m
     input_series:

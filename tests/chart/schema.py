@@ -82,6 +82,7 @@ OBJECT_NAME = {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?
 # A key of a Secret that is also a file name.
 FILE = {"type": "string", "pattern": r"^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$"}
 SERVER = {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"}
+CRON = {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"}
 # The values that objectStorage, archive and backup.bucket share.
 BUCKET = {
     "url": {"type": "string", "pattern": r"^$|^s3://[A-Za-z0-9][-._A-Za-z0-9]*(/\.*[^/.\s][^/\s]*)*/?$"},
@@ -213,11 +214,13 @@ RULES = {
     "encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
     "archive.existingClaim": OBJECT_NAME,
     "archive.keepFor": DURATION,
+    "archive.verify.schedule": CRON,
+    "archive.verify.deadlineSeconds": {"type": "integer", "minimum": 60},
     "archive.encryption.existingSecret": OBJECT_NAME,
     "archive.encryption.key": FILE,
     "archive.encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
     "probe.intervalMinutes": {"type": "integer", "enum": [1, 2, 3, 4, 5, 6, 10, 12, 15, 20, 30]},
-    "backup.schedule": {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"},
+    "backup.schedule": CRON,
     "backup.increments": {"type": "integer", "minimum": 0},
     "backup.keep.count": {"type": "integer", "minimum": 1},
     "backup.keep.days": {"type": "integer", "minimum": 0},

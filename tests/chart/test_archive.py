@@ -84,6 +84,17 @@ class Rendered(unittest.TestCase):
             self.assertIn(rule(9000, "192.0.2.9/32"), egress(objects, "cluster-init"))
             self.assertNotIn("provision", pods(objects))
 
+    def test_the_verify_job_reaches_the_archive_and_the_stores(self) -> None:
+        archive = BUCKET | OWN_KEY | {"verify": {"enabled": True}}
+        objects = chart.rendered({"archive": archive})
+        job = pods(objects)["verify"]
+        variables = environment(job)
+        self.assertEqual(variables["ARCHIVE"], "s3://log/mail")
+        self.assertEqual(mounted(job)[variables["KEY_FILES"].split()[0]], ("log-keys", "new"))
+        self.assertIn(rule(9000, "192.0.2.9/32"), egress(objects, "archive-verify"))
+        self.assertIn("archive-verify", str(chart.named(objects, "NetworkPolicy", "-store")["spec"]["ingress"]))
+        self.assertNotIn("verify", pods(chart.rendered({"archive": archive | {"standby": True}})))
+
 
 class Scripts(test_scripts.Played):
     def test_a_restore_to_a_time_fails_only_without_a_cluster(self) -> None:

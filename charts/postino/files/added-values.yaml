@@ -30,6 +30,10 @@ values:
       name: ''
     standby: false
     url: ''
+    verify:
+      deadlineSeconds: 86400
+      enabled: false
+      schedule: 43 3 * * 1
     virtualHosted: false
   backup:
     bucket:

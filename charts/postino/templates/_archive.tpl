@@ -52,7 +52,7 @@
 {{- toJson $volumes -}}
 {{- end -}}
 
-{{/* The variables with which the restore Job finds the archive and its keys, as a JSON list. */}}
+{{/* The variables with which a Job finds the archive and its keys, as a JSON list. */}}
 {{- define "postino.archive.env" -}}
 {{- $env := list (dict "name" "ARCHIVE" "value" (include "postino.archive.url" .)) -}}
 {{- with include "postino.bucket" (list . "archive") | fromJson -}}
@@ -75,6 +75,8 @@
 {{- fail "\n\narchive.url and archive.existingClaim: set only one of them" -}}
 {{- else if and (not (include "postino.archive.url" .)) (or $archive.standby $keys.existingSecret .Values.cluster.restoreAt) -}}
 {{- fail "\n\narchive.standby, archive.encryption and cluster.restoreAt need the archive:\n  helm … --set archive.url=s3://BUCKET/PREFIX\n  helm … --set archive.existingClaim=NAME" -}}
+{{- else if and $archive.verify.enabled (not (include "postino.archive.url" .)) -}}
+{{- fail "\n\narchive.verify.enabled needs archive.url or archive.existingClaim" -}}
 {{- else if gt (len (compact (list $archive.standby .Values.cluster.restore .Values.cluster.restoreAt))) 1 -}}
 {{- fail "\n\narchive.standby, cluster.restore and cluster.restoreAt: set only one of them" -}}
 {{- else if and $account $own (ne $account $own) -}}

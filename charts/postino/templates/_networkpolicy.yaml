@@ -14,6 +14,7 @@
       "check" (list "store") -}}
 {{- if .Values.services.web.enabled }}{{- $calls = set $calls "access" (list "store" "routing" "ingress") }}{{- end -}}
 {{- if .Values.backup.enabled }}{{- $calls = set $calls "backup" (list "store") }}{{- end -}}
+{{- if include "postino.archive.verifies" . }}{{- $calls = set $calls "archive-verify" (list "store") }}{{- end -}}
 {{- if include "postino.provision.enabled" . }}{{- $calls = set $calls "provision" (list "store") }}{{- end -}}
 {{- if include "postino.probe.enabled" . }}{{- $calls = set $calls "probe" (list "store") }}{{- end -}}
 {{- /* The chart's rspamd: each client to the pods that it connects to, and their port. */ -}}
@@ -38,7 +39,7 @@
 {{- $resolver = list (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) -}}
 {{- end -}}
 {{- /* Those that serve nothing. */ -}}
-{{- $commands := list "cluster-init" "check" "probe" "backup" "provision" -}}
+{{- $commands := list "cluster-init" "check" "probe" "backup" "archive-verify" "provision" -}}
 {{- /*
 Name servers. Many are no pods to a policy, and at addresses that nobody can tell here: a cache on the node, the
 cloud's (GKE, EKS Auto Mode). Those that are pods may listen elsewhere than their Service: at 5353 in OpenShift, at

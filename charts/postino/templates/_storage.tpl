@@ -34,7 +34,7 @@ A bucket's values, as JSON: (list $ "objectStorage"), (list $ "archive") or (lis
 {{- $name := index . 1 -}}
 {{- if eq $name "store" -}}
 {{- include "postino.bucket" (list $ "objectStorage") -}}
-{{- else if or (eq $name "archive") (and (eq $name "cluster-init") $.Values.cluster.restoreAt) -}}
+{{- else if or (eq $name "archive") (eq $name "archive-verify") (and (eq $name "cluster-init") $.Values.cluster.restoreAt) -}}
 {{- include "postino.bucket" (list $ "archive") -}}
 {{- else if or (eq $name "backup") (and (eq $name "cluster-init") $.Values.cluster.restore) -}}
 {{- include "postino.bucket" (list $ "backup.bucket") -}}

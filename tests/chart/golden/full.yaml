@@ -5096,6 +5096,13 @@ spec:
             summary: 'the log archive has a gap'
             description: 'No time from its start until the next base backup can be restored, and a standby stops before it.'
             runbook_url: 'deploy/runbooks/PostinoArchiveGap.md'
+        - alert: PostinoArchiveDamaged
+          expr: sum by (namespace) (increase(postino_store_archive_damage_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 0
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'a segment or a base backup of the log archive is missing or damaged'
+            description: 'The times that need it cannot be restored. postino archive status names it.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveDamaged.md'
         - alert: PostinoArchiveBaseFails
           expr: max by (namespace) (postino_store_archive_base_failing{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
           for: 1h

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Runs `postino archive verify`. The first member of the cluster that answers records any damage.
+#
+# STORES     the stores' gRPC endpoints, separated by spaces
+# ARCHIVE    a directory or s3://BUCKET/PREFIX
+# KEY_FILES  the master keys, separated by spaces; the current one is first
+# PATIENCE   seconds to wait for a store: a network policy may reject a new pod at first [60]
+set -uo pipefail
+
+arguments=("${ARCHIVE:?}") flag=--key-file
+for file in ${KEY_FILES:-}; do
+    arguments+=("$flag" "$file")
+    flag=--previous-key-file
+done
+
+while :; do
+    for store in ${STORES:?}; do
+        if answer=$(postino cluster status --json --endpoint "$store" 2>&1) &&
+            grep -q '"cluster": "[^"]' <<<"$answer"; then
+            exec postino archive verify "${arguments[@]}" --endpoint "$store"
+        fi
+    done
+    [ $SECONDS -lt "${PATIENCE:-60}" ] || break
+    sleep 1
+done
+echo "no member of a cluster answers, so damage cannot be recorded. The last answer: $answer" >&2
+exec postino archive verify "${arguments[@]}"
