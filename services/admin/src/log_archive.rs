@@ -28,6 +28,7 @@ const BEHIND_MS: u64 = 60_000;
 const POLL: Duration = Duration::from_millis(500);
 /// The status prints this many records of damage. One lost segment has one for each of its shards.
 const SHOWN_DAMAGE: usize = 10;
+const VERIFY: &str = "; postino archive verify reads the whole archive";
 
 /// The subcommands of `postino archive`.
 #[derive(Debug, Subcommand)]
@@ -169,6 +170,7 @@ fn figures(status: &ArchiveStatus) -> Value {
         "reason": text(&status.reason),
         "errors": status.errors,
         "checked_ms": number(status.checked_ms),
+        "checked_from_ms": number(status.checked_from_ms),
         "damage": status.damage,
     })
 }
@@ -215,6 +217,25 @@ pub(crate) fn restorable(from_ms: u64, to_ms: u64) -> (String, String) {
     }
 }
 
+/// Says which of the restorable times were checked.
+fn checks(status: &ArchiveStatus) -> Vec<String> {
+    let Some(first) = status.intervals.first() else {
+        return Vec::new();
+    };
+    if status.checked_ms == 0 {
+        return vec![format!("not checked: all of these times{VERIFY}")];
+    }
+    let time = output::time(status.checked_ms);
+    let mut lines = vec![format!(
+        "last check for missing and truncated files: {time}"
+    )];
+    if first.from_ms < status.checked_from_ms {
+        let time = output::time(status.checked_from_ms);
+        lines.push(format!("not checked: the times before {time}{VERIFY}"));
+    }
+    lines
+}
+
 fn described(status: &ArchiveStatus) -> String {
     let mut lines = vec![headline(status)];
     lines.extend(text(&status.reason).map(str::to_owned));
@@ -238,15 +259,7 @@ fn described(status: &ArchiveStatus) -> String {
         let since = output::time(status.base_started_ms);
         lines.push(format!("a base backup is running since {since}"));
     }
-    if status.base_ms > 0 {
-        lines.push(match status.checked_ms {
-            0 => "the last base backup and its log are not checked yet".to_owned(),
-            ms => format!(
-                "last check: {}, for missing and truncated files since the last base backup",
-                output::time(ms)
-            ),
-        });
-    }
+    lines.extend(checks(status));
     let damage = status.damage.iter().take(SHOWN_DAMAGE);
     lines.extend(damage.map(|what| format!("damage: {what}")));
     if status.damage.len() > SHOWN_DAMAGE {
@@ -278,6 +291,31 @@ mod tests {
         };
         assert_eq!(printed(1200, 3900), "02Z 03Z");
         assert_eq!(printed(1201, 1901), "01.201Z 01.901Z");
+    }
+
+    #[test]
+    fn restorable_times_that_were_not_checked_are_named() {
+        let unchecked = |checked_ms, checked_from_ms| {
+            let status = ArchiveStatus {
+                intervals: vec![Interval {
+                    from_ms: 1000,
+                    until_ms: 9000,
+                    history: "h".to_owned(),
+                }],
+                checked_ms,
+                checked_from_ms,
+                ..ArchiveStatus::default()
+            };
+            let text = described(&status);
+            let rest = text.split_once("not checked: ").map(|(_, rest)| rest);
+            rest.unwrap_or_default().replace(VERIFY, "")
+        };
+        assert_eq!(unchecked(0, 0), "all of these times");
+        assert_eq!(
+            unchecked(9000, 5000),
+            "the times before 1970-01-01T00:00:05Z"
+        );
+        assert_eq!(unchecked(9000, 1000), "");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_store_cluster::backup::bases::{Bases, Complete, Schedule};
-use postino_store_cluster::backup::log::{Archive, Claim, Continuity};
+use postino_store_cluster::backup::log::{Archive, Claim, Scrub};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -36,10 +36,10 @@ pub(crate) async fn run(archiver: &Archiver) {
             continue;
         };
         let mut job = Job::new(archiver, archive, &mandate);
-        let log = Continuity::new(archive.clone(), &mandate.claim.history);
+        let scrub = Scrub::new(archive.clone(), &mandate.claim.history);
         tokio::select! {
             () = until_changed(archiver, &mandate) => {}
-            () = archiver.keep_checking(&mandate.claim, log), if !mandate.is_closed => {}
+            () = archiver.keep_checking(&mandate.claim, scrub), if !mandate.is_closed => {}
             () = job.run() => {}
         }
     }

@@ -213,6 +213,7 @@ impl Archiver {
             errors: errors(&nodes, &self.config().url),
             reason: own.reason,
             checked_ms: facts.checked_ms,
+            checked_from_ms: facts.checked_from_ms,
             damage: facts.damage.iter().map(|it| it.what.clone()).collect(),
         };
         status.errors.extend(facts.overdue_check());

@@ -1,7 +1,6 @@
-//! Checks that the archive still has the newest base backup and the log after it, and records damage.
+//! Checks that the archive still has its base backups and their log, and records damage.
 //!
-//! It runs beside the job, since a base can take hours. It reads names, sizes and new headers, and nothing
-//! from before that base, so its cost does not depend on `archive.keep_for`. A failed request is never damage.
+//! It runs beside the job, since a base can take hours. A failed request is never damage.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,10 +8,11 @@ use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_store_cluster::backup::bases::Complete;
-use postino_store_cluster::backup::log::{Claim, Continuity, Damage};
+use postino_store_cluster::backup::log::{Claim, Damage, Scrub};
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
+use crate::blocking::failed;
 use crate::{Archiver, detached};
 
 /// The pause between two checks, in intervals, and its limit.
@@ -23,27 +23,29 @@ const HASTE: u32 = 5;
 
 impl Archiver {
     /// Never returns.
-    pub(super) async fn keep_checking(&self, claim: &Claim, log: Continuity) {
+    pub(super) async fn keep_checking(&self, claim: &Claim, scrub: Scrub) {
         let (known, interval) = (self.known_bases(), self.config().interval.get());
-        let (log, pause) = (Arc::new(Mutex::new(log)), interval * PAUSE_INTERVALS);
-        let pause = pause.min(LONGEST_PAUSE);
+        let scrub = Arc::new(Mutex::new(scrub));
+        let pause = (interval * PAUSE_INTERVALS).min(LONGEST_PAUSE);
         known.change(|facts| facts.unchecked_since = Some(Instant::now()));
         loop {
-            let (newest, began_ms) = (known.facts().base().cloned(), now_ms());
-            let has_base = newest.is_some();
-            let pause = match self.check_once(claim, newest, Arc::clone(&log)).await {
+            let newest = known.facts().base().cloned();
+            let (outcome, pause) = match newest {
+                Some(base) => (self.check_round(claim, base, &scrub).await, pause),
+                None => (self.record_damage(claim, Vec::new()).await, interval),
+            };
+            let pause = match outcome {
                 Ok(()) => {
                     known.change(|facts| {
-                        facts.checked_ms = if has_base { began_ms } else { 0 };
                         facts.unchecked_since = Some(Instant::now());
                         facts.check_error.clear();
                     });
-                    if has_base { pause } else { interval }
+                    pause
                 }
                 Err(status) => {
                     tracing::debug!(%status, "the archive is checked later");
                     known.change(|facts| facts.check_error = status.message().to_owned());
-                    pause / HASTE
+                    interval.max(pause / HASTE)
                 }
             };
             tokio::select! {
@@ -53,32 +55,37 @@ impl Archiver {
         }
     }
 
-    async fn check_once(
+    async fn check_round(
         &self,
         claim: &Claim,
-        newest: Option<Complete>,
-        log: Arc<Mutex<Continuity>>,
+        base: Complete,
+        scrub: &Arc<Mutex<Scrub>>,
     ) -> Result<(), Status> {
-        let Some(base) = newest else {
-            return self.record_damage(claim, Vec::new()).await;
-        };
+        let (known, began_ms, newest_ms) = (self.known_bases(), now_ms(), base.taken_ms);
         // A directory that is not mounted looks empty, but then it has no claim either.
         self.confirm_claim(claim).await?;
-        let (archive, history, name) =
-            (self.reachable()?, claim.history.clone(), base.name.clone());
-        let found = detached(move || {
-            let mut log = log.lock().unwrap_or_else(PoisonError::into_inner);
-            let holes = log.holes(&[(base.taken_ms, base.positions)])?;
-            let of_base = archive.check_base(&history, &base.name, base.taken_ms)?;
-            Ok((holes, of_base))
-        });
-        let (mut damage, of_base) = found.await?;
-        let facts = self.known_bases().facts();
-        if of_base.is_some() && facts.base().is_none_or(|it| it.name != name) {
+        let newest = move |it: &mut Scrub| it.newest(&base.name, base.taken_ms, base.positions);
+        let damage = with_scrub(scrub, newest).await?.map_err(failed)?;
+        let is_newest = known.facts().base().map(|it| it.taken_ms) == Some(newest_ms);
+        if !damage.is_empty() && !is_newest {
             return Err(Status::aborted("the base backup was replaced meanwhile"));
         }
-        damage.extend(of_base);
-        self.record_damage(claim, damage).await
+        self.record_damage(claim, damage).await?;
+
+        let keep_for_ms = self.config().keep_for.as_millis();
+        let older = move |it: &mut Scrub| {
+            let damage = it.older(newest_ms, keep_for_ms);
+            (damage, it.checked_from_ms(newest_ms))
+        };
+        let (damage, from_ms) = with_scrub(scrub, older).await?;
+        match damage {
+            Ok(damage) if damage.is_empty() => {}
+            Ok(damage) => self.record_damage(claim, damage).await?,
+            // The status names those times as not checked.
+            Err(error) => tracing::info!(%error, "an older base backup cannot be checked"),
+        }
+        known.change(|facts| (facts.checked_ms, facts.checked_from_ms) = (began_ms, from_ms));
+        Ok(())
     }
 
     /// Records the damage that is new, and tells the job all damage of the claim's history.
@@ -124,4 +131,16 @@ impl Archiver {
             false => Err(Status::aborted("the archive has a new claim")),
         }
     }
+}
+
+async fn with_scrub<T: Send + 'static>(
+    scrub: &Arc<Mutex<Scrub>>,
+    work: impl FnOnce(&mut Scrub) -> T + Send + 'static,
+) -> Result<T, Status> {
+    let scrub = Arc::clone(scrub);
+    let done = detached(move || {
+        let mut scrub = scrub.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(work(&mut scrub))
+    });
+    done.await
 }

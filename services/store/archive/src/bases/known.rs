@@ -37,6 +37,8 @@ pub(crate) struct Facts {
     pub(crate) damage: Vec<Damage>,
     /// When the last complete check of a base and its log began; 0: there was none.
     pub(crate) checked_ms: u64,
+    /// The time of the oldest base from which this job has checked all; 0: none.
+    pub(crate) checked_from_ms: u64,
     /// The end of the last check, or else the job's start. `None` in a demoted cluster.
     pub(super) unchecked_since: Option<Instant>,
     pub(super) check_error: String,

@@ -2,6 +2,7 @@
 //! slot again when the slot's listing has changed.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::{Mutex, PoisonError};
 
 use super::archive::MISSING;
@@ -12,7 +13,7 @@ use super::{Archive, Damage, Part, time_text};
 use crate::{BackupError, in_parallel};
 
 /// Checks the log of one history, repeatedly.
-pub struct Continuity {
+pub(super) struct Continuity {
     archive: Archive,
     history: String,
     /// Whether it reads whole segments, or only their headers and sizes.
@@ -29,50 +30,65 @@ struct Seen {
     damaged: Vec<(u64, String)>,
 }
 
-/// The committed entries after one index and up to another. An empty span still shows that its index exists.
+/// A shard's committed entries after one index and up to another. An empty span still shows that its index exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Span {
+    shard: u32,
     after: u64,
     /// The time of the segment with its start.
     time_ms: u64,
     upto: u64,
 }
 
-/// The spans of each shard.
+/// Entries that a shard's log lacks.
+struct Hole {
+    shard: u32,
+    first: u64,
+    last: u64,
+    /// The time of the segment that follows them; `None` if the log ends before them.
+    resumed_ms: Option<u64>,
+}
+
 #[derive(Default)]
-struct Coverage(BTreeMap<u32, Vec<Span>>);
+struct Coverage(Vec<Span>);
 
 impl Coverage {
     /// Sorts the spans, and joins those that touch.
     fn merge(&mut self) {
-        for spans in self.0.values_mut() {
-            spans.sort_unstable();
-            spans.dedup_by(|next, last| {
-                let touches = next.after <= last.upto;
-                if touches {
-                    last.upto = last.upto.max(next.upto);
-                }
-                touches
-            });
-            spans.shrink_to_fit();
-        }
+        self.0.sort_unstable();
+        self.0.dedup_by(|next, last| {
+            let touches = next.shard == last.shard && next.after <= last.upto;
+            if touches {
+                last.upto = last.upto.max(next.upto);
+            }
+            touches
+        });
+        self.0.shrink_to_fit();
     }
 
-    /// The first missing entry after `index`, and the next span. The end of the log is no hole.
-    fn hole(&self, shard: u32, mut index: u64) -> Option<(u64, Span)> {
-        for span in self.0.get(&shard)? {
+    /// The first hole that begins after `index`, and not after `end`. Without `end`, the log may end anywhere.
+    fn hole(&self, shard: u32, mut index: u64, end: Option<u64>) -> Option<Hole> {
+        let mut next = None;
+        for span in self.0.iter().filter(|span| span.shard == shard) {
             if span.after > index {
-                return Some((index + 1, *span));
+                next = Some(span);
+                break;
             }
             index = index.max(span.upto);
         }
-        None
+        let hole = Hole {
+            shard,
+            first: index + 1,
+            last: next.map(|span| span.after).or(end)?,
+            resumed_ms: next.map(|span| span.time_ms),
+        };
+        end.is_none_or(|end| index < end).then_some(hole)
     }
 }
 
 impl Continuity {
     /// Reads headers and sizes, which show a missing or truncated segment. It needs no key.
-    pub fn new(archive: Archive, history: &str) -> Self {
+    pub(super) fn new(archive: Archive, history: &str) -> Self {
         Self {
             archive,
             history: history.to_owned(),
@@ -89,26 +105,53 @@ impl Continuity {
         }
     }
 
-    /// Each shard's first hole after each origin, unless the shard gave those entries up. `origins` are in
-    /// the order of the log.
-    pub fn holes(&mut self, origins: &[Origin]) -> Result<Vec<Damage>, BackupError> {
-        let Some((first_ms, _)) = origins.first() else {
-            return Ok(Vec::new());
-        };
-        let now_ms = postino_clock::now_ms();
-        let since_ms = now_ms.min(*first_ms);
-        let earliest_ms = since_ms.saturating_sub(SEARCH_MS);
-        self.slots = self.slots.split_off(&Slot::of(earliest_ms));
-        let suspected = self.look(origins, since_ms.saturating_sub(MARGIN_MS))?;
+    /// Each shard's first hole from one origin to the next, or else to the end of the log. Entries that the shard
+    /// gave up are no hole.
+    pub(super) fn holes(
+        &mut self,
+        from: &Origin,
+        to: Option<&Origin>,
+    ) -> Result<Vec<Damage>, BackupError> {
+        let (now_ms, to_ms) = (postino_clock::now_ms(), to.map_or(u64::MAX, |to| to.0));
+        let since_ms = now_ms.min(from.0);
+        let times = |more_ms: u64| since_ms.saturating_sub(more_ms)..=to_ms.saturating_add(more_ms);
+        let suspected = self.look(from, to, times(MARGIN_MS))?;
         if suspected.is_empty() {
-            return Ok(suspected);
+            return Ok(Vec::new());
         }
         // A listing can miss a segment and yet show a later one, and a wrong clock misnames segments.
-        let mut holes = self.look(origins, earliest_ms)?;
-        // A misnamed segment may have hidden a later hole, which was there at the first look too.
-        let is_old = |hole: &Damage| hole.resumed_ms.saturating_add(MARGIN_MS) < now_ms;
-        holes.retain(|hole| is_old(hole) || suspected.iter().any(|it| it.part == hole.part));
-        Ok(holes)
+        let mut holes = self.look(from, to, times(SEARCH_MS))?;
+        holes.retain(|hole| match hole.resumed_ms {
+            // A misnamed segment may have hidden this hole at the first look.
+            Some(resumed_ms) if resumed_ms.saturating_add(MARGIN_MS) < now_ms => true,
+            Some(_) => suspected.iter().any(|it| {
+                (it.shard, it.first) == (hole.shard, hole.first) && it.resumed_ms.is_some()
+            }),
+            // A base backup can be complete before the log up to it is uploaded.
+            None => to_ms.saturating_add(SEARCH_MS) < now_ms,
+        });
+        let damage = |hole: Hole| {
+            let (shard, index) = (hole.shard, hole.first);
+            let resumed_ms = hole.resumed_ms.unwrap_or(to_ms);
+            Damage {
+                history: self.history.clone(),
+                part: Part::Log { shard, index },
+                resumed_ms,
+                what: format!(
+                    "a segment before {} is missing or damaged: the log of shard {shard} lacks \
+                     entries {index} to {}",
+                    time_text(resumed_ms),
+                    hole.last
+                ),
+            }
+        };
+        Ok(holes.into_iter().map(damage).collect())
+    }
+
+    /// Frees the memory for the slots that no origin from this time on needs.
+    pub(super) fn forget(&mut self, time_ms: u64) {
+        let first = Slot::of(time_ms.saturating_sub(SEARCH_MS));
+        self.slots = self.slots.split_off(&first);
     }
 
     /// A sentence for each damaged segment that it has met, from this time on.
@@ -118,54 +161,45 @@ impl Continuity {
         later.map(|(_, sentence)| sentence.clone()).collect()
     }
 
-    fn look(&mut self, origins: &[Origin], since_ms: u64) -> Result<Vec<Damage>, BackupError> {
-        let (coverage, mut holes) = (self.scan(since_ms)?, Vec::new());
+    fn look(
+        &mut self,
+        from: &Origin,
+        to: Option<&Origin>,
+        times: RangeInclusive<u64>,
+    ) -> Result<Vec<Hole>, BackupError> {
+        let (coverage, mut holes) = (self.scan(times)?, Vec::new());
         // After the scan, since a marker is written before the segment that follows its gap.
         let markers = GapMarker::given_up(&self.archive.root.child(&self.history))?;
-        for (at, (_, positions)) in origins.iter().enumerate() {
-            for (&shard, place) in positions {
-                let Some((index, resumed)) = coverage.hole(shard, place.index) else {
-                    continue;
-                };
-                let next = origins.get(at + 1).and_then(|(_, next)| next.get(&shard));
-                let explains = |it: &GapMarker| {
-                    it.shard == shard && (index..=resumed.after).contains(&it.index)
-                };
-                if next.is_some_and(|next| next.index < index) || markers.iter().any(explains) {
-                    continue;
-                }
-                holes.push(Damage {
-                    history: self.history.clone(),
-                    part: Part::Log { shard, index },
-                    resumed_ms: resumed.time_ms,
-                    what: format!(
-                        "a segment before {} is missing or damaged: the log of shard {shard} lacks \
-                         entries {index} to {}",
-                        time_text(resumed.time_ms),
-                        resumed.after
-                    ),
-                });
-            }
+        let is_given_up = |hole: &Hole| {
+            let mut own = markers.iter().filter(|it| it.shard == hole.shard);
+            own.any(|it| (hole.first..=hole.last).contains(&it.index))
+        };
+        for (&shard, place) in &from.1 {
+            let end = to.map(|(_, ends)| ends.get(&shard).map_or(0, |end| end.index));
+            let hole = coverage.hole(shard, place.index, end);
+            holes.extend(hole.filter(|hole| !is_given_up(hole)));
         }
         Ok(holes)
     }
 
-    fn scan(&mut self, since_ms: u64) -> Result<Coverage, BackupError> {
+    fn scan(&mut self, times: RangeInclusive<u64>) -> Result<Coverage, BackupError> {
         let (storage, mut all) = (self.archive.root.child(&self.history), Coverage::default());
-        for slot in Slot::list(&storage, since_ms..=u64::MAX)? {
+        for slot in Slot::list(&storage, times)? {
             let (files, mut hasher) = (slot.segments(&storage)?, blake3::Hasher::new());
             for file in &files {
                 hasher.update(file.name.as_bytes());
                 hasher.update(&file.size.to_be_bytes());
             }
             let listing = hasher.finalize();
-            if self.slots.get(&slot).is_none_or(|it| it.listing != listing) {
+            // An operator may have replaced a damaged segment with a file of the same size.
+            let is_current = self.slots.get(&slot).is_some_and(|seen| {
+                seen.listing == listing && (self.reads_entries || seen.damaged.is_empty())
+            });
+            if !is_current {
                 let seen = self.read(&files, listing)?;
                 self.slots.insert(slot, seen);
             }
-            for (shard, spans) in &self.slots[&slot].coverage.0 {
-                all.0.entry(*shard).or_default().extend(spans);
-            }
+            all.0.extend(&self.slots[&slot].coverage.0);
         }
         all.merge();
         Ok(all)
@@ -188,7 +222,8 @@ impl Continuity {
             let runs = header.iter().flat_map(|header| &header.runs);
             for run in runs.filter(|run| !run.is_tentative) {
                 let upto = run.last().index;
-                coverage.0.entry(run.shard).or_default().push(Span {
+                coverage.0.push(Span {
+                    shard: run.shard,
                     after: fault.map_or(run.before().index, |_| upto),
                     time_ms: file.time_ms,
                     upto,

@@ -7,7 +7,7 @@
 //! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories |
 //! | read and replay | `schedule` orders the segments; `reading` fetches and applies them |
 //! | report and prune | `window`, `pruning` |
-//! | find and record damage | `continuity` checks the log; `verify` checks bases, and reads everything; `damage` |
+//! | find and record damage | `continuity` checks the log; `scrub` is the primary's check; `verify` reads everything; `damage` has the records |
 
 mod archive;
 mod catalog;
@@ -22,6 +22,7 @@ mod pruning;
 mod reading;
 mod route;
 mod schedule;
+mod scrub;
 mod segment;
 mod verify;
 mod window;
@@ -29,12 +30,12 @@ mod window;
 pub use archive::{Archive, Base, Uploaded};
 pub use catalog::Catalog;
 pub use claim::{Claim, Demotion, Fork, holds_archive, new_history};
-pub use continuity::Continuity;
 pub use damage::{Damage, Part};
 pub use ends::{End, Ends, Stalled, Tails};
 pub use header::Need;
 pub use pruning::Pruned;
 pub use route::{Leg, Route, Target};
+pub use scrub::Scrub;
 pub use segment::{Run, Segment};
 pub use verify::Verified;
 pub use window::{Gap, Interval, Reached, Recent, Window};

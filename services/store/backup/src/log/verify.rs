@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use postino_proto::raft::v1::SnapshotRows;
+use postino_store_raft::Place;
 
+use super::continuity::Continuity;
 use super::layout;
 use super::window::Origin;
-use super::{Archive, Base, Claim, Continuity, Damage, Part};
+use super::{Archive, Base, Claim, Damage, Fork, Part};
 use crate::catalog::survey;
 use crate::chunked::Unlocked;
 use crate::earlier::Earlier;
@@ -28,7 +30,7 @@ pub struct Verified {
 
 impl Archive {
     /// Checks that each file of a base backup exists, with the right size.
-    pub fn check_base(
+    pub(super) fn check_base(
         &self,
         history: &str,
         name: &str,
@@ -48,11 +50,11 @@ impl Archive {
     /// Reads the base backups and the segments of all histories. It fails if a file cannot be fetched, or needs
     /// another key. What the stores prune meanwhile is no damage.
     pub fn verify(&self, tell: &Tell) -> Result<Verified, BackupError> {
-        let mut verified = Verified::default();
-        for claim in self.claims()? {
+        let (claims, mut verified) = (self.claims()?, Verified::default());
+        for claim in &claims {
             self.verify_bases(&claim.history, &mut verified, tell)?;
             tell(Told::Line(&format!("reading {}/log", claim.history)));
-            self.verify_log(&claim, &mut verified)?;
+            self.verify_log(&claims, claim, &mut verified)?;
         }
         Ok(verified)
     }
@@ -93,28 +95,52 @@ impl Archive {
         Ok(())
     }
 
-    fn verify_log(&self, claim: &Claim, verified: &mut Verified) -> Result<(), BackupError> {
-        let mut log = Continuity::thorough(self.clone(), &claim.history);
-        let mut origins = self.origins(claim)?;
-        loop {
-            let holes = log.holes(&origins)?;
-            // Pruning deletes a base before its log.
-            let remaining = self.origins(claim)?;
-            if holes.is_empty() || remaining.first() == origins.first() {
-                verified.damage.extend(holes);
-                let since_ms = remaining.first().map_or(u64::MAX, |(time_ms, _)| *time_ms);
-                verified.files.extend(log.damaged(since_ms));
-                return Ok(());
-            }
-            origins = remaining;
+    fn verify_log(
+        &self,
+        claims: &[Claim],
+        claim: &Claim,
+        verified: &mut Verified,
+    ) -> Result<(), BackupError> {
+        let origins = self.origins(claims, claim)?;
+        let mut stretches = Vec::new();
+        for (at, from) in origins.iter().enumerate() {
+            stretches.push((from, origins.get(at + 1).cloned()));
         }
+        // A promoted history needs this log up to its fork, until it has a base backup.
+        let forks = claims.iter().filter_map(|it| it.fork.as_ref());
+        for to in forks
+            .filter(|it| it.history == claim.history)
+            .map(committed)
+        {
+            let from = origins.iter().rfind(|from| precedes(from, &to));
+            stretches.extend(from.map(|from| (from, Some(to))));
+        }
+        let mut log = Continuity::thorough(self.clone(), &claim.history);
+        let mut found = Vec::new();
+        for (from, to) in stretches {
+            found.push((from, log.holes(from, to.as_ref())?));
+        }
+        // Pruning deletes a base before its log.
+        let remaining = self.origins(claims, claim)?;
+        found.retain(|(from, _)| remaining.contains(from));
+        for hole in found.into_iter().flat_map(|(_, holes)| holes) {
+            let is_same = |it: &Damage| it.history == hole.history && it.part == hole.part;
+            if !verified.damage.iter().any(is_same) {
+                verified.damage.push(hole);
+            }
+        }
+        let since_ms = remaining.first().map_or(u64::MAX, |(time_ms, _)| *time_ms);
+        verified.files.extend(log.damaged(since_ms));
+        Ok(())
     }
 
     /// The states from which a restore replays a history's log.
-    fn origins(&self, claim: &Claim) -> Result<Vec<Origin>, BackupError> {
+    fn origins(&self, claims: &[Claim], claim: &Claim) -> Result<Vec<Origin>, BackupError> {
         let mut origins = Vec::new();
+        let mut earlier = claims.iter().filter(|it| it.epoch < claim.epoch);
         if let Some(fork) = &claim.fork
-            && !self.bases(&fork.history)?.is_empty()
+            && let Some(parent) = earlier.find(|it| it.history == fork.history)
+            && !self.origins(claims, parent)?.is_empty()
         {
             let ends = fork.ends.iter().map(|end| (end.shard, end.place()));
             origins.push((fork.time_ms, ends.collect()));
@@ -124,7 +150,7 @@ impl Archive {
         Ok(origins)
     }
 
-    /// Tells the damage that `check` meets from a failure to read.
+    /// The damage that `check` meets. A failure to read is an error instead.
     fn judge_base(
         &self,
         history: &str,
@@ -151,6 +177,21 @@ impl Archive {
             what: format!("the base backup {name} {what}"),
         }))
     }
+}
+
+/// The entries that a fork's parent is known to have committed.
+fn committed(fork: &Fork) -> Origin {
+    let ends = fork.ends.iter().map(|end| {
+        let (term, index) = (end.term, end.committed);
+        (end.shard, Place { term, index })
+    });
+    (fork.time_ms, ends.collect())
+}
+
+fn precedes((_, from): &Origin, (_, to): &Origin) -> bool {
+    let index = |shard: &u32| to.get(shard).map_or(0, |place| place.index);
+    from.iter()
+        .all(|(shard, place)| place.index <= index(shard))
 }
 
 /// Reads the chunks that are not in `intact`, and adds them. Incremental base backups share most of theirs.

@@ -11,10 +11,9 @@ use tempfile::TempDir;
 
 use super::{body, heartbeat, indexes, positions, run, segment};
 use crate::Location;
+use crate::log::continuity::Continuity;
 use crate::log::layout::DAY_MS;
-use crate::log::{
-    Archive, Catalog, Claim, Continuity, Damage, End, Fork, Part, Run, Tails, Target,
-};
+use crate::log::{Archive, Catalog, Claim, Damage, End, Fork, Part, Run, Scrub, Tails, Target};
 use crate::tests::fixture::{keys, take};
 
 const HOUR: u64 = 3_600_000;
@@ -304,7 +303,7 @@ fn a_deleted_or_truncated_segment_is_a_hole_and_its_record_is_a_gap() {
     it.upload("a", 21, vec![run(0, 9..=20, 21)]);
     let middle = it.upload("a", 31, vec![run(0, 21..=30, 31)]);
     it.upload("a", 41, vec![heartbeat(0, 30, 41)]);
-    let holes = |log: &mut Continuity| log.holes(&[(10, positions(&[10]))]).unwrap();
+    let holes = |log: &mut Continuity| log.holes(&(10, positions(&[10])), None).unwrap();
     let new = || Continuity::new(it.archive.clone(), "a");
     let (mut log, whole) = (new(), std::fs::read(&middle).unwrap());
     assert!(holes(&mut log).is_empty());
@@ -338,11 +337,8 @@ fn misnamed_segments_and_given_up_entries_are_no_damage() {
     };
     it.upload("a", time_ms + 1, vec![resumed]);
     let mut log = Continuity::new(it.archive.clone(), "a");
-    assert!(
-        log.holes(&[(time_ms, positions(&[10]))])
-            .unwrap()
-            .is_empty()
-    );
+    let holes = log.holes(&(time_ms, positions(&[10])), None);
+    assert_eq!(holes.unwrap(), []);
     assert!(it.archive.recorded("a").unwrap().is_empty());
 }
 
@@ -376,4 +372,79 @@ fn verify_finds_changed_bytes_before_the_last_base() {
     assert_eq!(it.archive.damaged_bases("a").unwrap().len(), 1);
     it.archive.prune_log("a", &positions(&[30]), 30).unwrap();
     assert!(it.archive.damaged_bases("a").unwrap().is_empty());
+}
+
+#[test]
+fn a_log_may_end_before_a_new_base_but_not_before_an_old_one() {
+    let (it, now_ms) = (Fixture::new(), postino_clock::now_ms());
+    it.upload("a", now_ms - 3 * DAY_MS, vec![run(0, 11..=15, 0)]);
+    let holes = |to_ms: u64| {
+        let from = (now_ms - 3 * DAY_MS, positions(&[10]));
+        let mut log = Continuity::new(it.archive.clone(), "a");
+        parts(&log.holes(&from, Some(&(to_ms, positions(&[20])))).unwrap())
+    };
+    assert_eq!(holes(now_ms), []);
+    let (shard, index) = (0, 16);
+    assert_eq!(holes(now_ms - 2 * DAY_MS), [Part::Log { shard, index }]);
+}
+
+#[test]
+fn verify_follows_a_fork_and_an_adoption() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    let last = it.upload("a", 21, vec![run(0, 11..=20, 21)]);
+    let end = End {
+        term: 1,
+        index: 22,
+        committed: 20,
+        ..End::default()
+    };
+    let fork = Fork {
+        history: "a".to_owned(),
+        time_ms: 25,
+        ends: vec![end],
+    };
+    it.claim(2, "b", Some(fork));
+    let first = it.upload("b", 31, vec![run(0, 23..=30, 31)]);
+    it.base("b", 30);
+    // An adopted history begins at any index.
+    it.claim(3, "c", None);
+    it.upload("c", 51, vec![run(0, 46..=55, 51)]);
+    it.base("c", 50);
+    let damage = || parts(&it.archive.verify(&|_| {}).unwrap().damage);
+    assert_eq!(damage(), []);
+
+    for segment in [last, first] {
+        std::fs::remove_file(segment).unwrap();
+    }
+    let holes = [11, 23].map(|index| Part::Log { shard: 0, index });
+    assert_eq!(damage(), holes);
+    // As pruning does, before it deletes those segments.
+    std::fs::remove_dir_all(it.directory.path().join("a/base")).unwrap();
+    assert_eq!(damage(), []);
+}
+
+#[test]
+fn older_bases_are_checked_in_turn_until_they_may_be_pruned() {
+    let it = Fixture::new();
+    for index in [10, 20, 30] {
+        it.base("a", index);
+    }
+    let oldest = it.upload("a", 21, vec![run(0, 11..=20, 21)]);
+    it.upload("a", 31, vec![run(0, 21..=30, 31)]);
+    let mut scrub = Scrub::new(it.archive.clone(), "a");
+    assert_eq!(scrub.newest("30", 30, positions(&[30])).unwrap(), []);
+    let mut round = |keep_for_ms: u64| {
+        let damage = scrub.older(30, keep_for_ms).unwrap();
+        (parts(&damage), scrub.checked_from_ms(30))
+    };
+    assert_eq!(round(u64::MAX), (vec![], 20));
+    assert_eq!(round(u64::MAX), (vec![], 10));
+
+    std::fs::remove_file(oldest).unwrap();
+    std::fs::remove_dir_all(it.directory.path().join("a/base/20")).unwrap();
+    let (shard, index) = (0, 11);
+    assert_eq!(round(u64::MAX), (vec![Part::Base { taken_ms: 20 }], 10));
+    assert_eq!(round(u64::MAX), (vec![Part::Log { shard, index }], 10));
+    assert_eq!(round(0), (vec![], 30));
 }

@@ -82,6 +82,8 @@ fn segments_are_golden() {
     let size = decode_header(&file, "h", NAME).unwrap().least_size();
     assert_eq!(size, file.len() as u64);
     for golden in [PLAIN, SIZED, SEALED].map(bytes) {
+        let size = decode_header(&golden, "h", NAME).unwrap().least_size();
+        assert!(size <= golden.len() as u64, "it counts as truncated");
         assert_eq!(
             decode(&golden, Some(&keys(&[1]))),
             Ok(vec![sample().entries])
