@@ -520,7 +520,7 @@ archive:
   # The archive's own key, as in `encryption`. Without it, the master key of `encryption` is used, if there is one.
   encryption: {existingSecret: "", key: key, previousKeys: []}
   # A CronJob that runs `postino archive verify`, with backup.resources and backup.timeZone. Each run downloads the
-  # whole archive.
+  # whole archive, and the objects in objectStorage that its base backups need.
   verify: {enabled: false, schedule: "43 3 * * 1", deadlineSeconds: 86400}
   # The bucket's values are those of objectStorage, for the store pods and the restore and verify Jobs.
   endpoint: ""

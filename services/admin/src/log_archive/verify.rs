@@ -22,7 +22,7 @@ pub struct VerifyArgs {
     root: PathBuf,
     #[command(flatten)]
     keys: KeyArgs,
-    /// Do not check the objects that the base backups need in the cluster's bucket.
+    /// Do not read the objects that the base backups need in the cluster's bucket.
     #[arg(long)]
     skip_objects: bool,
 }

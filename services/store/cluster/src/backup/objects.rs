@@ -20,7 +20,7 @@ use serde::Serialize;
 use super::{BackupError, Source, Tell, Told, blocking};
 
 pub use check::check_objects;
-pub(super) use check::{check_for_series, check_new_objects};
+pub(super) use check::{check_for_series, read_new_objects};
 pub(super) use copy::{complete, unpin_if_copied};
 pub(super) use upload::Upload;
 

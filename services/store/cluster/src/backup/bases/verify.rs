@@ -1,11 +1,11 @@
-//! Reads an archive back, and checks the objects that its base backups need in the cluster's bucket.
+//! Reads an archive back, and the objects that its base backups need in the cluster's bucket.
 
 use std::collections::HashSet;
 
 use postino_client::Channels;
 use postino_store_backup::log::{Archive, Base, Verified, Window};
 
-use super::super::objects::check_new_objects;
+use super::super::objects::read_new_objects;
 use super::super::{BackupError, ObjectCheck, Source, Tell, blocking};
 
 /// Reads all of an archive. Also returns the times that it offers, which leave out only recorded damage.
@@ -24,7 +24,7 @@ pub async fn verify_archive(
     .await
 }
 
-/// Checks each object of these bases once, through the stores at `endpoints` or else directly.
+/// Reads each object of these bases once, through the stores at `endpoints` or else directly.
 #[postino_boxed::boxed]
 pub async fn check_base_objects(
     archive: &Archive,
@@ -39,7 +39,7 @@ pub async fn check_base_objects(
             continue;
         }
         let checked = match Source::open(&base.location, archive.keys().cloned()).await {
-            Ok(source) => check_new_objects(&source, &mut seen, channels, endpoints, tell).await,
+            Ok(source) => read_new_objects(&source, &mut seen, channels, endpoints, tell).await,
             Err(error) => Err(error),
         };
         if !matches!(&checked, Ok(check) if check.bad.is_empty()) {

@@ -1,4 +1,4 @@
-//! Finds the objects that a backup needs and the cluster's bucket lacks, by their sizes.
+//! Finds the objects that a backup needs and the cluster's bucket lacks, by their sizes or their content.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -9,9 +9,11 @@ use postino_client::Channels;
 use postino_proto::admin::v1::VerifyPacksRequest;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::store::v1::Pack;
+use postino_store_backup::objects::is_intact;
 use postino_store_state::model::packs::object_name;
 use tonic::{Code, Request, Status};
 
+use super::copy::download;
 use super::stores::{Lacking, Store};
 use super::{BadObject, Needs, ObjectCheck};
 use crate::backup::nodes::{Nodes, channel, is_unknown_method};
@@ -19,6 +21,13 @@ use crate::backup::{BackupError, Source, Tell, Told};
 
 /// Requests to the bucket at once.
 const AT_ONCE: usize = 16;
+
+/// What is compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Compared {
+    Size,
+    Content,
+}
 
 /// Checks the objects that a backup needs in the cluster's bucket, and tells of each bad one. It asks the
 /// stores at `endpoints`. If none has a bucket, it uses the URL in the backup and the `AWS_*` variables.
@@ -36,9 +45,9 @@ pub async fn check_objects(
     check(source, &packs, channels, endpoints, tell).await
 }
 
-/// The same for the objects whose names are not in `seen`. It adds them.
+/// The same, but downloads the objects. It leaves out those whose names are in `seen`, and adds the others.
 #[postino_boxed::boxed]
-pub(in crate::backup) async fn check_new_objects(
+pub(in crate::backup) async fn read_new_objects(
     source: &Source,
     seen: &mut HashSet<String>,
     channels: &Channels,
@@ -47,12 +56,24 @@ pub(in crate::backup) async fn check_new_objects(
 ) -> Result<ObjectCheck, BackupError> {
     let mut packs = Needs::of(source).await?.in_bucket;
     packs.retain(|pack| seen.insert(object_name(pack)));
-    check(source, &packs, channels, endpoints, tell).await
+    compare(Compared::Content, source, &packs, channels, endpoints, tell).await
 }
 
-/// The same for these packs of the backup.
+/// Compares the sizes of these packs of the backup.
 #[postino_boxed::boxed]
 pub(super) async fn check(
+    source: &Source,
+    packs: &[Pack],
+    channels: &Channels,
+    endpoints: &[String],
+    tell: &Tell,
+) -> Result<ObjectCheck, BackupError> {
+    compare(Compared::Size, source, packs, channels, endpoints, tell).await
+}
+
+#[postino_boxed::boxed]
+async fn compare(
+    compared: Compared,
     source: &Source,
     packs: &[Pack],
     channels: &Channels,
@@ -62,7 +83,7 @@ pub(super) async fn check(
     if packs.is_empty() {
         return Ok(ObjectCheck::default());
     }
-    let no_store = match through_stores(packs, channels, endpoints).await? {
+    let no_store = match through_stores(compared, packs, channels, endpoints).await? {
         Ok(lacking) => return Ok(report(packs, &lacking, tell)),
         Err(why) => why,
     };
@@ -77,7 +98,7 @@ pub(super) async fn check(
             false => Err(cannot_check(&why)),
         };
     };
-    match directly(packs, &entry.bucket).await {
+    match directly(compared, packs, &entry.bucket).await {
         Ok(lacking) => Ok(report(packs, &lacking, tell)),
         Err(error) => Err(cannot_check(&format!(
             "{no_store}, and {} cannot be read from here ({error})",
@@ -97,7 +118,7 @@ pub(in crate::backup) async fn check_for_series(
     if packs.is_empty() {
         return Ok(());
     }
-    let lacking = match through_stores(&packs, &nodes.channels, &endpoints).await? {
+    let lacking = match through_stores(Compared::Size, &packs, &nodes.channels, &endpoints).await? {
         Ok(lacking) => Ok(lacking),
         Err(_) => through_pins(&packs, nodes).await,
     };
@@ -142,13 +163,15 @@ fn report(packs: &[Pack], lacking: &Lacking, tell: &Tell) -> ObjectCheck {
 /// The inner error says why no store could try. If one has a bucket that it cannot read, a check from here
 /// would hide that.
 async fn through_stores(
+    compared: Compared,
     packs: &[Pack],
     channels: &Channels,
     endpoints: &[String],
 ) -> Result<Result<Lacking, String>, BackupError> {
     let (mut why, mut failure) = ("no store was named".to_owned(), None);
     for endpoint in endpoints {
-        let checked = async { Store::new(channels, endpoint)?.check(packs).await };
+        let checked =
+            async { through_store(compared, packs, Store::new(channels, endpoint)?).await };
         match checked.await {
             Ok(lacking) if !lacking.url.is_empty() => return Ok(Ok(lacking)),
             Ok(_) => why = format!("{endpoint} has no object_storage.url"),
@@ -165,30 +188,81 @@ async fn through_stores(
     failure.map_or(Ok(Err(why)), Err)
 }
 
-async fn directly(packs: &[Pack], url: &str) -> Result<Lacking, BucketError> {
+async fn through_store(
+    compared: Compared,
+    packs: &[Pack],
+    store: Store,
+) -> Result<Lacking, Status> {
+    let mut lacking = store.check(packs).await?;
+    if compared == Compared::Size || lacking.url.is_empty() {
+        return Ok(lacking);
+    }
+    let (mut requests, stores) = (Vec::new(), std::slice::from_ref(&store));
+    for pack in packs {
+        let request = async move {
+            match download(pack, stores, 0).await {
+                Ok(_) => Ok(None),
+                Err(loss) if loss.code() == Code::DataLoss => Ok(Some(loss.message().to_owned())),
+                Err(status) => Err(status),
+            }
+        };
+        requests.push(request.boxed());
+    }
+    let states = stream::iter(requests).buffered(super::AT_ONCE);
+    let states: Vec<Option<String>> = states.try_collect().await?;
+    lacking.problems = problems(states);
+    Ok(lacking)
+}
+
+async fn directly(compared: Compared, packs: &[Pack], url: &str) -> Result<Lacking, BucketError> {
     let parsed: BucketUrl = url.parse()?;
     let bucket = Bucket::open(&parsed, &Access::from_environment())?;
     // In a bucket that does not exist, every object looks missing. Only a listing fails.
     bucket.list("probe").try_next().await?;
     let mut requests = Vec::new();
     for pack in packs {
-        let (bucket, name) = (bucket.clone(), object_name(pack));
-        requests.push(async move { bucket.size(&name).await }.boxed());
+        requests.push(state_of(compared, &bucket, pack).boxed());
     }
-    let sizes: Vec<Option<u64>> = stream::iter(requests)
-        .buffered(AT_ONCE)
-        .try_collect()
-        .await?;
-    let mut problems = Vec::new();
-    for (position, (pack, size)) in packs.iter().zip(sizes).enumerate() {
-        match size {
-            None => problems.push((position, "missing".to_owned())),
-            Some(size) if size != pack.size => problems.push((position, "damaged".to_owned())),
-            Some(_) => {}
-        }
-    }
-    let url = url.to_owned();
-    Ok(Lacking { url, problems })
+    let at_once = match compared {
+        Compared::Size => AT_ONCE,
+        Compared::Content => super::AT_ONCE,
+    };
+    let states = stream::iter(requests).buffered(at_once);
+    let states: Vec<Option<String>> = states.try_collect().await?;
+    Ok(Lacking {
+        url: url.to_owned(),
+        problems: problems(states),
+    })
+}
+
+/// `None` for an intact object.
+async fn state_of(
+    compared: Compared,
+    bucket: &Bucket,
+    pack: &Pack,
+) -> Result<Option<String>, BucketError> {
+    let name = object_name(pack);
+    let state = match compared {
+        Compared::Size => match bucket.size(&name).await? {
+            Some(size) => (size != pack.size).then_some("damaged"),
+            None => Some("missing"),
+        },
+        Compared::Content => match bucket.get(&name).await {
+            Ok(content) => (!is_intact(pack, &content)).then_some("damaged"),
+            Err(BucketError::NotFound(_)) => Some("missing"),
+            Err(error) if error.is_archived() => Some("archived"),
+            Err(error) => return Err(error),
+        },
+    };
+    Ok(state.map(str::to_owned))
+}
+
+/// The states that are set, with their positions.
+fn problems(states: Vec<Option<String>>) -> Vec<(usize, String)> {
+    let states = states.into_iter().enumerate();
+    states
+        .filter_map(|(at, state)| Some((at, state?)))
+        .collect()
 }
 
 /// For stores of 0.2.0, which check only the objects of their own rows. Those include all that a backup

@@ -132,7 +132,7 @@ async fn copy(
 }
 
 /// Asks one store after another. One of them may have wrong settings, so an object is lost only if none has it.
-async fn download(pack: &Pack, stores: &[Store], turn: usize) -> Result<Bytes, Status> {
+pub(super) async fn download(pack: &Pack, stores: &[Store], turn: usize) -> Result<Bytes, Status> {
     let mut failure: Option<Status> = None;
     for round in 1..=ROUNDS {
         let mut loss = None;
