@@ -745,6 +745,8 @@ prometheusRule:
   certificateNotice: {mail: "", grpc: ""}
   # The maximum age of the last backup. Keep it above the interval of backup.schedule. The alert fires six hours later.
   backupAge: 36h
+  # The same for the last run of archive.verify that has passed. Keep it above the interval of its schedule.
+  archiveVerifyAge: 192h
   # The maximum age of a backup's pin on objectStorage, in hours: 2400h. Keep it above the age of the oldest backup that
   # you keep. Empty: 60 days more than backup.keep.days.
   pinAge: ""

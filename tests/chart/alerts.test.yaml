@@ -746,6 +746,20 @@ tests:
         alertname: PostinoArchiveBaseFails
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: archive verify fails, and then passes
+    interval: 1m
+    input_series:
+      # It last passed after ten minutes. Only the leader of shard 0 knows that.
+      - {series: 'postino_store_archive_verified_timestamp_seconds{namespace="post",pod="mail-postino-store-0"}', values: "600x500 30000x10"}
+      - {series: 'postino_store_archive_verified_timestamp_seconds{namespace="post",pod="mail-postino-store-1"}', values: "0x511"}
+      - {series: 'process_start_time_seconds{namespace="post",pod="mail-postino-store-0"}', values: "0x511"}
+    alert_rule_test:
+      - {eval_time: 485m, alertname: PostinoArchiveUnverified}
+      - eval_time: 495m
+        alertname: PostinoArchiveUnverified
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 505m, alertname: PostinoArchiveUnverified}
+
   - name: damage in the archive is reported for an hour
     interval: 1m
     input_series:

@@ -260,6 +260,7 @@ RULES = {
     "prometheusRule.labels": TEXTS,
     "prometheusRule.certificateNotice.*": {"type": "string", "pattern": r"^([0-9]+(h|m|s))*$"},
     "prometheusRule.backupAge": LENGTH,
+    "prometheusRule.archiveVerifyAge": LENGTH,
     "prometheusRule.pinAge": {"type": "string", "pattern": r"^([0-9]+(h|m|s))*$"},
     "dashboards.labels": TEXTS,
     "commonPodAnnotations": TEXTS,

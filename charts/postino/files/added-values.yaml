@@ -119,6 +119,7 @@ values:
     periodic: false
     test: false
   prometheusRule:
+    archiveVerifyAge: 192h
     pinAge: ''
   provision:
     accounts: []

@@ -261,6 +261,16 @@ groups:
           summary: 'a segment or a base backup of the log archive is missing or damaged'
           description: 'The times that need it cannot be restored. postino archive status names it.'
           runbook_url: '{{ $runbooks }}/PostinoArchiveDamaged.md'
+      {{- if include "postino.archive.verifies" . }}
+      - alert: PostinoArchiveUnverified
+        expr: time() - (max by (namespace) (postino_store_archive_verified_timestamp_seconds{ {{- $pods -}} }) != 0 or min by (namespace) (process_start_time_seconds{ {{- $pods -}} })) > {{ include "postino.seconds" .Values.prometheusRule.archiveVerifyAge }}
+        for: 6h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'postino archive verify has not passed for over {{ .Values.prometheusRule.archiveVerifyAge }}'
+          description: 'The archive may not be restorable. Check that the verify Job runs, and read its log.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveUnverified.md'
+      {{- end }}
       - alert: PostinoArchiveBaseFails
         expr: max by (namespace) (postino_store_archive_base_failing{ {{- $pods -}} }) > 0
         for: 1h

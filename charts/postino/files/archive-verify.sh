@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs `postino archive verify`. The first member of the cluster that answers records any damage.
+# Runs `postino archive verify`. The first member of the cluster that answers records the result.
 #
 # STORES     the stores' gRPC endpoints, separated by spaces
 # ARCHIVE    a directory or s3://BUCKET/PREFIX
@@ -23,5 +23,5 @@ while :; do
     [ $SECONDS -lt "${PATIENCE:-60}" ] || break
     sleep 1
 done
-echo "no member of a cluster answers, so damage cannot be recorded. The last answer: $answer" >&2
+echo "no member of a cluster answers, so the result cannot be recorded. The last answer: $answer" >&2
 exec postino archive verify "${arguments[@]}"

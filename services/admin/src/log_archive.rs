@@ -49,7 +49,7 @@ pub enum ArchiveAction {
     /// Take a base backup now, and wait until it is complete and was read back.
     Base,
     /// Read all base backups and segments of an archive. Exits with 1 if any is missing or damaged. Needs
-    /// no running system; a store of the primary that is named records the damage.
+    /// no running system; a store of the primary that is named records the result.
     Verify(VerifyArgs),
 }
 
@@ -171,6 +171,7 @@ fn figures(status: &ArchiveStatus) -> Value {
         "errors": status.errors,
         "checked_ms": number(status.checked_ms),
         "checked_from_ms": number(status.checked_from_ms),
+        "verified_ms": number(status.verified_ms),
         "damage": status.damage,
     })
 }
@@ -258,6 +259,10 @@ fn described(status: &ArchiveStatus) -> String {
     if status.base_started_ms > 0 {
         let since = output::time(status.base_started_ms);
         lines.push(format!("a base backup is running since {since}"));
+    }
+    if status.verified_ms > 0 {
+        let time = output::time(status.verified_ms);
+        lines.push(format!("postino archive verify last passed: {time}"));
     }
     lines.extend(checks(status));
     let damage = status.damage.iter().take(SHOWN_DAMAGE);

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use postino_proto::admin::v1::RecordArchiveDamageRequest;
-use postino_proto::admin::v1::record_archive_damage_request::Found;
+use postino_proto::admin::v1::RecordArchiveCheckRequest;
+use postino_proto::admin::v1::record_archive_check_request::Found;
 use postino_store::backup::bases::{check_base_objects, verify_archive};
 use postino_store::backup::log::{Archive, Damage, Part};
 use postino_store::backup::{Location, ObjectCheck};
@@ -68,6 +68,13 @@ impl VerifyArgs {
         }
         problems.extend(objects.loss());
         warnings.extend(objects.warning());
+        if problems.is_empty()
+            && objects.unchecked.is_none()
+            && target.is_named()
+            && let Err(error) = record(&root, &[], target).await
+        {
+            warnings.push(format!("the result is not recorded: {error}"));
+        }
 
         let mut lines = problems.clone();
         if problems.is_empty() {
@@ -104,7 +111,7 @@ impl VerifyArgs {
     }
 }
 
-/// Only the archive's owner writes to it.
+/// Has the archive's owner record damage, or without any that the archive is intact.
 async fn record(root: &Location, damage: &[Damage], target: &Target) -> Result<(), AdminError> {
     if !target.is_named() && !target.is_listening() {
         let why = "name a store of the primary with --endpoint or --data";
@@ -123,11 +130,12 @@ async fn record(root: &Location, damage: &[Damage], target: &Target) -> Result<(
             what: damage.what.clone(),
         }
     };
-    let request = RecordArchiveDamageRequest {
+    let request = RecordArchiveCheckRequest {
         url: root.to_string(),
         damage: damage.iter().map(found).collect(),
+        intact: damage.is_empty(),
     };
     let client = client(target)?;
-    let send = async |request| client.clone().record_archive_damage(request).await;
+    let send = async |request| client.clone().record_archive_check(request).await;
     patiently(ANSWER, request, send).await.map(drop)
 }

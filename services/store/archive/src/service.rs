@@ -8,7 +8,7 @@ use postino_proto::admin::v1::log_archive_client::LogArchiveClient;
 use postino_proto::admin::v1::log_archive_server::LogArchive;
 use postino_proto::admin::v1::{
     AdoptArchiveRequest, AdoptArchiveResponse, ArchiveStatus, GetArchiveStatusRequest,
-    RecordArchiveDamageRequest, RecordArchiveDamageResponse, TakeArchiveBaseRequest,
+    RecordArchiveCheckRequest, RecordArchiveCheckResponse, TakeArchiveBaseRequest,
     TakeArchiveBaseResponse,
 };
 use postino_proto::cluster::v1::{ArchiveStanding, NodeProgress};
@@ -111,20 +111,20 @@ impl LogArchive for Archiver {
         self.want_base(since_ms).await.map(Response::new)
     }
 
-    async fn record_archive_damage(
+    async fn record_archive_check(
         &self,
-        request: Request<RecordArchiveDamageRequest>,
-    ) -> Result<Response<RecordArchiveDamageResponse>, Status> {
+        request: Request<RecordArchiveCheckRequest>,
+    ) -> Result<Response<RecordArchiveCheckResponse>, Status> {
         self.reachable()?;
         let group = self.shards().group(ShardId::CONTROL)?;
         if !group.is_leader() {
             let mut request = self.shards().forwarded(&group, request)?;
             request.set_timeout(ADOPTING);
             let mut leader = LogArchiveClient::new(self.shards().leader_channel(&group)?);
-            return leader.record_archive_damage(request).await;
+            return leader.record_archive_check(request).await;
         }
-        self.report_damage(request.into_inner()).await?;
-        Ok(Response::new(RecordArchiveDamageResponse {}))
+        self.record_check(request.into_inner()).await?;
+        Ok(Response::new(RecordArchiveCheckResponse {}))
     }
 }
 
@@ -213,6 +213,7 @@ impl Archiver {
             errors: errors(&nodes, &self.config().url),
             reason: own.reason,
             checked_ms: facts.checked_ms,
+            verified_ms: facts.verified_ms,
             checked_from_ms: facts.checked_from_ms,
             damage: facts.damage.iter().map(|it| it.what.clone()).collect(),
         };

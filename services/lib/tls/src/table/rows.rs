@@ -147,7 +147,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.LogArchive/GetArchiveStatus", &[ADMIN, STORE]),
     ("/postino.admin.v1.LogArchive/AdoptArchive", &[ADMIN, STORE]),
     ("/postino.admin.v1.LogArchive/TakeArchiveBase", &[ADMIN, STORE]),
-    ("/postino.admin.v1.LogArchive/RecordArchiveDamage", &[ADMIN, STORE]),
+    ("/postino.admin.v1.LogArchive/RecordArchiveCheck", &[ADMIN, STORE]),
     ("/postino.admin.v1.Mailboxes/Lookup", &[ADMIN]),
     ("/postino.admin.v1.Mailboxes/ListMailboxes", &[ADMIN]),
     ("/postino.admin.v1.Mailboxes/CreateMailbox", &[ADMIN]),

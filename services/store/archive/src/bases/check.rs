@@ -88,7 +88,7 @@ impl Archiver {
         Ok(())
     }
 
-    /// Records the damage that is new, and tells the job all damage of the claim's history.
+    /// Records the damage that is new, and tells the job all records of the claim's history.
     pub(super) async fn record_damage(
         &self,
         claim: &Claim,
@@ -113,14 +113,15 @@ impl Archiver {
                     }
                 }
             }
-            Ok((new, archive.recorded(&own)?))
+            Ok((new, archive.recorded(&own)?, archive.verified_ms()?))
         });
-        let (new, all) = recorded.await?;
+        let (new, all, verified_ms) = recorded.await?;
         for what in new {
             tracing::warn!(damage = what, "the archive is damaged");
             self.inner.counters.damage.fetch_add(1, Ordering::Relaxed);
         }
-        self.known_bases().change(|facts| facts.damage = all);
+        self.known_bases()
+            .change(|facts| (facts.damage, facts.verified_ms) = (all, verified_ms));
         Ok(())
     }
 

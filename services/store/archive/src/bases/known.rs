@@ -39,6 +39,8 @@ pub(crate) struct Facts {
     pub(crate) checked_ms: u64,
     /// The time of the oldest base from which this job has checked all; 0: none.
     pub(crate) checked_from_ms: u64,
+    /// When `postino archive verify` last passed; 0: never, or not read yet.
+    pub(crate) verified_ms: u64,
     /// The end of the last check, or else the job's start. `None` in a demoted cluster.
     pub(super) unchecked_since: Option<Instant>,
     pub(super) check_error: String,
@@ -128,6 +130,11 @@ impl Archiver {
                 "postino_store_archive_oldest_timestamp_seconds",
                 "Time of the oldest base backup in the archive, and so of the earliest restore",
                 facts.oldest_ms / 1000,
+            ),
+            (
+                "postino_store_archive_verified_timestamp_seconds",
+                "Time when postino archive verify last found the archive intact; 0 if it never has",
+                facts.verified_ms / 1000,
             ),
             (
                 "postino_store_archive_base_failing",

@@ -3,15 +3,15 @@
 use std::path::Path;
 
 use postino_clock::now_ms;
-use postino_proto::admin::v1::record_archive_damage_request::Found;
-use postino_proto::admin::v1::{RecordArchiveDamageRequest, TakeArchiveBaseResponse};
+use postino_proto::admin::v1::record_archive_check_request::Found;
+use postino_proto::admin::v1::{RecordArchiveCheckRequest, TakeArchiveBaseResponse};
 use postino_store_cluster::backup::Location;
 use postino_store_cluster::backup::log::{Claim, Damage, Part};
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::Need;
-use crate::Archiver;
+use crate::{Archiver, detached};
 
 impl Archiver {
     /// Asks the job for a base that is not older than `since_ms`, or than now if that is 0. The command repeats
@@ -48,9 +48,9 @@ impl Archiver {
     }
 
     /// Records what a reader has found. The job then takes a base if the present cannot be restored.
-    pub(crate) async fn report_damage(
+    pub(crate) async fn record_check(
         &self,
-        request: RecordArchiveDamageRequest,
+        request: RecordArchiveCheckRequest,
     ) -> Result<(), Status> {
         let own = self.reachable()?.location();
         // A copy has the same histories.
@@ -70,6 +70,11 @@ impl Archiver {
         if !request.damage.iter().all(exists) {
             let why = "the damage is in log entries that this cluster does not have";
             return Err(Status::invalid_argument(why));
+        }
+        if request.intact {
+            self.confirm_claim(&claim).await?;
+            let archive = self.reachable()?;
+            detached(move || archive.record_verified(now_ms())).await?;
         }
         let damage = request.damage.into_iter().map(damage_of).collect();
         self.record_damage(&claim, damage).await

@@ -1,4 +1,4 @@
-//! The records of damage that was found in an archive. They are beside the markers of given-up entries.
+//! The records of an archive's checks. Those of damage are beside the markers of given-up entries.
 //!
 //! A damaged base backup is recorded here, and not marked in the base itself: pruning would delete a
 //! marked one, although `restore --skip-damaged` can still use it.
@@ -80,6 +80,18 @@ impl Archive {
             }));
         }
         Ok(all)
+    }
+
+    /// Records that the whole archive was found intact.
+    pub fn record_verified(&self, time_ms: u64) -> Result<(), BackupError> {
+        self.root
+            .put(layout::VERIFIED, format!("{time_ms}\n").into())
+    }
+
+    /// The time of that record; 0 without one.
+    pub fn verified_ms(&self) -> Result<u64, BackupError> {
+        let text = self.root.get(layout::VERIFIED)?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&text).trim().parse().unwrap_or(0))
     }
 
     /// The times of a history's base backups that are recorded as damaged.

@@ -3,6 +3,7 @@
 //! | file                                        | content                                      |
 //! |---------------------------------------------|----------------------------------------------|
 //! | `epochs/EPOCH.json`                         | a claim                                      |
+//! | `verified`                                  | when `postino archive verify` last passed    |
 //! | `HISTORY/base/NAME/`                        | a base backup                                |
 //! | `HISTORY/log/DAY/SLOT/TIME-WRITER-SEQUENCE` | a segment                                    |
 //! | `HISTORY/gaps/SHARD-INDEX-TIME`             | nothing: entries up to `INDEX` were given up |
@@ -25,6 +26,7 @@ pub(super) const PROMOTING: &str = "promoting";
 pub(super) const BASE: &str = "base";
 pub(super) const LOG: &str = "log";
 pub(super) const GAPS: &str = "gaps";
+pub(super) const VERIFIED: &str = "verified";
 pub(super) const DEMOTED: &str = "demoted.json";
 
 pub(super) const DAY_MS: u64 = 86_400_000;
