@@ -73,7 +73,11 @@ impl Archive {
             judged.push((base, damage));
         }
         let series = self.base_storage(history);
-        let remaining = layout::or_empty(&series, survey(&series))?;
+        let mut remaining = layout::or_empty(&series, survey(&series))?;
+        // A base that is pruned while it is listed looks unreadable.
+        if remaining.iter().any(|it| it.state == State::Unreadable) {
+            remaining = layout::or_empty(&series, survey(&series))?;
+        }
         for (base, damage) in judged {
             let mut complete = remaining.iter().filter(|it| it.state == State::Complete);
             match (complete.any(|it| it.name == base.name), damage) {
