@@ -16,8 +16,9 @@ VARIABLES = {"$namespace": ".*", "$release": ".*|", "$__rate_interval": "1m", "$
 PROMTOOL = os.environ["PROMTOOL"]
 DASHBOARDS = f"{chart.CHART}/files/dashboards"
 # With every alert. The certificates between the pods live for a day, and backups are old after two hours.
-EVERY = {"prometheusRule": {"enabled": True, "backupAge": "2h", "archiveVerifyAge": "2h"}, "backup": {"enabled": True},
-         "probe": {"periodic": True}, "archive": {"existingClaim": "archive", "verify": {"enabled": True}},
+EVERY = {"prometheusRule": {"enabled": True, "backupAge": "2h", "archiveVerifyAge": "2h"},
+         "backup": {"enabled": True}, "probe": {"periodic": True},
+         "archive": {"existingClaim": "archive", "verify": {"enabled": True}},
          "grpc": {"tls": {"certManager": {"duration": "24h", "renewBefore": "8h"}}}}
 
 

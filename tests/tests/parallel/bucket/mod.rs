@@ -1,5 +1,6 @@
 //! Object storage, against SeaweedFS.
 
+mod archive;
 mod backups;
 mod client;
 mod copies;

@@ -66,6 +66,9 @@ async fn bases_come_and_go_and_a_second_cluster_takes_over() -> Result<()> {
     let rows = agreeing.await?;
     let states = |state: &str| rows.iter().filter(|it| it["state"] == state).count();
     assert_eq!((states("restorable"), states("gap")), (1, 0), "{rows:#?}");
+    // What is pruned meanwhile is no damage.
+    let verify = ["archive", "verify", &*url];
+    first.command(&verify).await?.success()?;
 
     let second = archiving(Cluster::builder().stores(1), &url)
         .start()
@@ -105,7 +108,9 @@ async fn bases_come_and_go_and_a_second_cluster_takes_over() -> Result<()> {
             && intervals[0]["history"] == claim["history"]
             && files(&root.join(&history)).is_empty()
     };
-    until_status(&second, is_alone).await?;
+    let status = until_status(&second, is_alone).await?;
+    assert!(list(&status, "damage").is_empty(), "{status:#}");
+    second.command(&verify).await?.success()?;
     second.down().await
 }
 

@@ -109,6 +109,8 @@ async fn a_failover_is_merged_once_and_the_way_back_loses_nothing() -> Result<()
     );
     assert_eq!(back.status_at("store-1").await?["awaits_merge"], false);
     assert_eq!(hop.accepted(), 1);
+    // Neither fork is a hole.
+    json(back, &["archive", "verify", &root.to_string_lossy()]).await?;
     Ok(())
 }
 
