@@ -58,6 +58,13 @@ class Probe(unittest.TestCase):
             ingress = chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["ingress"]
             self.assertIn("probe", peers(ingress, "from", port))
 
+    def test_rendered_scripts_need_no_other_file(self) -> None:
+        objects = chart.rendered(BOTH | {"backup": {"enabled": True}})
+        (container,) = chart.named(objects, "Pod", "-probe")["spec"]["containers"]
+        for script in (container["command"][2], chart.named(objects, "ConfigMap", "-scripts")["data"]["backup.sh"]):
+            self.assertIn("find_member() {", script)
+            self.assertNotRegex(script, r"(?m)^\s*source ")
+
     def test_the_script_probes_at_a_member_and_passes_its_exit_code_on(self) -> None:
         with tempfile.TemporaryDirectory() as scratch:
             Path(scratch, "postino").write_text(PLAYED)

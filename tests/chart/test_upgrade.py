@@ -236,8 +236,9 @@ class Hook(unittest.TestCase):
     def test_they_need_nothing_that_comes_with_the_upgrade(self):
         cluster = installed()
         jobs(cluster)[0]["status"] = {"succeeded": 1}
-        with open(f"{chart.CHART}/files/guard.sh") as file:
-            script = file.read()
+        with open(f"{chart.CHART}/files/guard.sh") as file, open(f"{chart.CHART}/files/member.sh") as shared:
+            script = file.read().replace('source "${BASH_SOURCE[0]%/*}/member.sh"', shared.read().strip())
+        self.assertNotRegex(script, r"(?m)^\s*source ")
         # Kubernetes would make one of them.
         self.assertNotIn("$$", script)
         for event, pod in self.guards(upgrade(cluster, {})).items():

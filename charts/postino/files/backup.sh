@@ -24,24 +24,10 @@ for file in ${KEY_FILES:-}; do
     flag=--previous-key-file
 done
 
-find_member() {
-    member='' silent=''
-    for store in ${STORES:?}; do
-        if ! answer=$(postino cluster status --json --endpoint "$store"); then
-            silent=yes
-        elif [[ $answer == *'"cluster":'* ]]; then
-            member=$store
-            return
-        fi
-    done
-}
-find_member
-# Some network plugins admit a new pod only after a few seconds. A retry of the Job would be a new pod again.
-while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
-    sleep 1
-    find_member
-done
-[ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
+# shellcheck source=charts/postino/files/member.sh
+source "${BASH_SOURCE[0]%/*}/member.sh"
+find_member --wait-for-answers
+[ -n "$member" ] || { say "no member of a cluster answers${silent:+; $silent}"; exit 1; }
 
 if [ -n "${RESTORE:-}${ACCOUNT:-}${MAILBOX:-}" ]; then
     exec postino restore "$root/${RESTORE:?must name a backup}" "--account=${ACCOUNT:?must name an account}" \

@@ -12,24 +12,9 @@ refuse() {
     exit 1
 }
 
-# Any store will do that belongs to the cluster.
-find_member() {
-    member= silent=
-    for store in ${STORES:?}; do
-        if ! answer=$(postino cluster status --json --endpoint "$store" 2>&1); then
-            silent="$store does not answer: $answer"
-        elif grep -q '"mail_shards":' <<<"$answer"; then
-            member=$store
-            return
-        fi
-    done
-}
-find_member
-# Network policies let a new pod through only after a moment.
-while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
-    sleep 1
-    find_member
-done
+# shellcheck source=charts/postino/files/member.sh
+source "${BASH_SOURCE[0]%/*}/member.sh"
+find_member --wait-for-answers
 if [ -z "$member" ]; then
     [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
     echo "ok: there is no cluster yet"

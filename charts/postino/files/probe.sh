@@ -7,15 +7,9 @@
 set -uo pipefail
 read -r -a arguments <<<"${ARGUMENTS:?}"
 
-while :; do
-    for store in ${STORES:?}; do
-        if answer=$(postino cluster status --json --endpoint "$store" 2>&1) &&
-            grep -q '"cluster": "[^"]' <<<"$answer"; then
-            exec postino probe --endpoint "$store" "${arguments[@]}"
-        fi
-    done
-    [ $SECONDS -lt "${PATIENCE:-60}" ] || break
-    sleep 1
-done
+# shellcheck source=charts/postino/files/member.sh
+source "${BASH_SOURCE[0]%/*}/member.sh"
+find_member --wait-for-cluster
+[ -z "$member" ] || exec postino probe --endpoint "$member" "${arguments[@]}"
 echo "FAILED: no member of a cluster answers. The last answer: $answer"
 exit 1

@@ -29,7 +29,7 @@ containers:
       - bash
       - -c
       - |
-        {{- $.Files.Get (printf "files/%s.sh" .name) | nindent 8 }}
+        {{- include "postino.script" (list $ (printf "%s.sh" .name)) | nindent 8 }}
     {{- else }}
     command: [bash, /scripts/{{ .name }}.sh]
     {{- end }}
@@ -112,6 +112,13 @@ volumes:
       sources:
         {{- toYaml . | nindent 8 }}
   {{- end }}
+{{- end -}}
+
+{{/* A script in files/, with member.sh in place of the line that sources it: (list $ "guard.sh") */}}
+{{- define "postino.script" -}}
+{{- $files := (index . 0).Files -}}
+{{- $source := `source "${BASH_SOURCE[0]%/*}/member.sh"` -}}
+{{- $files.Get (printf "files/%s" (index . 1)) | replace $source ($files.Get "files/member.sh" | trim) -}}
 {{- end -}}
 
 {{/* What such a pod may do, and where it runs. */}}

@@ -27,5 +27,5 @@ metadata:
 data:
   {{- range $file := list "cluster-init.sh" "backup.sh" "check.sh" }}
   {{ $file }}: |
-    {{- $.Files.Get (printf "files/%s" $file) | nindent 4 }}
+    {{- include "postino.script" (list $ $file) | nindent 4 }}
   {{- end }}
