@@ -126,6 +126,15 @@ pub fn removal_cause(reply: &str) -> StopCause {
     }
 }
 
+/// The released `state` of a message: the worst of its recipients' latest events. `Accepted` stands for a
+/// recipient that is still queued. `None` if no event is about a recipient's delivery.
+pub fn worst_state(latest: &[TrackingKind]) -> Option<TrackingKind> {
+    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, Discarded};
+    [Deferred, Accepted, Bounced, Discarded, Delivered]
+        .into_iter()
+        .find(|kind| latest.contains(kind))
+}
+
 impl Timeline {
     /// Each recipient with its latest outcome, ordered by address. An alias's targets replace the alias.
     #[doc(hidden)]

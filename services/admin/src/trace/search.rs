@@ -8,7 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use postino_client::{EventJson, TRACKING_DELAY};
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
-use postino_proto::outcome::Outcome;
+use postino_proto::outcome::{Outcome, worst_state};
 use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 use serde::Serialize;
@@ -154,7 +154,7 @@ fn is_unfinished(events: &[TrackingEvent]) -> bool {
 
 /// One word for a timeline: the worst of its recipients' latest outcomes.
 fn state(events: &[TrackingEvent]) -> &'static str {
-    use TrackingKind::{Bounced, Deferred, Delivered, Discarded};
+    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, Discarded};
     if let [only] = events
         && (only.queue_id.is_empty() || only.kind() == Discarded)
     {
@@ -169,22 +169,16 @@ fn state(events: &[TrackingEvent]) -> &'static str {
         let names = event.recipients.iter().chain([&event.original_recipient]);
         tried.extend(names.map(|name| name.to_lowercase()));
     }
-    let has = |wanted| latest.values().any(|kind| *kind == wanted);
+    let mut kinds: Vec<TrackingKind> = latest.into_values().collect();
     // In incoming mail, an address without an outcome is as a rule a second alias of one mailbox.
     let is_submitted = events.iter().any(|event| !event.user.is_empty());
     let mut named = events.iter().flat_map(|event| &event.recipients);
-    if has(Deferred) {
-        "deferred"
-    } else if latest.is_empty()
-        || is_submitted && named.any(|to| !tried.contains(&to.to_lowercase()))
-    {
-        "queued"
-    } else if has(Bounced) {
-        "bounced"
-    } else if has(Discarded) {
-        "discarded"
-    } else {
-        "delivered"
+    if is_submitted && named.any(|to| !tried.contains(&to.to_lowercase())) {
+        kinds.push(Accepted);
+    }
+    match worst_state(&kinds) {
+        Some(Accepted) | None => "queued",
+        Some(kind) => kind.name(),
     }
 }
 

@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use postino_client::ConsoleClient;
 use postino_proto::admin::v1 as admin;
 use postino_proto::console::v1::SearchMessagesRequest;
+use postino_proto::outcome::worst_state;
 use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_web_login::{Json, Problem};
 use serde::{Deserialize, Serialize};
@@ -73,7 +74,7 @@ struct RecipientOutcome {
 }
 
 /// A message has the first of these that applies to one of its recipients, but `discarded` ranks after `bounced`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 enum MessageState {
     Refused,
@@ -157,32 +158,30 @@ impl From<TrackingEvent> for Event {
 fn state(events: &[TrackingEvent]) -> MessageState {
     let mut states = HashMap::new();
     for event in events {
-        let state = match event.kind() {
+        let kind = match event.kind() {
             TrackingKind::Refused => return MessageState::Refused,
             TrackingKind::Discarded if event.recipients.is_empty() => {
                 return MessageState::Discarded;
             }
-            TrackingKind::Discarded => MessageState::Discarded,
-            TrackingKind::Accepted => MessageState::Queued,
-            TrackingKind::Deferred => MessageState::Deferred,
-            TrackingKind::Bounced => MessageState::Bounced,
-            TrackingKind::Delivered => MessageState::Delivered,
             TrackingKind::TlsFailed | TrackingKind::Unspecified => continue,
+            kind => kind,
         };
         // An attempt for an alias's target stands for the alias.
         let original = event.original_recipient.to_lowercase();
-        if states.get(&original) == Some(&MessageState::Queued) {
+        if states.get(&original) == Some(&TrackingKind::Accepted) {
             states.remove(&original);
         }
-        states.extend(event.recipients.iter().map(|to| (to.to_lowercase(), state)));
+        states.extend(event.recipients.iter().map(|to| (to.to_lowercase(), kind)));
     }
-    states
-        .into_values()
-        .min_by_key(|state| match *state {
-            MessageState::Discarded => (MessageState::Bounced, true),
-            other => (other, false),
-        })
-        .unwrap_or(MessageState::TlsFailed)
+    let latest: Vec<TrackingKind> = states.into_values().collect();
+    match worst_state(&latest) {
+        Some(TrackingKind::Deferred) => MessageState::Deferred,
+        Some(TrackingKind::Accepted) => MessageState::Queued,
+        Some(TrackingKind::Bounced) => MessageState::Bounced,
+        Some(TrackingKind::Discarded) => MessageState::Discarded,
+        Some(TrackingKind::Delivered) => MessageState::Delivered,
+        _ => MessageState::TlsFailed,
+    }
 }
 
 fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
