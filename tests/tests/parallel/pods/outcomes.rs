@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::dns::Dns;
+use postino_tests::imap::Imap;
 use postino_tests::jmap::{Jmap, http, text};
 use postino_tests::next_hop::{Mode, NextHop};
 use postino_tests::otlp::Receiver;
@@ -188,6 +189,19 @@ impl Site {
         Ok(())
     }
 
+    /// Waits until Alice has a DSN that quotes the queue id.
+    async fn has_dsn(&self, id: &str) -> Result<()> {
+        let field = format!("X-Postino-Queue-ID: {id}");
+        let found = async || {
+            let login = Imap::login(self.postino.imap(), ALICE, PASSWORD).await;
+            let mut imap = login.ok()?;
+            let mut messages = imap.messages("INBOX").await.ok()?.into_iter();
+            messages.find(|it| String::from_utf8_lossy(it).contains(&field))
+        };
+        until(&format!("a DSN for {id}"), seconds(30), found).await?;
+        Ok(())
+    }
+
     /// Waits for a span of the message with this name and this tag.
     async fn has_span(&self, id: &str, name: &str, (key, value): (&str, &str)) -> Result<()> {
         let found = async || {
@@ -220,6 +234,7 @@ async fn every_path_shows_every_outcome_alike_in_spans_trace_and_console() -> Re
         site.expect(&id, &expected).await?;
         site.has_span(&id, "process mail.queue", ("mail.outcome", "bounced"))
             .await?;
+        site.has_dsn(&id).await?;
         if let Some(step) = step {
             site.has_span(&id, step, ("mail.outcome", "forwarded"))
                 .await?;
