@@ -3,6 +3,7 @@
 //! | later event                    | found in            | result                                 | module   |
 //! |--------------------------------|---------------------|----------------------------------------|----------|
 //! | a delivery to another server   | the log             | the recipient is settled               | this one |
+//! | a sender's cancellation        | the log             | the scheduled message is cancelled     | this one |
 //! | a legal hold                   | the newest state    | it is added                            | this one |
 //! | a revocation                   | the newest state    | it is applied                          | `access` |
 //! | a purge                        | both                | it is listed, and repeated if asked    | `purges` |
@@ -19,22 +20,23 @@ use bytes::Bytes;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::recipient_outcome::Outcome as Attempt;
 use postino_proto::store::v1::{
-    ChangeAccountStatusCommand, RecipientState, RecipientStatus, RemovalStage, SettledLetter,
-    StatusChange,
+    ChangeAccountStatusCommand, EndScheduleCommand, RecipientState, RecipientStatus, RemovalStage,
+    SettledLetter, StatusChange,
 };
 use postino_store_db::{DbError, Family};
+use postino_types::QueueId;
 
 use super::entries::Entry;
 use super::{Finding, Shard};
 use crate::apply::spool::queue_id;
-use crate::apply::{account_status as statuses, settle};
+use crate::apply::{account_status as statuses, schedule, settle};
 use crate::command;
 use crate::model::{Rows, account, account_status, spool};
 
 /// The events after the restored moment.
 #[derive(Debug, Clone, Default)]
 pub struct Later {
-    /// The holds, revocations and deliveries that the restored state has got.
+    /// The holds, revocations, cancellations and deliveries that the restored state has got.
     pub kept: Vec<Finding>,
     /// The removals that the restore undoes, and the holds that it cannot add.
     pub undone: Vec<Finding>,
@@ -44,6 +46,8 @@ pub struct Later {
     purged: BTreeSet<u64>,
     /// Settled recipients, by shard.
     delivered: BTreeMap<u32, u64>,
+    /// The messages that are scheduled in the restored state, and were released later.
+    released: BTreeSet<QueueId>,
 }
 
 /// What becomes of later purges.
@@ -89,8 +93,28 @@ impl Later {
                     self.settle(shard, letter)?;
                 }
             }
+            (Kind::EndSchedule(end), Some(shard)) => self.end_schedule(shard, &end)?,
             _ => {}
         }
+        Ok(())
+    }
+
+    /// A cancellation that follows the release had no effect, and has none here.
+    fn end_schedule(&mut self, shard: &Shard, end: &EndScheduleCommand) -> Result<(), DbError> {
+        let Ok(id) = queue_id(&end.queue_id) else {
+            return Ok(());
+        };
+        let states = spool::recipient_states(&shard.db, shard.space, &id)?;
+        if self.released.contains(&id) || !states.iter().any(|state| state.scheduled) {
+            return Ok(());
+        }
+        if !end.cancel {
+            self.released.insert(id);
+            return Ok(());
+        }
+        shard.change(|commit| schedule::end(commit, end))?;
+        let what = format!("the cancellation of the scheduled message {id}");
+        self.kept.push(Finding::new(shard.number(), "", what));
         Ok(())
     }
 
