@@ -203,6 +203,7 @@ impl RestoreCommand {
         if let Some(reached) = &reached {
             reached.show(self.target.json);
             output::aside(&format_args!("postino: {}", moment::ADOPT));
+            reached.advise_merge(&self.backup);
         }
         output::aside(&format_args!("postino: {ERASURE_PAUSED}"));
         output::warnings(restored.objects.warning().as_slice());

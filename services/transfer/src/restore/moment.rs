@@ -1,5 +1,7 @@
 //! `postino restore --at`: its flags, and the report on the moment that a log archive has given.
 
+use std::path::Path;
+
 use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
@@ -13,6 +15,8 @@ pub(super) const ADOPT: &str = "the new cluster archives nothing yet. If it repl
     for good, run: postino archive adopt. Never do that in a drill: it stops the original cluster";
 const PURGES: &str = "to keep purged data out, restore with --repeat-purges, or purge it again with \
     postino account purge";
+const REPLACED_MERGE: &str = "an earlier merge was still open at that moment, and cannot be continued; \
+    postino restore BACKUP --account adds its mail";
 
 /// The value of `--at`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,12 +113,37 @@ impl Reached {
         later.purges.retain(|it| it.account == address);
         later.kept.retain(|it| is_created && it.account == address);
         later.undone.clear();
+        later.mail = None;
+        self.report.replaces_merge = false;
         self.report.tail_messages.clear();
+    }
+
+    /// Says how much later mail a restored cluster lacks, and how to add it.
+    pub(super) fn advise_merge(&self, root: &Path) {
+        if self.report.merge_point.is_none() {
+            return;
+        }
+        let count = match self.report.later.mail {
+            Some(mail) => format!(
+                "{} in mailboxes and {} in the queue",
+                output::counted(mail.messages, "message", "messages"),
+                mail.queued
+            ),
+            None => "not counted".to_owned(),
+        };
+        output::aside(&format_args!(
+            "postino: mail from after that moment is not restored ({count}). To add it, run: \
+             postino cluster merge {}\n         Then, or if you do not want it, run: postino \
+             cluster merge --finish",
+            root.display()
+        ));
     }
 
     /// The key `archive` of the JSON result.
     pub(super) fn json(&self) -> Value {
         let report = &self.report;
+        let mail = report.later.mail;
+        let mail = mail.map(|it| json!({ "messages": it.messages, "queued": it.queued }));
         json!({
             "history": report.history,
             "base_ms": report.base_ms,
@@ -130,6 +159,7 @@ impl Reached {
                 "duration_ms": report.replay_ms,
             },
             "later_until_ms": report.later_until_ms,
+            "later_mail": mail,
             "kept": rows(&report.later.kept),
             "undone": rows(&report.later.undone),
             "purges": rows(&report.later.purges),
@@ -154,6 +184,9 @@ impl Reached {
                 end.shard,
                 output::time(reach_ms.max(end.until_ms))
             ));
+        }
+        if report.replaces_merge {
+            warnings.push(REPLACED_MERGE.to_owned());
         }
         if !report.tail_messages.is_empty() {
             warnings.push(format!(

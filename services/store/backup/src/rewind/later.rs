@@ -73,6 +73,9 @@ pub(super) fn read(
         ));
     }
     let newest = newest.as_ref().map_or(&[][..], |it| &it.shards[..]);
+    if let Some(point) = &report.merge_point {
+        report.later.count_mail(point, newest).map_err(unusable)?;
+    }
     let compared = report.later.compare(shards, newest, purges);
     compared.map_err(unusable)
 }

@@ -6,15 +6,18 @@
 //! | load the base's rows into a scratch database, and replay    | `replay`, `watch`         |
 //! | make the shards agree with each other                       | the state's `apply::mend` |
 //! | keep later holds, revocations and remote deliveries         | `later`                   |
+//! | note where a merge of the later mail starts                 | `point`                   |
 //! | serve the rows, with the base's bodies and then the log's   | `rows`                    |
 
 mod later;
+mod point;
 mod replay;
 mod rows;
 mod watch;
 
 use std::sync::{Arc, OnceLock};
 
+use postino_proto::store::v1::MergePoint;
 use postino_seal::Keyring;
 use postino_store_state::apply::mend::{Findings, Later, Purges, Shard, mend};
 use postino_store_state::checksum;
@@ -65,6 +68,10 @@ pub struct RewindReport {
     pub later: Later,
     /// Up to when those are known; `None` if they were not read.
     pub later_until_ms: Option<u64>,
+    /// Where `cluster merge` starts; `None` for the newest moment.
+    pub merge_point: Option<MergePoint>,
+    /// Whether that replaces the point of a merge that was open at the moment.
+    pub replaces_merge: bool,
     /// The base's damaged files, each with its fault.
     pub damaged_files: Vec<String>,
     /// Faults of the archive that have not prevented the restore.
@@ -142,7 +149,13 @@ fn build(
             end.checksum = Some(checksum.to_hex().to_string());
         }
     }
+    if options.at_ms.is_some() {
+        report.merge_point = Some(point::read(catalog.archive(), &replay, &report)?);
+    }
     report.findings = mend(&replay.shards, &replay.scratch.db).map_err(unusable)?;
+    if let Some(merge_point) = &report.merge_point {
+        report.replaces_merge = point::record(&replay.shards[0], merge_point)?;
+    }
     if options.at_ms.is_some() {
         tell(Told::Line("reading the later changes"));
         later::read(

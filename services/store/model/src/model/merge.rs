@@ -3,7 +3,7 @@
 //!
 //! | where                                  | what                                                        |
 //! |----------------------------------------|-------------------------------------------------------------|
-//! | the cluster record [`POINT`]           | each shard's last email at an unplanned promotion           |
+//! | the cluster record [`POINT`]           | each shard's last email at a failover or a rewind           |
 //! | the content of a delivered email       | its queue id, which both clusters' deduplication records use |
 //! | the record of an append, `merged ...`  | that a merge has begun or ended for a message               |
 //!

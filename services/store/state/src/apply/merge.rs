@@ -178,6 +178,26 @@ pub fn record_merge_point(
     if earlier.iter().any(|(it, _)| it.cluster == parent_cluster) {
         return Ok(());
     }
+    let point = merge_point(db, shards, parent_cluster, now_ms)?;
+    let record = Record {
+        value: encode(&point),
+        version: earlier.map_or(0, |(_, version)| version) + 1,
+        ..Record::default()
+    };
+    let name = records::name(RecordKind::Cluster.into(), POINT);
+    let mut batch = db.batch();
+    let key = records::record(control, &name);
+    batch.put(Family::Directory, key, encode(&record));
+    db.write_synced(batch)
+}
+
+/// The merge point of shards that are neither mended nor renewed. `shards` includes shard 0. Blocks.
+pub fn merge_point(
+    db: &Db,
+    shards: u32,
+    parent_cluster: &[u8],
+    now_ms: u64,
+) -> Result<MergePoint, DbError> {
     let mut point = MergePoint {
         cluster: Bytes::copy_from_slice(parent_cluster),
         promoted_ms: now_ms,
@@ -192,14 +212,5 @@ pub fn record_merge_point(
         point.last_emails.push(row.last_email);
         point.id_epoch = point.id_epoch.max(extension.epoch);
     }
-    let record = Record {
-        value: encode(&point),
-        version: earlier.map_or(0, |(_, version)| version) + 1,
-        ..Record::default()
-    };
-    let name = records::name(RecordKind::Cluster.into(), POINT);
-    let mut batch = db.batch();
-    let key = records::record(control, &name);
-    batch.put(Family::Directory, key, encode(&record));
-    db.write_synced(batch)
+    Ok(point)
 }

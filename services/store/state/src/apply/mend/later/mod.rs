@@ -7,11 +7,13 @@
 //! | a legal hold                   | the newest state    | it is added                            | this one |
 //! | a revocation                   | the newest state    | it is applied                          | `access` |
 //! | a purge                        | both                | it is listed, and repeated if asked    | `purges` |
+//! | new mail                       | the newest state    | it is counted                          | `mail`   |
 //!
 //! The log also has commands that apply has refused, so the newest state decides wherever that matters. Both states
 //! must be mended. Everything here blocks.
 
 mod access;
+mod mail;
 mod purges;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +27,8 @@ use postino_proto::store::v1::{
 };
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
+
+pub use mail::LaterCount;
 
 use super::entries::Entry;
 use super::{Finding, Shard};
@@ -42,6 +46,8 @@ pub struct Later {
     pub undone: Vec<Finding>,
     /// The purges, each with what has become of it.
     pub purges: Vec<Finding>,
+    /// The mail that the restored state lacks; `None` if the newest state is not known.
+    pub mail: Option<LaterCount>,
     /// The accounts whose recoverable mail an operator has asked to purge.
     purged: BTreeSet<u64>,
     /// Settled recipients, by shard.
