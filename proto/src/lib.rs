@@ -36,6 +36,8 @@ mod quarantine;
 mod reason;
 mod records;
 mod resolver;
+#[doc(hidden)]
+pub mod removal;
 mod role;
 mod route;
 mod rules;

@@ -13,6 +13,8 @@ mod opaque;
 mod queue_id;
 mod reply;
 pub mod sasl;
+#[doc(hidden)]
+pub mod shell;
 
 pub use address::{AddressError, Domain, EmailAddress, LocalPart, Recipient, ReversePath};
 pub use credential::Secret;

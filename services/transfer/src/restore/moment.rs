@@ -113,9 +113,15 @@ impl Reached {
         later.purges.retain(|it| it.account == address);
         later.kept.retain(|it| is_created && it.account == address);
         later.undone.clear();
+        later.removals.keep_account(address);
         later.mail = None;
         self.report.replaces_merge = false;
         self.report.tail_messages.clear();
+    }
+
+    fn undone(&self) -> Vec<Finding> {
+        let later = &self.report.later;
+        [later.undone.clone(), later.removals.findings()].concat()
     }
 
     /// Says how much later mail a restored cluster lacks, and how to add it.
@@ -161,7 +167,7 @@ impl Reached {
             "later_until_ms": report.later_until_ms,
             "later_mail": mail,
             "kept": rows(&report.later.kept),
-            "undone": rows(&report.later.undone),
+            "undone": rows(&self.undone()),
             "purges": rows(&report.later.purges),
             "repeat_purges": self.options.purges == Purges::Repeat,
             "warnings": self.warnings(),
@@ -199,10 +205,10 @@ impl Reached {
 
     /// Prints the later events, unless the output is JSON, and the warnings.
     pub(super) fn show(&self, json: bool) {
-        let later = &self.report.later;
+        let (later, undone) = (&self.report.later, self.undone());
         for (title, list) in [
             ("kept from after that moment", &later.kept),
-            ("not kept", &later.undone),
+            ("not kept", &undone),
             ("purged after that moment", &later.purges),
         ] {
             if !json && !list.is_empty() {

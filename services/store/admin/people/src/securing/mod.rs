@@ -7,7 +7,6 @@ mod identities;
 mod logins;
 mod passing;
 mod queue;
-pub(super) mod shell;
 
 use postino_client::Channel;
 use postino_proto::admin::v1::securing_step::Kind;
@@ -25,6 +24,7 @@ use postino_store_raft::Group;
 use postino_store_request::lookup;
 use postino_store_request::records::{SharedRecords, VALUE_LIMIT};
 use postino_store_state::levels;
+pub(super) use postino_types::shell;
 use prost::Message;
 use tonic::{Request, Response, Status};
 

@@ -32,7 +32,7 @@ use postino_store_raft::{CommittedEntry, Place};
 
 pub use bodies::Wanted;
 pub use gap::Gap;
-pub use later::{Later, LaterCount, Purges};
+pub use later::{Later, LaterCount, Purges, Removals};
 
 use super::commit::{Commit, Outcome, Rejection};
 use crate::model::message::MessageRow;

@@ -7,6 +7,7 @@
 //! | a legal hold                   | the newest state    | it is added                            | this one |
 //! | a revocation                   | the newest state    | it is applied                          | `access` |
 //! | a purge                        | both                | it is listed, and repeated if asked    | `purges` |
+//! | `discovery remove`             | the log             | it is listed, with its command         | `removals` |
 //! | new mail                       | the newest state    | it is counted                          | `mail`   |
 //!
 //! The log also has commands that apply has refused, so the newest state decides wherever that matters. Both states
@@ -15,6 +16,7 @@
 mod access;
 mod mail;
 mod purges;
+mod removals;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +31,7 @@ use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
 pub use mail::LaterCount;
+pub use removals::Removals;
 
 use super::entries::Entry;
 use super::{Finding, Shard};
@@ -46,6 +49,8 @@ pub struct Later {
     pub undone: Vec<Finding>,
     /// The purges, each with what has become of it.
     pub purges: Vec<Finding>,
+    /// The runs of `postino discovery remove`, which the restore undoes.
+    pub removals: Removals,
     /// The mail that the restored state lacks; `None` if the newest state is not known.
     pub mail: Option<LaterCount>,
     /// The accounts whose recoverable mail an operator has asked to purge.
@@ -98,6 +103,12 @@ impl Later {
                 for letter in settled.letters {
                     self.settle(shard, letter)?;
                 }
+            }
+            (Kind::RecordAct(record), _) => self.removals.audited(record.event),
+            (Kind::RemoveMessages(it), _) => self.removals.removed(it.removal, it.account),
+            (Kind::UndoRemoval(undo), _) => {
+                let account = undo.restore.map_or(0, |it| it.account);
+                self.removals.undone(undo.removal, account);
             }
             (Kind::EndSchedule(end), Some(shard)) => self.end_schedule(shard, &end)?,
             _ => {}
@@ -158,7 +169,7 @@ impl Later {
             let what = format!("deliveries to other servers that are not repeated: {count}");
             self.kept.push(Finding::new(shard, "", what));
         }
-        let (Some((directory, mail)), false) = (shards.split_first(), newest.is_empty()) else {
+        let Some((directory, mail)) = shards.split_first() else {
             return Ok(());
         };
         let mut known = BTreeSet::new();
@@ -169,14 +180,20 @@ impl Later {
                     continue;
                 };
                 known.insert(id);
+                self.removals.name(id, &row.address);
                 let account = Account {
                     id,
                     address: row.address,
                     directory,
                     home,
                 };
-                self.account(&account, newest, purges)?;
+                if !newest.is_empty() {
+                    self.account(&account, newest, purges)?;
+                }
             }
+        }
+        if newest.is_empty() {
+            return Ok(());
         }
         for (id, status) in account_status::page(&newest[0].db, newest[0].space, 0, usize::MAX)? {
             if status.hold.is_some() && !known.contains(&id) {

@@ -1,6 +1,7 @@
-//! Commands for an operator to paste. They contain names that the thief may have chosen.
+//! Commands for an operator to paste. They contain names that an attacker may have chosen.
 
-pub(super) fn quoted(word: &str) -> String {
+/// One word for a POSIX shell.
+pub fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@._-+/=:".contains(c);
     match !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
         true => word.to_owned(),
@@ -9,7 +10,7 @@ pub(super) fn quoted(word: &str) -> String {
 }
 
 /// A `postino` command. A flag with a value is one word, such as `--mailbox=NAME`.
-pub(crate) fn command(name: &str, arguments: &[&str], flags: &[String]) -> String {
+pub fn command(name: &str, arguments: &[&str], flags: &[String]) -> String {
     let mut words: Vec<String> = arguments.iter().map(|it| quoted(it)).collect();
     let mut flags: Vec<String> = flags.iter().map(|it| quoted(it)).collect();
     if arguments.iter().any(|it| it.starts_with('-')) {
