@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use clap::Subcommand;
 use jiff::Timestamp;
-use postino_proto::admin::v1::audit_client::AuditClient;
 use postino_proto::admin::v1::audit_event::Event;
-use postino_proto::admin::v1::{AuditAct, AuditOutcome, AuditRecord, ListRecordsRequest};
+use postino_proto::admin::v1::{AuditAct, AuditOutcome, AuditRecord};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::target::{ANSWER, Target, patiently};
+use super::target::Target;
 use super::time::since;
-use super::{AdminError, output};
+use super::{AdminError, output, pages};
 
 pub use crate::released::audit::{AuditAction, run};
 
@@ -60,7 +59,8 @@ impl Action {
     #[postino_boxed::boxed(local)]
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
         let Action::List { since } = self;
-        let rows = acts(records(since, &target).await?);
+        let since_ms = u64::try_from(since.as_millisecond()).unwrap_or(0);
+        let rows = acts(pages::audit_records(since_ms, &target).await?);
         if target.json {
             output::rows(true, &[], &rows);
             return Ok(());
@@ -68,29 +68,6 @@ impl Action {
         let lines: Vec<Value> = rows.iter().map(line).collect();
         output::rows(false, &COLUMNS, &lines);
         Ok(())
-    }
-}
-
-async fn records(since: Timestamp, target: &Target) -> Result<Vec<AuditRecord>, AdminError> {
-    let (channel, max) = target.reach(&target.endpoint()?)?;
-    let client = AuditClient::new(channel).max_decoding_message_size(max);
-    let mut records: Vec<AuditRecord> = Vec::new();
-    let mut wanted = ListRecordsRequest {
-        since_ms: u64::try_from(since.as_millisecond()).unwrap_or(0),
-        ..ListRecordsRequest::default()
-    };
-    loop {
-        let page = patiently(ANSWER, wanted, async |request| {
-            client.clone().list_records(request).await
-        });
-        let page = page.await?;
-        if let Some(last) = page.records.last() {
-            (wanted.since_ms, wanted.after_number) = (last.at_ms, last.number);
-        }
-        records.extend(page.records);
-        if !page.more {
-            return Ok(records);
-        }
     }
 }
 

@@ -1,17 +1,44 @@
 //! Lists that come a page at a time.
 
 use postino_client::AdminClient;
+use postino_proto::admin::v1::audit_client::AuditClient;
 use postino_proto::admin::v1::{
-    DomainAlias, ListAccountsRequest, ListAliasesRequest, ListDomainAliasesRequest,
-    ListDomainsRequest, ListRemovedAccountsRequest, ListRulesRequest,
+    AuditRecord, DomainAlias, ListAccountsRequest, ListAliasesRequest, ListDomainAliasesRequest,
+    ListDomainsRequest, ListRecordsRequest, ListRemovedAccountsRequest, ListRulesRequest,
 };
 use postino_proto::mail::v1::Rule;
 use postino_proto::store::v1::{AccountEntry, AliasEntry};
 
 use super::AdminError;
+use super::target::{ANSWER, Target, patiently};
 
 /// Entries asked for at once.
 const PAGE: u32 = 1000;
+
+/// The records of the audit log from this time on, in Unix milliseconds.
+#[doc(hidden)]
+pub async fn audit_records(since_ms: u64, target: &Target) -> Result<Vec<AuditRecord>, AdminError> {
+    let (channel, max) = target.reach(&target.endpoint()?)?;
+    let client = AuditClient::new(channel).max_decoding_message_size(max);
+    let mut records: Vec<AuditRecord> = Vec::new();
+    let mut wanted = ListRecordsRequest {
+        since_ms,
+        ..ListRecordsRequest::default()
+    };
+    loop {
+        let page = patiently(ANSWER, wanted, async |request| {
+            client.clone().list_records(request).await
+        });
+        let page = page.await?;
+        if let Some(last) = page.records.last() {
+            (wanted.since_ms, wanted.after_number) = (last.at_ms, last.number);
+        }
+        records.extend(page.records);
+        if !page.more {
+            return Ok(records);
+        }
+    }
+}
 
 /// All domains.
 pub async fn domains(admin: &AdminClient) -> Result<Vec<String>, AdminError> {

@@ -47,6 +47,8 @@ pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
+    #[doc(hidden)]
+    pub use crate::extract::FormerDirectory;
     pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     #[doc(hidden)]
     pub use crate::extract::{LaterAccount, LaterMail, Originals, SavedHistory, SavedTargets};
@@ -71,7 +73,7 @@ pub mod backup {
         restore, verify,
     };
     #[doc(hidden)]
-    pub use postino_store_cluster::backup::{bases, histories, log, own_backups};
+    pub use postino_store_cluster::backup::{bases, histories, log, own_backups, replay_former};
 }
 
 /// Forming a cluster, and a node's part in it.

@@ -158,7 +158,7 @@ pub enum ClusterCommand {
     },
     /// Close the primary for a planned switch to its standby, and wait until all its mail is archived.
     Demote(Demote),
-    /// After a failover, add the mail that only the former primary has, from its backup or salvage.
+    /// After a failover or a rewind, add the former primary's later mail from its backup or the archive.
     Merge(MergeArgs),
     /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
     DiscardLost(DiscardLost),

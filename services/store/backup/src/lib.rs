@@ -84,6 +84,8 @@ pub use manifest::{Manifest, ShardFile};
 pub use objects::Copies;
 pub use retention::Retention;
 #[doc(hidden)]
+pub use rewind::replay_former;
+#[doc(hidden)]
 pub use rewind::{RewindOptions, RewindReport, ShardEnd, restorable_times, rewind};
 pub use rows::Page;
 pub use source::{ShardReader, Source};

@@ -1,5 +1,6 @@
 //! Reads what a former primary stored on one shard after a standby took over, for all accounts in one pass.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use postino_client::Channel;
@@ -28,6 +29,8 @@ use super::{SavedAccount, SavedHistory, blocking, inconsistent};
 pub struct LaterMail {
     /// The accounts that have such mail, by id.
     pub accounts: BTreeMap<u64, LaterAccount>,
+    /// The ids of all accounts that live on the shard.
+    pub present: Vec<u64>,
     /// The queued messages, without their uploads.
     pub queued: Vec<MergedMessage>,
     /// The outcomes of the messages that were queued.
@@ -58,13 +61,24 @@ pub struct LaterAccount {
 }
 
 impl LaterMail {
-    /// Reads the rows of a mail shard.
+    /// Whether a shard of the source ends before or after the merge point; `None` if the point does not tell.
+    pub fn compare(source: &Source, shard: u32, point: &MergePoint) -> Option<Ordering> {
+        let file = source.manifest().shards.get(shard as usize);
+        let end = point.ends.get(shard as usize).map_or(0, |end| end.index);
+        let index = file.map_or(0, |file| file.index);
+        (!point.ends.is_empty()).then(|| index.cmp(&end))
+    }
+
+    /// Reads the rows of a mail shard. One that ends before the point has only outdated rows, and is left out.
     #[postino_boxed::boxed]
     pub async fn read(
         source: &Source,
         shard: u32,
         point: &MergePoint,
     ) -> Result<Self, BackupError> {
+        if Self::compare(source, shard, point) == Some(Ordering::Less) {
+            return Ok(Self::default());
+        }
         let source = source.clone();
         let mut scan = Scan {
             point: point.clone(),
@@ -221,7 +235,10 @@ impl Scan {
         if kind == RowType::Account {
             self.end_account();
             let row = parsed(value)?;
-            if whereabouts(Some(&row)) == Whereabouts::Here {
+            let is_here = whereabouts(Some(&row)) == Whereabouts::Here;
+            // The removal of the account may be the mistake that a rewind has undone.
+            if is_here || (row.is_restorable() && row.moved_to == 0 && row.coming == 0) {
+                self.mail.present.push(id);
                 let account = LaterAccount {
                     address: row.address,
                     ..LaterAccount::default()

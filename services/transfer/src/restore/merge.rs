@@ -1,4 +1,4 @@
-//! `postino cluster merge`: adds the mail that a former primary took after a standby was promoted.
+//! `postino cluster merge`: adds the mail that a former primary took after a failover or a rewind.
 //!
 //! It reads each shard of the backup once. The stores decide what is known, and remember what was merged.
 
@@ -7,6 +7,10 @@ mod live;
 mod mailboxes;
 mod queue;
 mod settle;
+mod finish;
+mod mailboxes;
+mod queue;
+mod source;
 mod summary;
 mod twins;
 
@@ -16,37 +20,42 @@ use std::path::PathBuf;
 use clap::Args;
 use postino_client::{AdminClient, Channel};
 use postino_proto::admin::v1::bucket_client::BucketClient;
-use postino_proto::admin::v1::{FinishMergeRequest, GetMergePointRequest, MergeMailRequest};
+use postino_proto::admin::v1::{GetMergePointRequest, MergeMailRequest};
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::{AccountEntry, AccountState, MergeAnswer, MergeCommand, MergePoint};
 use postino_store::backup::{LaterMail, Location, Source};
-use serde_json::json;
 
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
-use crate::{AdminError, output, pages};
 use live::Live;
 use settle::Saved;
+use crate::{AdminError, pages};
 use summary::Summary;
 
-const NOTHING: &str = "this cluster has nothing to merge: it was not promoted in a failover, or \
-    the merge is finished";
+const NOTHING: &str = "this cluster has nothing to merge: it was neither promoted in a failover \
+    nor restored to a time, or the merge is finished";
 const OTHERWISE: &str =
     "postino restore BACKUP --account ADDRESS adds an account's mail from any backup";
 
 /// The arguments of `postino cluster merge`.
 #[derive(Debug, Args)]
 pub struct MergeArgs {
-    /// A backup or salvage of the former primary: a directory, or s3://BUCKET/PREFIX.
+    /// A backup or salvage of the former primary, or the log archive: a directory, or s3://BUCKET/PREFIX.
     #[arg(required_unless_present = "finish")]
     backup: Option<PathBuf>,
     /// Count the messages that would be added, and change nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Exit with 0 even if mail is left out. It is still listed.
+    #[arg(long, conflicts_with = "finish")]
+    accept_loss: bool,
     /// Declare that nothing is left to merge. Deduplication records expire again, and later merges are
     /// refused.
     #[arg(long, conflicts_with_all = ["backup", "dry_run"])]
     finish: bool,
+    /// With --finish, do not ask for confirmation if mail was left out.
+    #[arg(long, requires = "finish", conflicts_with_all = ["backup", "dry_run", "accept_loss"])]
+    yes: bool,
     #[command(flatten)]
     keys: postino_command::KeyArgs,
 }
@@ -57,11 +66,12 @@ impl MergeArgs {
     pub async fn run(self, target: &Target) -> Result<(), AdminError> {
         let admin = target.admin()?;
         let Some(backup) = &self.backup else {
-            return finish(target, &admin).await;
+            return finish::finish(target, &admin, self.yes).await;
         };
         let point = admin.get_merge_point(GetMergePointRequest {}).await?.point;
         let point = point.ok_or_else(|| refusal(NOTHING.to_owned()))?;
-        let source = Source::open(&Location::parse(backup)?, self.keys.keyring()?).await?;
+        let location = Location::parse(backup)?;
+        let (source, coverage) = source::open(&location, &self.keys, &point).await?;
         let former: String = point.cluster.iter().map(|it| format!("{it:02x}")).collect();
         if source.cluster() != former {
             return Err(refusal(format!(
@@ -85,7 +95,15 @@ impl MergeArgs {
             source,
         };
         let mut summary = Summary::new(former, merge.source.taken_ms(), self.dry_run);
-        let outcome = merge.shards(&point, &mut summary).await;
+        (summary.coverage, summary.accepts_loss) = (coverage, self.accept_loss);
+        merge.record_result(finish::UNFINISHED.to_owned()).await?;
+        let mut outcome = merge.shards(&point, &mut summary).await;
+        if outcome.is_ok() {
+            outcome = merge.check_directory(&point, &mut summary.coverage).await;
+        }
+        if outcome.is_ok() {
+            outcome = merge.record_result(summary.left_out()).await;
+        }
         merge.progress.end();
         summary.print(outcome, target.json)
     }
@@ -96,17 +114,6 @@ fn refusal(why: String) -> AdminError {
         error: Box::new(AdminError::Input(why)),
         next: OTHERWISE,
     }
-}
-
-async fn finish(target: &Target, admin: &AdminClient) -> Result<(), AdminError> {
-    let was_open = admin.finish_merge(FinishMergeRequest {}).await?.point;
-    let sentence = match was_open {
-        Some(_) => "the merge is finished; the former primary's volumes can be emptied",
-        None => NOTHING,
-    };
-    let result = json!({ "finished": was_open.is_some() });
-    output::done(target.json, sentence, &result);
-    Ok(())
 }
 
 /// One run of the command.

@@ -1,5 +1,7 @@
 //! `postino restore --at`.
 
+mod later;
+
 use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
 

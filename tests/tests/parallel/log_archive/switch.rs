@@ -38,6 +38,10 @@ async fn a_failover_is_merged_once_and_the_way_back_loses_nothing() -> Result<()
     let old = old.set("archive.url", mount.join("archive").display());
     let old = &old.start().await?;
     add_account(old, CAROL).await?;
+    let early = directory.path().join("early").display().to_string();
+    // The archive's first base backup may be running.
+    let is_saved = async || json(old, &["backup", "create", &early]).await.ok();
+    until("an early backup is taken", seconds(60), is_saved).await?;
     let mut alice = Imap::login(old.imap()?, ALICE, PASSWORD).await?;
     alice.ok("CREATE Work").await?;
     send(old, "before", &[ALICE, BOB]).await?;
@@ -85,6 +89,9 @@ async fn a_failover_is_merged_once_and_the_way_back_loses_nothing() -> Result<()
     json(old, &["backup", "create", &backup.to_string_lossy()]).await?;
     old.down().await?;
 
+    let stale = new.command(&["cluster", "merge", &early]).await?;
+    let is_named = stale.stderr.contains("shard 1 is not merged: it is behind");
+    assert!(stale.code == 1 && is_named, "{stale:?}");
     merge(new, &backup, hop).await?;
 
     let back = &site(hop).stores(1).standby(&root).start().await?;
@@ -168,10 +175,10 @@ async fn merge(new: &Cluster, backup: &Path, hop: &NextHop) -> Result<()> {
     json(new, &["queue", "release"]).await?;
     hop.until_accepted(1).await?;
 
-    assert_eq!(
-        json(new, &["cluster", "merge", "--finish"]).await?["finished"],
-        true
-    );
+    let finished = json(new, &["cluster", "merge", "--finish"]).await?;
+    assert_eq!(finished["finished"], true);
+    let warning = finished["warning"].as_str().context("a warning")?;
+    assert!(warning.contains("1 message as not merged"), "{warning}");
     let refusal = new.command(&["cluster", "merge", &backup]).await?;
     assert!(refusal.stderr.contains("nothing to merge"), "{refusal:?}");
     Ok(())

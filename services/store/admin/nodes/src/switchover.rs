@@ -124,8 +124,7 @@ impl Switchover for SwitchoverAdmin {
         &self,
         _: Request<GetMergePointRequest>,
     ) -> Result<Response<GetMergePointResponse>, Status> {
-        let point = self.merge_point().await?;
-        Ok(Response::new(GetMergePointResponse { point }))
+        self.open_merge().await.map(Response::new)
     }
 
     async fn merge_mail(
@@ -140,7 +139,8 @@ impl Switchover for SwitchoverAdmin {
         _: Request<FinishMergeRequest>,
     ) -> Result<Response<GetMergePointResponse>, Status> {
         let point = self.forget_merge_point().await?;
-        Ok(Response::new(GetMergePointResponse { point }))
+        let result = None;
+        Ok(Response::new(GetMergePointResponse { point, result }))
     }
 }
 

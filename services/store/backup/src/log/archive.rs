@@ -28,6 +28,8 @@ pub struct Archive {
     /// The gaps that have a marker: history, shard and index.
     marked: Arc<Mutex<BTreeSet<(String, u32, u64)>>>,
     spare: Arc<Spare>,
+    /// Later claims are ignored. See [`Self::until_epoch`].
+    pub(super) last_epoch: u64,
 }
 
 /// A complete base backup.
@@ -73,6 +75,7 @@ impl Archive {
             root: Storage::open(root)?,
             keys,
             marked: Arc::default(),
+            last_epoch: u64::MAX,
             spare: Arc::default(),
         })
     }

@@ -72,9 +72,16 @@ pub fn holds_archive(root: &Storage) -> Result<bool, BackupError> {
 }
 
 impl Archive {
+    /// For reading only: [`Self::claims`] ends with this epoch, so no later fork cuts its history.
+    pub(crate) fn until_epoch(mut self, epoch: u64) -> Self {
+        self.last_epoch = epoch;
+        self
+    }
+
     /// All claims, oldest first.
     pub fn claims(&self) -> Result<Vec<Claim>, BackupError> {
         let epochs = epochs(&self.root)?.into_iter();
+        let epochs = epochs.filter(|epoch| *epoch <= self.last_epoch);
         epochs.map(|epoch| self.read_claim(epoch)).collect()
     }
 

@@ -9,6 +9,7 @@
 //! | note where a merge of the later mail starts                 | `point`                   |
 //! | serve the rows, with the base's bodies and then the log's   | `rows`                    |
 
+mod former;
 mod later;
 mod point;
 mod replay;
@@ -25,6 +26,7 @@ use postino_store_state::checksum;
 use super::log::{Archive, Catalog, Target};
 use super::scratch::unusable;
 use super::{BackupError, Location, Source, Tell, Told, blocking, damaged, in_parallel};
+pub use former::replay_former;
 use replay::Replay;
 pub(super) use rows::{Rewound, RewoundRows};
 

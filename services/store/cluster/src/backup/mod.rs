@@ -38,6 +38,8 @@ pub use create::{create, create_at, create_with};
 pub use objects::{BadObject, ObjectCheck, Objects, check_objects};
 #[doc(hidden)]
 pub use owner::own_backups;
+#[doc(hidden)]
+pub use postino_store_backup::replay_former;
 pub use postino_store_backup::{
     BackupError, Copies, Listed, Location, Manifest, Page, Reader, Retention, ShardFile,
     ShardReader, Source, State, Summary, Tell, Told, list, read_back, verify,

@@ -21,6 +21,9 @@ use super::epoch;
 /// The key of the [`MergePoint`].
 pub const POINT: &str = "merge-point";
 
+/// The key of the last merge's `MergeResult`.
+pub const RESULT: &str = "merge-result";
+
 /// More emails than a shard stores after a promotion. Ids of other epochs fall outside this range.
 const LATER: u64 = 1 << 32;
 
@@ -102,6 +105,31 @@ mod tests {
             assert!(!later((1 << 41) + 1, 1, 8), "another epoch");
             assert_eq!(later(0, 1, 8), id_epoch == 0);
         }
+    }
+
+    #[test]
+    fn the_records_are_golden() {
+        use postino_proto::store::v1::{MergeResult, merge_point};
+
+        let point = MergePoint {
+            rewound: true,
+            ends: vec![merge_point::End {
+                index: 2,
+                reach_ms: 3,
+            }],
+            archive_epoch: 4,
+            ..MergePoint::default()
+        };
+        let golden = b"\x78\x01\x82\x01\x04\x08\x02\x10\x03\x88\x01\x04";
+        assert_eq!(point.encode_to_vec(), golden);
+        let result = MergeResult {
+            cluster: Bytes::from_static(b"c"),
+            left_out: "x".to_owned(),
+            taken_ms: 2,
+            from_archive: true,
+        };
+        let golden = b"\x0a\x01c\x12\x01x\x18\x02\x20\x01";
+        assert_eq!(result.encode_to_vec(), golden);
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl Merge<'_> {
                 failed: BTreeSet::new(),
             });
         }
+        summary.coverage.accounts.extend(&mail.present);
         if self.request.dry_run {
             for receiver in &receivers {
                 let count = receiver.messages().count() as u64;

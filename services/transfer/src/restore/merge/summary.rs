@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::source::Coverage;
 use crate::{AdminError, output};
 
 /// Messages of one account, or of the queue.
@@ -36,6 +37,9 @@ struct QueueWarning {
 pub(super) struct Summary {
     cluster: String,
     taken_ms: u64,
+    pub(super) coverage: Coverage,
+    /// Mail that is left out does not make the command fail.
+    pub(super) accepts_loss: bool,
     dry_run: bool,
     accounts: BTreeMap<String, Counts>,
     pub(super) queue: Counts,
@@ -73,14 +77,27 @@ impl Summary {
         }));
     }
 
-    /// Prints it, also after a failure. Fails if the merge has, or has left something out.
+    /// What the merge has left out, in a few words; empty if nothing.
+    pub(super) fn left_out(&self) -> String {
+        let mut faults = self.coverage.faults();
+        if !self.unplaced.is_empty() {
+            let messages: u64 = self.unplaced.iter().map(|it| it.messages).sum();
+            let messages = output::counted(messages, "message", "messages");
+            faults.push(format!("it listed {messages} as not merged"));
+        }
+        faults.join("; ")
+    }
+
+    /// Prints it, also after a failure. Fails if the merge has, or has left out mail that is not accepted as lost.
     pub(super) fn print(
         self,
         outcome: Result<(), AdminError>,
         json: bool,
     ) -> Result<(), AdminError> {
-        let is_complete = outcome.is_ok() && self.unplaced.is_empty();
-        if !is_complete {
+        let has_loss = !self.unplaced.is_empty() || self.coverage.lacks_mail();
+        let is_complete = outcome.is_ok() && !has_loss;
+        let is_success = outcome.is_ok() && (!has_loss || self.accepts_loss);
+        if !is_success {
             output::bad_news();
         }
         let row = |(account, it): (&String, &Counts)| json!({ "account": account, "merged": it.merged, "known": it.known });
@@ -91,6 +108,7 @@ impl Summary {
         let result = json!({
             "cluster": self.cluster,
             "taken_ms": self.taken_ms,
+            "source": self.coverage,
             "dry_run": self.dry_run,
             "merged": merged,
             "known": known,
@@ -115,22 +133,30 @@ impl Summary {
             let columns = ["account", "which", "messages", "reason"];
             output::rows(false, &columns, &self.unplaced);
         }
+        output::warnings(&self.coverage.warnings());
+        if has_loss && !self.accepts_loss {
+            output::aside(&format_args!(
+                "postino: the merge leaves mail out: {}\n      -> correct that and repeat the command, or add --accept-loss",
+                self.left_out()
+            ));
+        }
         if let Some(error) = error {
             let error = output::harmless(&error);
             output::aside(&format_args!(
                 "postino: the merge is unfinished: {error}\n      -> repeat the command"
             ));
         }
-        is_complete.then_some(()).ok_or(AdminError::Shown)
+        is_success.then_some(()).ok_or(AdminError::Shown)
     }
 
     fn sentence(&self, merged: u64, known: u64) -> String {
         let mut sentence = format!(
-            "{} {} to mailboxes and {} to the queue; {} already known",
+            "{} {} to mailboxes and {} to the queue; {} already known; the source is of {}",
             if self.dry_run { "would add" } else { "added" },
             output::counted(merged, "message", "messages"),
             self.queue.merged,
-            known + self.queue.known
+            known + self.queue.known,
+            output::time(self.taken_ms)
         );
         if self.settled > 0 {
             let verb = if self.dry_run {

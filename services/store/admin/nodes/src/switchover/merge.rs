@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use postino_proto::Fault;
-use postino_proto::admin::v1::MergeMailRequest;
+use postino_proto::admin::v1::{Fork, GetMergePointResponse, MergeMailRequest};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::merge_point::End;
 use postino_proto::store::v1::{
-    MergeAnswer, MergePoint, PutRecordRequest, RecordKind, UploadChunkCommand,
+    MergeAnswer, MergePoint, MergeResult, PutRecordRequest, RecordKind, UploadChunkCommand,
 };
 use postino_store_cluster::shards::{broken, unexpected};
-use postino_store_state::model::decode;
-use postino_store_state::model::merge::POINT;
+use postino_store_state::model::merge::{POINT, RESULT};
+use postino_store_state::model::restored::FORK;
+use postino_store_state::model::{decode, encode};
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -23,24 +26,59 @@ const STEP: Duration = Duration::from_secs(10);
 const HOPS: usize = 4;
 
 impl SwitchoverAdmin {
-    pub(super) async fn merge_point(&self) -> Result<Option<MergePoint>, Status> {
-        let record = self.everywhere.record(RecordKind::Cluster, POINT).await?;
-        let point = record.map(|record| decode(record.value));
+    async fn cluster_record(&self, key: &str) -> Result<Option<Bytes>, Status> {
+        let record = self.everywhere.record(RecordKind::Cluster, key).await?;
+        Ok(record.map(|record| record.value))
+    }
+
+    /// An empty value deletes the record.
+    async fn set_cluster_record(&self, key: &str, value: Bytes) -> Result<(), Status> {
+        let put = Kind::PutRecord(PutRecordRequest {
+            kind: RecordKind::Cluster.into(),
+            key: key.to_owned(),
+            value,
+            ..PutRecordRequest::default()
+        });
+        self.shards.propose_anywhere(ShardId::CONTROL, put).await?;
+        Ok(())
+    }
+
+    async fn merge_point(&self) -> Result<Option<MergePoint>, Status> {
+        let point = self.cluster_record(POINT).await?.map(decode::<MergePoint>);
         point.transpose().map_err(broken)
+    }
+
+    /// The point with its ends, and the last result.
+    pub(super) async fn open_merge(&self) -> Result<GetMergePointResponse, Status> {
+        let Some(mut point) = self.merge_point().await? else {
+            return Ok(GetMergePointResponse::default());
+        };
+        // Stores of 0.3.0 write a promotion's point too, so its stored form has no ends.
+        let parent: String = point.cluster.iter().map(|it| format!("{it:02x}")).collect();
+        let fork = self.cluster_record(FORK).await?.map(decode::<Fork>);
+        let fork = fork.transpose().map_err(broken)?;
+        if let Some(fork) = fork.filter(|it| it.parent_cluster == parent) {
+            let ends = fork.ends.iter().map(|end| End {
+                index: end.committed,
+                reach_ms: end.reach_ms,
+            });
+            point.ends = ends.collect();
+        }
+        let result = self.cluster_record(RESULT).await?;
+        let result = result.map(decode::<MergeResult>).transpose();
+        let result = result.map_err(broken)?;
+        Ok(GetMergePointResponse {
+            result: result.filter(|it| it.cluster == point.cluster),
+            point: Some(point),
+        })
     }
 
     /// Returns the point that there was.
     pub(super) async fn forget_merge_point(&self) -> Result<Option<MergePoint>, Status> {
         let point = self.merge_point().await?;
         if point.is_some() {
-            let delete = Kind::PutRecord(PutRecordRequest {
-                kind: RecordKind::Cluster.into(),
-                key: POINT.to_owned(),
-                ..PutRecordRequest::default()
-            });
-            self.shards
-                .propose_anywhere(ShardId::CONTROL, delete)
-                .await?;
+            self.set_cluster_record(POINT, Bytes::new()).await?;
+            self.set_cluster_record(RESULT, Bytes::new()).await?;
         }
         Ok(point)
     }
@@ -50,6 +88,10 @@ impl SwitchoverAdmin {
         if point.is_none_or(|point| point.cluster != request.cluster) {
             let why = "this cluster awaits no mail from the backup's cluster";
             return Err(Status::failed_precondition(why));
+        }
+        if let Some(result) = &request.result {
+            self.set_cluster_record(RESULT, encode(result)).await?;
+            return Ok(MergeAnswer::default());
         }
         let mut shard = ShardId::new(request.shard);
         if shard.is_control() {

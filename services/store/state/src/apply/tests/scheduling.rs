@@ -1,7 +1,9 @@
 use postino_proto::CANCELED_BY_SENDER;
+use postino_store_raft::Place;
 
 use super::settling::{due, states};
 use super::*;
+use crate::apply::mend::{Later, Shard};
 use crate::model::decode;
 use crate::model::spool::{self, StoryRow};
 
@@ -90,6 +92,29 @@ fn a_release_after_a_cancel_finds_no_message() {
     let row: StoryRow = decode(row).unwrap();
     assert_eq!(row.ends[0].recipients, [0, 1]);
     assert_eq!(row.ends[0].reply, CANCELED_BY_SENDER);
+}
+
+#[test]
+fn a_rewind_keeps_a_later_cancel_unless_the_release_came_first() {
+    for (cancels, left, listed) in [([true, true], 0, 1), ([false, true], 2, 0)] {
+        let bench = scheduled();
+        let shard = Shard {
+            db: bench.db.clone(),
+            space: bench.space,
+            end: Place {
+                term: 3,
+                index: bench.index,
+            },
+            gaps: Vec::new(),
+        };
+        let mut later = Later::default();
+        for cancel in cancels {
+            let command = crate::command::encode(end(cancel));
+            later.read(Some(&shard), command).unwrap();
+        }
+        let states = spool::recipient_states(&shard.db, shard.space, &id(1)).unwrap();
+        assert_eq!((states.len(), later.kept.len()), (left, listed));
+    }
 }
 
 const DAY_MS: u64 = 86_400_000;
