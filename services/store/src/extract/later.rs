@@ -64,7 +64,7 @@ impl LaterMail {
     /// Whether a shard of the source ends before or after the merge point; `None` if the point does not tell.
     pub fn compare(source: &Source, shard: u32, point: &MergePoint) -> Option<Ordering> {
         let file = source.manifest().shards.get(shard as usize);
-        let end = point.ends.get(shard as usize).map_or(0, |end| end.index);
+        let end = point.ends.get(shard as usize).copied().unwrap_or(0);
         let index = file.map_or(0, |file| file.index);
         (!point.ends.is_empty()).then(|| index.cmp(&end))
     }

@@ -2,7 +2,6 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use postino_proto::store::v1::MergePoint;
-use postino_proto::store::v1::merge_point::End;
 use postino_store_state::apply::mend::Shard;
 use postino_store_state::apply::merge::merge_point;
 use postino_store_state::model::layout;
@@ -24,13 +23,11 @@ pub(super) fn read(
     let cluster = cluster.unwrap_or_default();
     let shards = u32::try_from(replay.shards.len()).unwrap_or(u32::MAX);
     let point = merge_point(&replay.scratch.db, shards, &cluster, report.reached_ms);
-    let end = |end: &ShardEnd| End {
-        index: end.index,
-        reach_ms: end.stalled_ms.unwrap_or(report.reached_ms),
-    };
+    let reach_ms = |end: &ShardEnd| end.stalled_ms.unwrap_or(report.reached_ms);
     Ok(MergePoint {
         rewound: true,
-        ends: report.shards.iter().map(end).collect(),
+        ends: report.shards.iter().map(|end| end.index).collect(),
+        reaches_ms: report.shards.iter().map(reach_ms).collect(),
         archive_epoch: archive.newest_claim()?.map_or(0, |claim| claim.epoch),
         ..point.map_err(unusable)?
     })

@@ -109,18 +109,16 @@ mod tests {
 
     #[test]
     fn the_records_are_golden() {
-        use postino_proto::store::v1::{MergeResult, merge_point};
+        use postino_proto::store::v1::MergeResult;
 
         let point = MergePoint {
             rewound: true,
-            ends: vec![merge_point::End {
-                index: 2,
-                reach_ms: 3,
-            }],
+            ends: vec![2],
             archive_epoch: 4,
+            reaches_ms: vec![3],
             ..MergePoint::default()
         };
-        let golden = b"\x78\x01\x82\x01\x04\x08\x02\x10\x03\x88\x01\x04";
+        let golden = b"\x78\x01\x82\x01\x01\x02\x88\x01\x04\x92\x01\x01\x03";
         assert_eq!(point.encode_to_vec(), golden);
         let result = MergeResult {
             cluster: Bytes::from_static(b"c"),

@@ -83,8 +83,8 @@ pub(super) async fn open(
 
 /// Up to when this cluster has the changes of a shard of the former primary.
 fn reach_ms(point: &MergePoint, shard: u32) -> u64 {
-    let end = point.ends.get(shard as usize).map(|end| end.reach_ms);
-    end.filter(|ms| *ms > 0).unwrap_or(point.promoted_ms)
+    let reach_ms = point.reaches_ms.get(shard as usize).copied();
+    reach_ms.filter(|ms| *ms > 0).unwrap_or(point.promoted_ms)
 }
 
 impl Coverage {

@@ -7,7 +7,6 @@ use postino_proto::Fault;
 use postino_proto::admin::v1::{Fork, GetMergePointResponse, MergeMailRequest};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::merge_point::End;
 use postino_proto::store::v1::{
     MergeAnswer, MergePoint, MergeResult, PutRecordRequest, RecordKind, UploadChunkCommand,
 };
@@ -58,11 +57,8 @@ impl SwitchoverAdmin {
         let fork = self.cluster_record(FORK).await?.map(decode::<Fork>);
         let fork = fork.transpose().map_err(broken)?;
         if let Some(fork) = fork.filter(|it| it.parent_cluster == parent) {
-            let ends = fork.ends.iter().map(|end| End {
-                index: end.committed,
-                reach_ms: end.reach_ms,
-            });
-            point.ends = ends.collect();
+            point.ends = fork.ends.iter().map(|end| end.committed).collect();
+            point.reaches_ms = fork.ends.iter().map(|end| end.reach_ms).collect();
         }
         let result = self.cluster_record(RESULT).await?;
         let result = result.map(decode::<MergeResult>).transpose();
