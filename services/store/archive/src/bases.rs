@@ -9,8 +9,12 @@ mod requests;
 use std::time::Duration;
 
 use postino_clock::now_ms;
+use postino_proto::store::v1::MergePoint;
 use postino_store_cluster::backup::bases::{Bases, Complete, Schedule};
 use postino_store_cluster::backup::log::{Archive, Claim, Scrub};
+use postino_store_cluster::shards::broken;
+use postino_store_db::identity::ClusterId;
+use postino_store_state::model::{layout, merge};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -214,14 +218,26 @@ impl<'a> Job<'a> {
         // First, because the prune may release inherited pins that this history's own must replace.
         self.pin().await?;
         self.confirm().await?;
+        let former = self.awaited_cluster().await?;
         // Also after a failed prune, which may have deleted some bases.
         self.is_pinned = false;
-        let pruned = self.bases.prune(&self.mandate.claim, start_ms).await;
-        let times = pruned.map_err(failed)?;
+        let pruned = self.bases.prune(&self.mandate.claim, start_ms, former);
+        let times = pruned.await.map_err(failed)?;
         let oldest_ms = times.first().copied().unwrap_or(0);
         self.known().change(|facts| facts.oldest_ms = oldest_ms);
         (self.times, self.pruned_ms) = (Some(times), start_ms);
         Ok(())
+    }
+
+    /// The former primary of an open merge. A merge is open from a cluster's start, so a stale read keeps more.
+    async fn awaited_cluster(&self) -> Result<Option<String>, Status> {
+        let shards = self.archiver.shards();
+        let point = shards.look(ShardId::CONTROL, |rows, space| {
+            layout::find::<MergePoint>(rows, space, merge::POINT).map_err(broken)
+        });
+        let point = point.await?;
+        let cluster = point.and_then(|(point, _)| ClusterId::from_bytes(&point.cluster).ok());
+        Ok(cluster.map(|id| id.to_string()))
     }
 
     async fn pin(&mut self) -> Result<(), Status> {

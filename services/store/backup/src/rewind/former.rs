@@ -27,8 +27,7 @@ fn replay(
 ) -> Result<(Source, Vec<String>), BackupError> {
     let (cluster, claims) = (HEXLOWER.encode(&point.cluster), archive.claims()?);
     let lacking = format!(
-        "{} has no history of cluster {cluster}, or it has expired (archive.keep_for); merge a \
-         backup of that cluster",
+        "{} has no restorable history of cluster {cluster}; merge a backup of that cluster",
         archive.location()
     );
     // A cluster that adopts the archive again has several histories.

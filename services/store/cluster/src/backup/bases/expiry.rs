@@ -16,9 +16,24 @@ pub(super) enum Keep {
 
 /// Decides for each history, oldest first, given its complete bases. The window starts in the newest
 /// history that has a verified base at or before `start_ms`. Until a child has one, it needs its parent.
-pub(super) fn decide(histories: &[(&Claim, Vec<Complete>)], start_ms: u64) -> Vec<Keep> {
+///
+/// `former` is the cluster whose mail an open merge awaits. The end of its last history stays restorable.
+pub(super) fn decide(
+    histories: &[(&Claim, Vec<Complete>)],
+    start_ms: u64,
+    former: Option<&str>,
+) -> Vec<Keep> {
     let mut kept = vec![Keep::All; histories.len()];
+    let is_former = |it: &(&Claim, Vec<Complete>)| former == Some(it.0.cluster.as_str());
+    let awaited = histories.iter().rposition(is_former);
+    // Without a base, nothing is left to merge.
+    let awaited = awaited.filter(|at| histories[..=*at].iter().any(|it| !it.1.is_empty()));
     for (at, (claim, bases)) in histories.iter().enumerate().rev() {
+        let follows_awaited = awaited.is_some_and(|awaited| at > awaited);
+        // While its parent stays, the window offers all times from its fork on.
+        if follows_awaited && claim.fork.is_some() {
+            continue;
+        }
         let forks = histories
             .iter()
             .filter_map(|(child, _)| child.fork.as_ref());
@@ -36,8 +51,10 @@ pub(super) fn decide(histories: &[(&Claim, Vec<Complete>)], start_ms: u64) -> Ve
             .rfind(|base| base.is_verified && base.taken_ms <= start_ms && precedes_forks(base));
         if let Some(first) = first {
             kept[at] = Keep::From(first.clone());
-            kept[..at].fill(Keep::Nothing);
-            break;
+            if !follows_awaited {
+                kept[..at].fill(Keep::Nothing);
+                break;
+            }
         }
     }
     kept
@@ -86,6 +103,7 @@ mod tests {
     fn claim(history: &str, fork: Option<Fork>) -> Claim {
         Claim {
             history: history.into(),
+            cluster: history.to_uppercase(),
             fork,
             ..Claim::default()
         }
@@ -94,7 +112,7 @@ mod tests {
     #[test]
     fn the_newest_verified_base_before_the_window_stays() {
         let (own, mut bases) = (claim("a", None), [10, 20, 30].map(base));
-        let kept = |bases: &[Complete], start_ms| decide(&[(&own, bases.to_vec())], start_ms);
+        let kept = |bases: &[Complete], start_ms| decide(&[(&own, bases.to_vec())], start_ms, None);
         assert_eq!(kept(&bases, 9), [Keep::All]);
         assert_eq!(kept(&bases, 29), [Keep::From(base(20))]);
         assert_eq!(kept(&bases, 99), [Keep::From(base(30))]);
@@ -117,12 +135,40 @@ mod tests {
         let kept = |own: &[u64], start_ms| {
             let own = own.iter().copied().map(base).collect();
             let old = [10, 20, 30].map(base).to_vec();
-            decide(&[(&parent, old), (&child, own)], start_ms)
+            decide(&[(&parent, old), (&child, own)], start_ms, None)
         };
         // The parent's last base is beyond the fork.
         assert_eq!(kept(&[], 99), [Keep::From(base(20)), Keep::All]);
         assert_eq!(kept(&[40], 39), [Keep::From(base(20)), Keep::All]);
         assert_eq!(kept(&[40], 40), [Keep::Nothing, Keep::From(base(40))]);
+    }
+
+    #[test]
+    fn an_open_merge_keeps_the_end_of_the_former_history() {
+        use Keep::{All, Nothing};
+        let fork = Fork {
+            history: "b".into(),
+            ..Fork::default()
+        };
+        let (oldest, parent) = (claim("a", None), claim("b", None));
+        let (adopted, promoted) = (claim("c", None), claim("c", Some(fork)));
+        let kept = |child: &Claim, old: [&[u64]; 2], former: &str| {
+            let bases = |times: &[u64]| Vec::from_iter(times.iter().copied().map(base));
+            let histories = [
+                (&oldest, bases(old[0])),
+                (&parent, bases(old[1])),
+                (child, bases(&[40, 50])),
+            ];
+            decide(&histories, 99, Some(former))
+        };
+        let from = |taken_ms| Keep::From(base(taken_ms));
+        let old: [&[u64]; 2] = [&[10], &[20, 30]];
+        assert_eq!(kept(&adopted, old, "B"), [Nothing, from(30), from(50)]);
+        assert_eq!(kept(&promoted, old, "B"), [Nothing, from(30), All]);
+        // The former history is in another archive, or was deleted earlier.
+        assert_eq!(kept(&promoted, old, "X"), [Nothing, Nothing, from(50)]);
+        let none: [&[u64]; 2] = [&[], &[]];
+        assert_eq!(kept(&promoted, none, "B"), [Nothing, Nothing, from(50)]);
     }
 
     #[test]

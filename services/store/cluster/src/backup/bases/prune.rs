@@ -12,8 +12,14 @@ use super::{Bases, Complete, MARKER, list};
 impl Bases {
     /// Deletes the bases, and the log, that no time from `start_ms` on needs. `own` is the newest claim,
     /// and the caller has just confirmed it. Returns the times of all remaining bases, oldest first.
+    /// `former` is the id of the cluster whose mail an open merge awaits.
     #[postino_boxed::boxed]
-    pub async fn prune(&self, own: &Claim, start_ms: u64) -> Result<Vec<u64>, BackupError> {
+    pub async fn prune(
+        &self,
+        own: &Claim,
+        start_ms: u64,
+        former: Option<String>,
+    ) -> Result<Vec<u64>, BackupError> {
         let claims = self.claims(own).await?;
         let (mut listed, mut histories) = (Vec::new(), Vec::new());
         for claim in &claims {
@@ -26,7 +32,7 @@ impl Bases {
             histories.push((claim, complete));
             listed.push(all);
         }
-        let kept = expiry::decide(&histories, start_ms);
+        let kept = expiry::decide(&histories, start_ms, former.as_deref());
         let mut owner = Owner::default();
         owner
             .confirmed
