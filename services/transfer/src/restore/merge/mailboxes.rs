@@ -229,6 +229,7 @@ impl Merge<'_> {
                 rows.insert(row.uid, row.clone());
             }
         }
+        let older = receiver.older_emails(summary.coverage.rewound_ms);
         for (id, rows) in mailboxes {
             let saved = &receiver.saved.mailboxes[&id];
             // The user may have renamed it since the promotion.
@@ -250,6 +251,13 @@ impl Merge<'_> {
                 folder.add(message).await?;
             }
             let report = folder.finish().await?;
+            // The sink has skipped those that this mailbox still has.
+            let count = rows.values().filter(|it| older.contains(&it.email)).count() as u64;
+            let count = count.saturating_sub(report.known).min(report.stored);
+            if count > 0 {
+                let duplicates = &mut summary.coverage.possible_duplicates;
+                *duplicates.entry(address.clone()).or_default() += count;
+            }
             let row = summary.row(address);
             (row.merged, row.known) = (row.merged + report.stored, row.known + report.known);
             for refused in report.refused {
@@ -262,6 +270,22 @@ impl Merge<'_> {
 }
 
 impl Receiver<'_> {
+    /// The emails that are dated before a rewind's moment, and that no deduplication record identifies.
+    fn older_emails(&self, rewound_ms: Option<u64>) -> BTreeSet<u64> {
+        let Some(moment_ms) = rewound_ms.and_then(|ms| i64::try_from(ms).ok()) else {
+            return BTreeSet::new();
+        };
+        let mut older = BTreeSet::new();
+        for arrival in &self.arrivals {
+            for (_, row) in &arrival.messages {
+                if arrival.email.queue_id.is_empty() && row.internal_date_ms < moment_ms {
+                    older.insert(row.email);
+                }
+            }
+        }
+        older
+    }
+
     fn messages(&self) -> impl Iterator<Item = &(u64, MessageRow)> {
         let arrivals = self.arrivals.iter();
         arrivals.flat_map(|it| it.messages.iter().map(|message| &**message))

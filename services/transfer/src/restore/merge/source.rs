@@ -38,6 +38,12 @@ pub(super) struct Coverage {
     gaps: Vec<String>,
     /// The commands of both clusters' removals since the merge point, by id.
     removals: BTreeMap<u64, String>,
+    /// After a rewind, by address: how many added messages are older than its moment. A recovered or restored
+    /// message gets a new id, so the account may have it in another mailbox.
+    pub(super) possible_duplicates: BTreeMap<String, u64>,
+    /// The moment of the rewind; `None` after a failover.
+    #[serde(skip)]
+    pub(super) rewound_ms: Option<u64>,
     /// The accounts that its shards have.
     #[serde(skip)]
     pub(super) accounts: HashSet<u64>,
@@ -62,6 +68,7 @@ pub(super) async fn open(
     };
     let mut coverage = Coverage {
         gaps,
+        rewound_ms: point.rewound.then_some(point.promoted_ms),
         ..Coverage::default()
     };
     let known = u32::try_from(point.ends.len().saturating_sub(1)).unwrap_or(0);
@@ -119,6 +126,13 @@ impl Coverage {
             ));
         }
         warnings.extend(self.too_old.then(|| TOO_OLD.to_owned()));
+        for (address, count) in &self.possible_duplicates {
+            warnings.push(format!(
+                "{address} may now have {} twice: mail from before the restored moment that was \
+                 recovered, restored or imported after it",
+                output::counted(*count, "message", "messages")
+            ));
+        }
         for (id, command) in &self.removals {
             warnings.push(format!(
                 "this cluster may have messages of removal {id}; if it still applies, run: {command}"

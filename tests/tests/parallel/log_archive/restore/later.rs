@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result};
-use postino_tests::imap::inbox;
+use postino_tests::imap::{Imap, inbox};
 use postino_tests::status::list;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, smtp};
@@ -33,8 +33,15 @@ async fn a_rewind_lists_later_removals_and_a_merge_adds_the_later_mail() -> Resu
     until_archived(old, restore, "latest").await?;
     done(old, &format!("backup create {}", early.display())).await?;
     deliver(old, "lure", BOB).await?;
+    let mut bob = Imap::login(old.imap()?, BOB, PASSWORD).await?;
+    bob.append("Drafts", b"Subject: old\r\n\r\ntext\r\n")
+        .await?;
     let noon = now().await?;
 
+    for command in ["SELECT Drafts", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"] {
+        bob.ok(command).await?;
+    }
+    done(old, &format!("account recover {BOB} --into Found")).await?;
     done(old, "discovery remove --all-accounts --subject lure").await?;
     deliver(old, "later", ALICE).await?;
     until_archived(old, restore, &now().await?).await?;
@@ -54,7 +61,7 @@ async fn a_rewind_lists_later_removals_and_a_merge_adds_the_later_mail() -> Resu
     let new = &builder().restore(&root).restore_at(&noon).start().await?;
     let report = new.restore_report()?;
     let later = &report["archive"];
-    assert_eq!(later["later_mail"], json!({"messages": 1, "queued": 0}));
+    assert_eq!(later["later_mail"], json!({"messages": 2, "queued": 0}));
     assert!(later["undone"].to_string().contains(command), "{report}");
     let adopt = format!("archive adopt --fence {id}");
     let is_adopted = async || done(new, &adopt).await.ok().map(drop);
@@ -69,9 +76,10 @@ async fn a_rewind_lists_later_removals_and_a_merge_adds_the_later_mail() -> Resu
         "{accepted}"
     );
 
-    for merged in [1, 0] {
+    for (merged, duplicates) in [(2, json!({BOB: 1})), (0, json!({}))] {
         let report = done(new, &format!("cluster merge {}", root.display())).await?;
         assert_eq!(report["merged"], merged, "{report}");
+        assert_eq!(report["source"]["possible_duplicates"], duplicates);
         let removals = report["source"]["removals"].to_string();
         assert!(removals.contains(command), "{report}");
     }
