@@ -788,6 +788,17 @@ tests:
         alertname: PostinoArchiveFenced
         exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
 
+  - name: a store whose key differs is named, but not during a rotation
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_archive_key_mismatch{namespace="post",pod="mail-postino-store-0"}', values: 1x9 0x29}
+      - {series: 'postino_store_archive_key_mismatch{namespace="post",pod="mail-postino-store-1"}', values: 1x39}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: PostinoArchiveKeysDiffer}
+      - eval_time: 30m
+        alertname: PostinoArchiveKeysDiffer
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, pod: mail-postino-store-1, release: mail}}]
+
   - name: a standby is quiet until it stops following
     interval: 1m
     input_series:

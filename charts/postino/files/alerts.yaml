@@ -294,6 +294,14 @@ groups:
           summary: 'another cluster has taken over the log archive'
           description: 'This cluster accepts and delivers no mail. Send clients to the new primary, and keep the volumes of this one.'
           runbook_url: '{{ $runbooks }}/PostinoArchiveFenced.md'
+      - alert: PostinoArchiveKeysDiffer
+        expr: max by (namespace, pod) (postino_store_archive_key_mismatch{ {{- $pods -}} }) > 0
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'a store has no key for the log archive, or a key that other stores lack'
+          description: 'A store without a key uploads nothing, and a restore needs the key of each store. postino archive status names them.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveKeysDiffer.md'
       - alert: PostinoStandbyBehind
         expr: time() - min by (namespace, pod) (postino_store_standby_reach_timestamp_seconds{ {{- $pods -}} }) > 120
         for: 10m

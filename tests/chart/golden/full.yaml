@@ -5126,6 +5126,14 @@ spec:
             summary: 'another cluster has taken over the log archive'
             description: 'This cluster accepts and delivers no mail. Send clients to the new primary, and keep the volumes of this one.'
             runbook_url: 'deploy/runbooks/PostinoArchiveFenced.md'
+        - alert: PostinoArchiveKeysDiffer
+          expr: max by (namespace, pod) (postino_store_archive_key_mismatch{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'a store has no key for the log archive, or a key that other stores lack'
+            description: 'A store without a key uploads nothing, and a restore needs the key of each store. postino archive status names them.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveKeysDiffer.md'
         - alert: PostinoStandbyBehind
           expr: time() - min by (namespace, pod) (postino_store_standby_reach_timestamp_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 120
           for: 10m

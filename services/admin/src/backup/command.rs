@@ -218,7 +218,11 @@ async fn list(root: &Path, target: &Target) -> Result<(), AdminError> {
     {
         own = backup::own_backups(&channels, &endpoint, &backups).await;
     }
-    report::list(target, &backups, own.as_ref(), window.as_ref());
+    let keys = match window.is_some() {
+        true => backup::log::list_keys(&root).await?,
+        false => Vec::new(),
+    };
+    report::list(target, &backups, own.as_ref(), window.as_ref(), &keys);
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use postino_store::backup::log::Window;
+use postino_store::backup::log::{KeyUse, Window};
 use postino_store::backup::{Listed, State, Summary, histories};
 use serde_json::{Value, json};
 
@@ -81,6 +81,7 @@ pub(super) fn list(
     backups: &[Listed],
     own: Option<&HashSet<String>>,
     archive: Option<&Window>,
+    keys: &[KeyUse],
 ) {
     PROGRESS.end();
     let row = |(backup, history): (&Listed, Option<usize>)| {
@@ -117,10 +118,12 @@ pub(super) fn list(
     let mut rows: Vec<_> = backups.iter().zip(histories(backups)).map(row).collect();
     if let Some(archive) = archive.filter(|_| target.json) {
         rows.extend(window::rows(archive));
+        rows.extend(window::key_rows(keys));
     }
     output::rows(target.json, &columns, &rows);
     if let Some(archive) = archive.filter(|_| !target.json) {
         window::print(archive);
+        window::print_keys(keys);
     }
     let mut problems: Vec<String> = backups.iter().filter_map(|it| it.problem.clone()).collect();
     problems.extend(archive.into_iter().flat_map(window::stalled));

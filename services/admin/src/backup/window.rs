@@ -1,6 +1,6 @@
-//! `postino backup list` on a log archive: the times that can be restored, and the gaps between them.
+//! `postino backup list` on a log archive: the times that can be restored, the gaps between them, and the keys.
 
-use postino_store::backup::log::Window;
+use postino_store::backup::log::{KeyUse, Window};
 use serde_json::{Value, json};
 
 use crate::log_archive::restorable;
@@ -19,31 +19,61 @@ pub(super) fn rows(window: &Window) -> Vec<Value> {
             Some(to_ms) => Some(restorable(from_ms, to_ms)).unzip(),
             None => (Some(output::time(from_ms)), to_ms.map(output::time)),
         };
-        json!({
-            "name": format!("{history}/log"),
-            "state": state,
-            "id": null,
-            "cluster": null,
-            "time": from,
-            "problem": null,
-            "history": null,
-            "own": null,
-            "unverified": false,
-            "from": from,
-            "to": to,
-            "from_ms": from_ms,
-            "to_ms": to_ms,
-        })
+        let name = format!("{history}/log");
+        span(&name, state, (from, from_ms), (to, to_ms))
     };
     spans.into_iter().map(row).collect()
 }
 
-/// Prints them as a table, below the base backups.
+/// The master keys that restores need, oldest first.
+pub(super) fn key_rows(keys: &[KeyUse]) -> Vec<Value> {
+    let row = |it: &KeyUse| {
+        let from = (Some(output::time(it.from_ms)), it.from_ms);
+        let to = (Some(output::time(it.to_ms)), Some(it.to_ms));
+        let mut row = span(&format!("key-ids/{}", it.id), "key", from, to);
+        row["key"] = json!(it.id);
+        row
+    };
+    keys.iter().map(row).collect()
+}
+
+fn span(
+    name: &str,
+    state: &str,
+    (from, from_ms): (Option<String>, u64),
+    (to, to_ms): (Option<String>, Option<u64>),
+) -> Value {
+    json!({
+        "name": name,
+        "state": state,
+        "id": null,
+        "cluster": null,
+        "time": from,
+        "problem": null,
+        "history": null,
+        "own": null,
+        "unverified": false,
+        "from": from,
+        "to": to,
+        "from_ms": from_ms,
+        "to_ms": to_ms,
+    })
+}
+
+/// Prints the intervals and gaps as a table, below the base backups.
 pub(super) fn print(window: &Window) {
     output::line(&"");
     match window.intervals.is_empty() {
         true => output::line(&"no time can be restored yet: the archive has no base backup"),
         false => output::rows(false, &["name", "state", "from", "to"], &rows(window)),
+    }
+}
+
+/// Prints the keys as a table, if there are any.
+pub(super) fn print_keys(keys: &[KeyUse]) {
+    if !keys.is_empty() {
+        output::line(&"\na restore needs each key that was in use since its base backup:");
+        output::rows(false, &["key", "from", "to"], &key_rows(keys));
     }
 }
 

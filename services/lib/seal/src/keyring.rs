@@ -74,6 +74,12 @@ impl Keyring {
         self.keys[0].0
     }
 
+    /// The ids of all master keys, the current one first.
+    #[doc(hidden)]
+    pub fn ids(&self) -> Vec<KeyId> {
+        self.keys.iter().map(|(id, _)| *id).collect()
+    }
+
     /// Encrypts a data key with the current master key. It unwraps only for the same `purpose`.
     pub fn wrap(&self, key: &DataKey, purpose: &str) -> Vec<u8> {
         let (id, master) = &self.keys[0];

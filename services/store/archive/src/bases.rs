@@ -57,14 +57,18 @@ struct Mandate {
     mail_shards: u32,
     /// A demoted cluster changes nothing, because its standby is about to take over.
     is_closed: bool,
+    /// A base backup in plaintext must stop once the archive is encrypted.
+    lacks_key: bool,
 }
 
 fn mandate(archiver: &Archiver) -> Option<Mandate> {
     let shards = archiver.shards();
+    let lacks_key = archiver.book().lacks_key;
     Some(Mandate {
         claim: archiver.owned()?,
         mail_shards: shards.mail_shards().ok()?,
         is_closed: shards.is_closed(ShardId::CONTROL),
+        lacks_key,
     })
 }
 
@@ -165,6 +169,7 @@ impl<'a> Job<'a> {
         };
         if is_due {
             self.confirm().await?;
+            self.archiver.check_key(history).await?;
             self.known()
                 .change(|facts| facts.started_ms = schedule.now_ms);
             let base = self.bases.take(history, schedule).await.map_err(failed)?;
@@ -225,6 +230,8 @@ impl<'a> Job<'a> {
         let times = pruned.await.map_err(failed)?;
         let oldest_ms = times.first().copied().unwrap_or(0);
         self.known().change(|facts| facts.oldest_ms = oldest_ms);
+        let archive = self.bases.archive.clone();
+        detached(move || archive.prune_key_records(oldest_ms)).await?;
         (self.times, self.pruned_ms) = (Some(times), start_ms);
         Ok(())
     }

@@ -12,6 +12,7 @@ mod config;
 mod demotion;
 mod duty;
 mod fence;
+mod keys;
 mod metrics;
 mod owner;
 mod progress;
@@ -89,6 +90,7 @@ struct Inner {
     opened: Opened,
     book: Mutex<progress::Book>,
     owner: tokio::sync::Mutex<owner::Owner>,
+    key: tokio::sync::Mutex<keys::Checked>,
     uploader: tokio::sync::Mutex<upload::Uploader>,
     bases: bases::Known,
     counters: metrics::Counters,
@@ -108,6 +110,7 @@ impl Archiver {
                 book: Mutex::new(progress::Book::new(opened.archive.is_some())),
                 opened,
                 owner: tokio::sync::Mutex::default(),
+                key: tokio::sync::Mutex::default(),
                 uploader: tokio::sync::Mutex::default(),
                 bases: bases::Known::default(),
                 counters: metrics::Counters::default(),

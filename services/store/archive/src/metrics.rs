@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use postino_proto::cluster::v1::{ArchiveStanding, ShardProgress};
 use postino_telemetry::metric::Exposition;
 
-use crate::Archiver;
 use crate::survey::Survey;
+use crate::{Archiver, keys};
 
 const STANDINGS: [(ArchiveStanding, &str); 6] = [
     (ArchiveStanding::Checking, "checking"),
@@ -50,6 +50,7 @@ impl Archiver {
 
     fn write_node(&self, survey: &Survey, to: &mut Exposition) {
         let (own, counters) = (survey.own(), &self.inner.counters);
+        let lacks_key = self.book().lacks_key;
         let mut standings = to.gauge(
             "postino_store_archive_standing",
             "Whether this node has this standing with the archive; only an owner uploads",
@@ -62,6 +63,11 @@ impl Archiver {
                 "postino_store_archive_available",
                 "Whether this node's last use of the archive has succeeded",
                 u64::from(own.error.is_empty()),
+            ),
+            (
+                "postino_store_archive_key_mismatch",
+                "Whether this node has no key for an encrypted archive, or a key that another node lacks",
+                u64::from(lacks_key || keys::unshared(own, &survey.nodes).is_some()),
             ),
             (
                 "postino_store_archive_backlog_bytes",

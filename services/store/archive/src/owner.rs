@@ -90,6 +90,7 @@ impl Archiver {
             time_ms: postino_clock::now_ms(),
             ..Claim::default()
         };
+        self.record_keys(survey).await?;
         let (archive, written) = (self.reachable()?, claim.clone());
         if !detached(move || archive.claim(&written)).await? {
             return Err(Status::aborted("another claim of the archive came first"));

@@ -35,6 +35,8 @@ pub(crate) struct Book {
     /// The newest claim.
     pub(crate) claim: Option<Claim>,
     pub(crate) rolled_back: bool,
+    /// The archive is encrypted, and this node has no key.
+    pub(crate) lacks_key: bool,
     /// Why the last round has failed.
     pub(crate) error: String,
     /// When the running round began.
@@ -111,6 +113,7 @@ impl Archiver {
             volume: self.shards().db().volume().id,
             url: self.config().url.clone(),
             clock_ms: postino_clock::now_ms(),
+            keys: self.key_ids(),
             ..NodeProgress::default()
         };
         self.complete(&mut progress, &self.book());

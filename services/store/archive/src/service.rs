@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status};
 
 use crate::bases::Need;
 use crate::blocking::failed;
-use crate::{Archiver, detached};
+use crate::{Archiver, detached, keys};
 
 /// How long a status waits for the archive.
 const READING: Duration = Duration::from_secs(15);
@@ -289,7 +289,8 @@ fn errors(nodes: &[NodeProgress], url: &str) -> Vec<String> {
             true => node.error.clone(),
             false => format!("its archive.url is {:?}", node.url),
         };
-        if !error.is_empty() {
+        let error = Some(error).filter(|it| !it.is_empty());
+        for error in error.into_iter().chain(keys::unshared(node, nodes)) {
             errors.entry(error).or_default().push(node.node.to_string());
         }
     }

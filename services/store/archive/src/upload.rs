@@ -135,6 +135,7 @@ impl Archiver {
         let Some(history) = claim.map(|claim| claim.history) else {
             return Ok(false);
         };
+        self.check_key(&history).await?;
         let survey = self.with_last_answers(self.own_progress().await);
         let mut orders = self.orders(uploader, &history, &survey);
         if orders.is_empty() {

@@ -2,6 +2,7 @@
 
 mod bases;
 mod damage;
+mod keys;
 mod lost_region;
 mod moves;
 mod outage;

@@ -4,6 +4,7 @@
 //! |---------------------------------------------|----------------------------------------------|
 //! | `epochs/EPOCH.json`                         | a claim                                      |
 //! | `verified`                                  | when `postino archive verify` last passed    |
+//! | `key-ids/ID-DAY-NODE`                       | nothing: that master key was in use that day |
 //! | `HISTORY/base/NAME/`                        | a base backup                                |
 //! | `HISTORY/log/DAY/SLOT/TIME-WRITER-SEQUENCE` | a segment                                    |
 //! | `HISTORY/gaps/SHARD-INDEX-TIME`             | nothing: entries up to `INDEX` were given up |

@@ -3,7 +3,7 @@
 //!
 //! | operation | modules |
 //! |---|---|
-//! | write | `archive`; `segment` and `header` encode; `layout` names the files; `claim` says who may write |
+//! | write | `archive`; `segment` and `header` encode; `layout` names the files; `claim` says who may write; `keys` records the master keys |
 //! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories |
 //! | read and replay | `schedule` orders the segments; `reading` fetches and applies them |
 //! | report and prune | `window`, `pruning` |
@@ -17,6 +17,7 @@ mod continuity;
 mod damage;
 mod ends;
 mod header;
+mod keys;
 mod layout;
 mod pruning;
 mod reading;
@@ -33,6 +34,7 @@ pub use claim::{Claim, Demotion, Fork, holds_archive, new_history};
 pub use damage::{Damage, Part};
 pub use ends::{End, Ends, Stalled, Tails};
 pub use header::Need;
+pub use keys::{KeyUse, list_keys};
 pub use pruning::Pruned;
 pub use route::{Leg, Route, Target};
 pub use scrub::Scrub;
