@@ -3,6 +3,7 @@
 mod bases;
 mod damage;
 mod keys;
+mod losses;
 mod lost_region;
 mod moves;
 mod outage;

@@ -25,6 +25,8 @@ pub struct Catalog {
     histories: BTreeMap<String, History>,
     /// The segments whose entries could not be read. Their names are unique across histories.
     unreadable: Mutex<BTreeSet<String>>,
+    /// The times of the base backups that no route begins with.
+    pub(crate) avoided_bases: BTreeSet<u64>,
 }
 
 #[derive(Default)]
@@ -53,6 +55,7 @@ impl Catalog {
             archive,
             histories: BTreeMap::new(),
             unreadable: Mutex::default(),
+            avoided_bases: BTreeSet::new(),
         }
     }
 

@@ -90,7 +90,8 @@ impl Catalog {
             };
             base.taken_ms <= time_ms && fork.is_none_or(is_within)
         };
-        let bases = self.archive().bases(&claim.history)?;
+        let mut bases = self.archive().bases(&claim.history)?;
+        bases.retain(|base| !self.avoided_bases.contains(&base.taken_ms));
         if let Some(base) = bases.into_iter().rfind(is_usable) {
             let legs = Vec::new();
             return Ok(Some(Approach {

@@ -2,7 +2,7 @@
 //!
 //! | step                                                        | module                    |
 //! |-------------------------------------------------------------|---------------------------|
-//! | choose the base backup and each shard's last entry          | `log`                     |
+//! | choose the base backup and each shard's last entry          | `log`, `fallback`         |
 //! | load the base's rows into a scratch database, and replay    | `replay`, `watch`         |
 //! | make the shards agree with each other                       | the state's `apply::mend` |
 //! | keep later holds, revocations and remote deliveries         | `later`                   |
@@ -10,6 +10,7 @@
 //! | serve the rows, with the base's bodies and then the log's   | `rows`                    |
 
 mod former;
+mod fallback;
 mod later;
 mod point;
 mod replay;
@@ -146,6 +147,8 @@ fn build(
     let mut report = replay.report(&route)?;
     report.damaged_files = damaged_files;
     report.warnings = catalog.damaged();
+    let bases = fallback::warnings(&catalog, &route, &replay.replaced)?;
+    report.warnings.extend(bases);
     if options.checksums {
         for (end, checksum) in report.shards.iter_mut().zip(checksums(&replay.shards)?) {
             end.checksum = Some(checksum.to_hex().to_string());

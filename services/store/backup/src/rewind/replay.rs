@@ -15,16 +15,19 @@ use postino_store_state::model::layout;
 use postino_types::ShardId;
 use prost::Message as _;
 
+use super::fallback::DamagedBases;
 use super::watch::{Notes, Watch};
 use super::{RewindReport, ShardEnd};
 use crate::finalise::finalise;
-use crate::log::{Catalog, Leg, Route, Target, time_text};
+use crate::log::{Base, Catalog, Leg, Route, Target, time_text};
 use crate::scratch::{Scratch, unusable};
 use crate::{BackupError, Source, Tell, Told, in_parallel, size};
 
 /// The shards at the end of a route, not yet mended.
 pub(super) struct Replay {
     pub(super) base: Source,
+    /// The newer bases that are damaged, each with its fault.
+    pub(super) replaced: Vec<(Base, String)>,
     /// The cluster that has written the last entries, in hexadecimal digits.
     pub(super) cluster: String,
     /// From shard 0 on.
@@ -44,18 +47,24 @@ pub(super) fn open_base(catalog: &Catalog, route: &Route) -> Result<Source, Back
 type Run<'a> = dyn FnMut(&Catalog, &Route) -> Result<Replay, BackupError> + 'a;
 
 /// Finds the route to a moment, and replays it with `run`. A segment that turns out to be damaged is a gap, so
-/// the route is then chosen again: the newest moment comes before it, and a later time is refused.
+/// the route is then chosen again: the newest moment comes before it, and a later time is refused. It is also chosen
+/// again if its base turns out to be damaged.
 pub(super) fn follow(
     catalog: &mut Catalog,
     target: Target,
     run: &mut Run<'_>,
 ) -> Result<(Route, Replay), BackupError> {
+    let mut bases = DamagedBases::default();
     loop {
-        let route = catalog.route(target)?;
+        let route = bases.route(catalog, target)?;
         let known = catalog.damaged().len();
         match run(catalog, &route) {
             Err(_) if catalog.damaged().len() > known => {}
-            replay => return Ok((route, replay?)),
+            Err(error) => bases.note(catalog, &route, error)?,
+            Ok(mut replay) => {
+                replay.replaced = bases.replaced(&route);
+                return Ok((route, replay));
+            }
         }
     }
 }
@@ -101,6 +110,7 @@ impl Replay {
         let count = count.max(ready_shards(&scratch).map_err(unusable)?);
         Ok(Self {
             base,
+            replaced: Vec::new(),
             cluster: last_leg(route).claim.cluster.clone(),
             shards: states(&scratch, count).map_err(unusable)?,
             notes: watch.into_notes(),

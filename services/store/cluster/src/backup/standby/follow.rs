@@ -1,5 +1,6 @@
 //! Applies the archive's entries as they arrive, always up to ends that have all their causes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -35,6 +36,8 @@ pub(super) struct Follower {
     gaps: u32,
     /// When and why the last base backup could not be loaded.
     pub(super) seed_failure: Option<(Instant, String)>,
+    /// The times of the base backups that have turned out to be damaged.
+    damaged_bases: BTreeSet<u64>,
     packs_at: Instant,
 }
 
@@ -63,6 +66,7 @@ impl Follower {
             news_at: Instant::now(),
             gaps: 0,
             seed_failure: None,
+            damaged_bases: BTreeSet::new(),
             packs_at: Instant::now(),
         }
     }
@@ -161,7 +165,7 @@ impl Follower {
     }
 
     /// The base backup that must be loaded before the store can follow the newest claim. A gap counts once
-    /// `looks` have found it.
+    /// `looks` have found it. An older base replaces a damaged one.
     pub(super) fn due_base(&self, claim: &Claim, looks: u32) -> Result<Option<Base>, BackupError> {
         let saved = self.saved();
         let is_same = saved.history == claim.history;
@@ -169,6 +173,8 @@ impl Follower {
             return Ok(None);
         }
         let mut bases = self.archive().bases(&claim.history)?;
+        let newest = bases.last().cloned();
+        bases.retain(|base| !self.damaged_bases.contains(&base.taken_ms));
         if is_same && saved.is_whole {
             let own = self.positions()?;
             let is_ahead = |base: &Base| {
@@ -176,14 +182,18 @@ impl Follower {
                 places
                     .any(|(shard, place)| own.get(shard).is_none_or(|own| own.index < place.index))
             };
-            return Ok(bases.pop().filter(is_ahead));
+            // A base from before the gap would only lead to it again.
+            let gap_ms = saved.reaches_ms.iter().copied().min().unwrap_or(0);
+            let is_past = |base: &Base| newest.as_ref() == Some(base) || base.taken_ms > gap_ms;
+            return Ok(bases.pop().filter(is_ahead).filter(is_past));
         }
         // A load resumes with its base backup, unless that has failed.
         let may_resume = is_same && self.seed_failure.is_none();
         let begun = bases
             .iter()
             .find(|base| may_resume && base.name == saved.base);
-        Ok(begun.or(bases.last()).cloned())
+        // If all are damaged, the operator may yet repair one.
+        Ok(begun.or(bases.last()).cloned().or(newest))
     }
 
     /// Fails only if it is interrupted; [`Self::seed_failure`] has any other reason.
@@ -210,6 +220,17 @@ impl Follower {
             Err(error) if !self.may_go_on(Yields::ToCalls)() => return Err(error),
             Err(error) => {
                 let why = format!("the base backup {}: {}", base.name, explained(&error));
+                if matches!(error, BackupError::Damaged { .. })
+                    && self.damaged_bases.insert(base.taken_ms)
+                {
+                    tracing::warn!(why, "the standby looks for an older base backup");
+                    let older = self.due_base(claim, LASTING)?;
+                    let is_intact = |it: &Base| !self.damaged_bases.contains(&it.taken_ms);
+                    if let Some(older) = older.filter(is_intact) {
+                        self.seed_failure = None;
+                        return self.seed_again(claim, &older);
+                    }
+                }
                 Some((Instant::now(), why))
             }
         };
