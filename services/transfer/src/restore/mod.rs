@@ -59,6 +59,9 @@ pub struct RestoreCommand {
     /// Restore what is intact of a damaged backup, and list the losses. Exits with 1 if there are any.
     #[arg(long, conflicts_with = "account")]
     skip_damaged: bool,
+    /// Exit with 0 although the backup or the archive lacks mail. The report still names the loss.
+    #[arg(long)]
+    accept_loss: bool,
     /// Restore only this account, into the running cluster. Nothing is deleted or overwritten. An
     /// account that was removed is created again, and its lost messages are repaired.
     #[arg(long, value_name = "ADDRESS")]
@@ -126,7 +129,12 @@ impl RestoreCommand {
             let rewound = rewind(&location, keys, options, TELL).await;
             PROGRESS.end();
             let (source, report) = rewound?;
-            return Ok((source, Some(Reached { options, report })));
+            let reached = Reached {
+                options,
+                report,
+                accepts_loss: self.accept_loss,
+            };
+            return Ok((source, Some(reached)));
         }
         let error = match Source::open(&location, keys).await {
             Err(error @ BackupError::Refused(_)) => error,
@@ -194,7 +202,8 @@ impl RestoreCommand {
             losses::add(&mut result, &skipped.findings);
         }
         let loss = restored.objects.loss();
-        if loss.is_some() {
+        let left_behind = reached.as_ref().and_then(Reached::loss);
+        if loss.is_some() || left_behind.is_some() {
             output::bad_news();
         }
         output::done(self.target.json, &sentence, &result);
@@ -212,12 +221,18 @@ impl RestoreCommand {
         if restored.has_packs && (summary.bucket_bytes > 0 || summary.object_bytes == 0) {
             output::aside(&format_args!("postino: {BUCKET}"));
         }
-        if let Some(loss) = loss {
+        if let Some(error) = &left_behind {
+            output::refused(false, error, error.next_step().as_deref());
+        }
+        if let Some(loss) = &loss {
             output::aside(&format_args!(
                 "postino: {loss}; postino cluster verify lists their messages"
             ));
-            return Err(AdminError::Shown);
         }
-        complete
+        match (self.accept_loss, loss.is_some() || left_behind.is_some()) {
+            (true, _) => Ok(()),
+            (false, true) => Err(AdminError::Shown),
+            (false, false) => complete,
+        }
     }
 }

@@ -8,8 +8,10 @@ use jiff::civil::Date;
 use postino_store::backup::{Finding, Purges, RewindOptions, RewindReport, ShardEnd};
 use serde_json::{Value, json};
 
-use crate::{output, time};
+use crate::{AdminError, output, time};
 
+const LEFT_BEHIND: &str = "a standby, a backup or a store's disk may have that mail; to accept a \
+    restore without it, add --accept-loss";
 /// What to do with a cluster that was restored from an archive.
 pub(super) const ADOPT: &str = "the new cluster archives nothing yet. If it replaces the original \
     for good, run: postino archive adopt. Never do that in a drill: it stops the original cluster";
@@ -79,6 +81,8 @@ impl MomentArgs {
 pub(super) struct Reached {
     pub(super) options: RewindOptions,
     pub(super) report: RewindReport,
+    /// With `--accept-loss`.
+    pub(super) accepts_loss: bool,
 }
 
 fn rows(findings: &[Finding]) -> Vec<Value> {
@@ -157,6 +161,11 @@ impl Reached {
             "reached_ms": report.reached_ms,
             "reached": output::time(report.reached_ms),
             "gap_ms": report.gap_ms,
+            "left_behind": report.left_behind.as_ref().map(|it| json!({
+                "messages": it.messages,
+                "entries": it.entries,
+                "reasons": it.reasons,
+            })),
             "shards": report.shards.iter().map(shard).collect::<Vec<_>>(),
             "tail_messages": report.tail_messages,
             "replay": {
@@ -174,9 +183,29 @@ impl Reached {
         })
     }
 
+    /// The error of a restore that leaves known mail behind, unless the operator has accepted that.
+    pub(super) fn loss(&self) -> Option<AdminError> {
+        let what = self.left_behind().filter(|_| !self.accepts_loss)?;
+        Some(AdminError::Known {
+            error: Box::new(AdminError::Input(what)),
+            next: LEFT_BEHIND,
+        })
+    }
+
+    fn left_behind(&self) -> Option<String> {
+        let left = self.report.left_behind.as_ref()?;
+        Some(format!(
+            "{}. The restore lacks the later changes of all accounts: at least {}, with at least {}",
+            left.reasons.join("; "),
+            output::counted(left.entries, "log entry", "log entries"),
+            output::counted(left.messages, "accepted message", "accepted messages")
+        ))
+    }
+
     fn warnings(&self) -> Vec<String> {
         let report = &self.report;
         let mut warnings = report.warnings.clone();
+        warnings.extend(self.left_behind().filter(|_| self.accepts_loss));
         warnings.extend(report.gap_ms.map(|ms| {
             let time = output::time(ms);
             format!("the archive has a gap from {time} on; later changes are not restored")

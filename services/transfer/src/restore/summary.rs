@@ -100,6 +100,7 @@ impl Summary {
         }
         let error = outcome.err().or_else(|| self.incomplete());
         let error = error.or_else(|| tally::incomplete(&self.collections));
+        let error = error.or_else(|| self.reached.as_ref().and_then(Reached::loss));
         if error.is_some() {
             output::bad_news();
         }

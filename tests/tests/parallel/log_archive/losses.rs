@@ -16,7 +16,7 @@ use super::bases::{files, until_status};
 const SENDER: &str = "x@example.net";
 
 #[tokio::test]
-async fn an_older_base_replaces_a_damaged_one() -> Result<()> {
+async fn an_older_base_replaces_a_damaged_one_and_a_hole_is_counted() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let [live, root] = ["live", "copy"].map(|name| directory.path().join(name));
     let cluster = &Cluster::builder()
@@ -29,6 +29,7 @@ async fn an_older_base_replaces_a_damaged_one() -> Result<()> {
         .await?;
     let status = until_status(cluster, |status| status["state"] == "archiving").await?;
     let history = root.join(status["history"].as_str().context("a history")?);
+    until_later(cluster, "reach_ms").await?;
     let ids = [fresh_id(), fresh_id()];
     for id in &ids {
         let message = letter(id, SENDER, BOB, 1000);
@@ -62,6 +63,25 @@ async fn an_older_base_replaces_a_damaged_one() -> Result<()> {
     let standby = standby.standby(&root).start().await?;
     standby.await_standby(sent_ms).await?;
     standby.down().await?;
+
+    for path in files(&history.join("log")) {
+        if String::from_utf8_lossy(&fs::read(&path)?).contains(&ids[0]) {
+            fs::remove_file(path)?;
+        }
+    }
+    // The damaged base now has more mail than the log, so nothing replaces it.
+    let (code, report) = check(cluster, &root, &[]).await?;
+    let error = report["error"].to_string();
+    assert!(code == 1 && error.contains("is damaged"), "{report}");
+    for base in &bases[1..] {
+        fs::remove_dir_all(base)?;
+    }
+    for (more, expected) in [(&[][..], 1), (&["--accept-loss"][..], 0)] {
+        let (code, report) = check(cluster, &root, more).await?;
+        assert!(code == expected && report["present"] == 0, "{report}");
+        let messages = report["archive"]["left_behind"]["messages"].as_u64();
+        assert!(messages >= Some(1), "{report}");
+    }
     Ok(())
 }
 

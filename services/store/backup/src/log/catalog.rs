@@ -10,7 +10,7 @@ use postino_store_raft::Place;
 use super::archive::MISSING;
 use super::chain::{Chain, Runs};
 use super::ends::{self, Aim, Start};
-use super::layout::{GapMarker, MARGIN_MS, Slot};
+use super::layout::{GapMarker, MARGIN_MS, SegmentFile, Slot};
 use super::{Archive, End, Ends, Positions, Tails, schedule};
 use crate::BackupError;
 
@@ -280,6 +280,13 @@ impl Catalog {
 
     pub(super) fn runs(&self, history: &str) -> Option<&Runs> {
         self.histories.get(history).map(|known| &known.runs)
+    }
+
+    /// The time of the newest segment of a history whose header is damaged.
+    pub(super) fn last_damaged_ms(&self, history: &str) -> Option<u64> {
+        let names = self.histories.get(history)?.damaged.keys();
+        let files = names.filter_map(|name| SegmentFile::parse(name.clone(), 0));
+        files.map(|file| file.time_ms).max()
     }
 
     pub(super) fn unreadable(&self) -> MutexGuard<'_, BTreeSet<String>> {

@@ -161,7 +161,7 @@ impl SegmentFile {
     }
 
     /// `None` for another file, such as one that is being written.
-    fn parse(name: String, size: u64) -> Option<Self> {
+    pub(super) fn parse(name: String, size: u64) -> Option<Self> {
         let (time, rest) = name.rsplit('/').next()?.split_once('-')?;
         let time_ms = time.parse().ok().filter(|_| is_valid_name(rest))?;
         Some(Self {

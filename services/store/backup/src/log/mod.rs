@@ -4,7 +4,7 @@
 //! | operation | modules |
 //! |---|---|
 //! | write | `archive`; `segment` and `header` encode; `layout` names the files; `claim` says who may write; `keys` records the master keys |
-//! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories |
+//! | choose where the shards end | `catalog` reads headers; `chain` and `ends` decide, without I/O; `route` adds bases and parent histories; `left_behind` counts what lies beyond |
 //! | read and replay | `schedule` orders the segments; `reading` fetches and applies them |
 //! | report and prune | `window`, `pruning` |
 //! | find and record damage | `continuity` checks the log; `scrub` is the primary's check; `verify` reads everything; `damage` has the records |
@@ -19,6 +19,7 @@ mod ends;
 mod header;
 mod keys;
 mod layout;
+mod left_behind;
 mod pruning;
 mod reading;
 mod route;
@@ -35,6 +36,7 @@ pub use damage::{Damage, Part};
 pub use ends::{End, Ends, Stalled, Tails};
 pub use header::Need;
 pub use keys::{KeyUse, list_keys};
+pub use left_behind::LeftBehind;
 pub use pruning::Pruned;
 pub use route::{Leg, Route, Target};
 pub use scrub::Scrub;

@@ -24,7 +24,7 @@ use postino_seal::Keyring;
 use postino_store_state::apply::mend::{Findings, Later, Purges, Shard, mend};
 use postino_store_state::checksum;
 
-use super::log::{Archive, Catalog, Target};
+use super::log::{Archive, Base, Catalog, LeftBehind, Target};
 use super::scratch::unusable;
 use super::{BackupError, Location, Source, Tell, Told, blocking, damaged, in_parallel};
 pub use former::replay_former;
@@ -55,6 +55,8 @@ pub struct RewindReport {
     pub reached_ms: u64,
     /// The start of a gap in the archive, before which the shards end.
     pub gap_ms: Option<u64>,
+    /// For the newest moment: the later changes that are known, but cannot be restored.
+    pub left_behind: Option<LeftBehind>,
     /// From shard 0 on.
     pub shards: Vec<ShardEnd>,
     /// The queue ids of messages that are not known to be committed. Their senders may send them again.
@@ -149,6 +151,10 @@ fn build(
     report.warnings = catalog.damaged();
     let bases = fallback::warnings(&catalog, &route, &replay.replaced)?;
     report.warnings.extend(bases);
+    if target == Target::Latest {
+        let replaced: Vec<&Base> = replay.replaced.iter().map(|(base, _)| base).collect();
+        report.left_behind = catalog.left_behind(replay::last_leg(&route), &replaced)?;
+    }
     if options.checksums {
         for (end, checksum) in report.shards.iter_mut().zip(checksums(&replay.shards)?) {
             end.checksum = Some(checksum.to_hex().to_string());
