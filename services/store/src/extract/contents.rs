@@ -42,6 +42,12 @@ impl Layout {
         }
         self.emails.push(email);
     }
+
+    /// The bodies that are not in the bucket.
+    fn local(&self) -> BTreeSet<BodyId> {
+        let ids = self.uses.keys().copied();
+        ids.filter(|id| !self.packed.contains_key(id)).collect()
+    }
 }
 
 pub(super) struct Email {
@@ -86,6 +92,15 @@ pub struct Contents {
 }
 
 impl SavedAccount {
+    /// Reads the bodies that the backup itself holds, and fails if one of their files is damaged.
+    #[doc(hidden)]
+    #[postino_boxed::boxed(local)]
+    pub async fn check_bodies(&self, source: &Source) -> Result<(), BackupError> {
+        let (source, shard, ids) = (source.clone(), self.layout.shard, self.layout.local());
+        let read = postino_task::blocking(move || read_local(&source, shard, &ids, &|_| true));
+        read.await.map_err(BackupError::broken)?
+    }
+
     /// Starts to read the messages; a second call finds none. `bucket` is a store of a cluster that
     /// reaches the objects of the backup, if it refers to any.
     pub fn contents(&mut self, source: &Source, bucket: BucketClient<Channel>) -> Contents {
@@ -93,8 +108,7 @@ impl SavedAccount {
         let order = |email: &Email| std::cmp::Reverse((email.bodies().pop_last(), email.id));
         layout.emails.sort_by_cached_key(order);
         let unread: BTreeSet<BodyId> = layout.uses.keys().copied().collect();
-        let mut ids = unread.clone();
-        ids.retain(|id| !layout.packed.contains_key(id));
+        let ids = layout.local();
         let (sender, local) = mpsc::channel(AHEAD);
         let (source, shard) = (source.clone(), layout.shard);
         let copies = source.copies(shard);

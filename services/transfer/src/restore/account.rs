@@ -47,6 +47,10 @@ pub(super) async fn restore(
     progress.step(&format!("looking for {address} in the backup"));
     let named = (address, entry.as_ref().filter(|_| selection.to.is_none()));
     let saved = renamed::read(target, source, named, selection.mailbox.as_ref()).await?;
+    // Before anything changes, so that the command can start again from an older base backup.
+    if !selection.dry_run && reached.as_ref().is_some_and(|it| !it.options.checks_bodies) {
+        saved.check_bodies(source).await?;
+    }
     if selection.to.is_none() {
         if let Some(new) = renamed::successor(target, &saved, entry.as_ref()).await? {
             entry = recreate::look_up(target, &new).await?;

@@ -19,8 +19,8 @@ use std::sync::LazyLock;
 use clap::Args;
 use postino_command::losses;
 use postino_store::backup::{
-    BackupError, Location, Skip, Skipped, Source, Tell, Told, check_nodes, restorable_times,
-    restore_from, rewind,
+    BackupError, Location, RewindOptions, Skip, Skipped, Source, Tell, Told, check_nodes,
+    restorable_times, restore_from, rewind,
 };
 use postino_types::{EmailAddress, MailboxName};
 use serde_json::json;
@@ -110,16 +110,38 @@ impl RestoreCommand {
     /// Runs `postino restore`.
     #[postino_boxed::boxed(local)]
     pub async fn run(self) -> Result<(), AdminError> {
-        let (source, reached) = self.open().await?;
+        let options = self.moment.options(self.skip_damaged);
+        let (source, reached) = self.open(options).await?;
+        let outcome = self.restore(source, reached).await;
+        let Some(mut options) = options.filter(|it| !it.checks_bodies) else {
+            return outcome;
+        };
+        // A replay reads none of the base's bodies, so their damage shows only now.
+        let Err(AdminError::Backup(BackupError::Damaged { path, .. })) = &outcome else {
+            return outcome;
+        };
+        let path = path.display();
+        output::warnings(&[format!(
+            "{path} is damaged; looking for an older base backup"
+        )]);
+        options.checks_bodies = true;
+        let (source, reached) = self.open(Some(options)).await?;
+        self.restore(source, reached).await
+    }
+
+    async fn restore(&self, source: Source, reached: Option<Reached>) -> Result<(), AdminError> {
         match &self.account {
-            Some(address) => account::restore(&self, &source, reached, address).await,
+            Some(address) => account::restore(self, &source, reached, address).await,
             None => self.cluster(&source, reached).await,
         }
     }
 
-    async fn open(&self) -> Result<(Source, Option<Reached>), AdminError> {
+    async fn open(
+        &self,
+        options: Option<RewindOptions>,
+    ) -> Result<(Source, Option<Reached>), AdminError> {
         let (location, keys) = (Location::parse(&self.backup)?, self.keys.keyring()?);
-        if let Some(options) = self.moment.options(self.skip_damaged) {
+        if let Some(options) = options {
             // A replay takes long, so a wrong endpoint must fail before it.
             if let Some(address) = &self.account {
                 recreate::look_up(&self.target, address).await?;
@@ -155,7 +177,7 @@ impl RestoreCommand {
         Ok(members)
     }
 
-    async fn cluster(self, source: &Source, reached: Option<Reached>) -> Result<(), AdminError> {
+    async fn cluster(&self, source: &Source, reached: Option<Reached>) -> Result<(), AdminError> {
         let members = self.members()?;
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);

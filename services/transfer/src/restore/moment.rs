@@ -72,6 +72,7 @@ impl MomentArgs {
                 false => Purges::List,
             },
             skip_damaged,
+            checks_bodies: skip_damaged,
             checksums: self.checksums,
         })
     }

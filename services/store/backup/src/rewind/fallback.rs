@@ -3,19 +3,39 @@
 //! An older base is used only if its log has no gap before the damaged one. Otherwise the damaged base has more
 //! mail, and `--skip-damaged` may save it.
 
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use postino_proto::raft::v1::SnapshotRows;
 
 use super::replay::{last_leg, open_base};
 use crate::catalog::survey;
+use crate::chunked::Unlocked;
+use crate::damaged::damage;
 use crate::earlier::Earlier;
 use crate::log::{Base, Catalog, Route, Target, time_text};
-use crate::{BackupError, State};
+use crate::{BackupError, State, in_parallel};
 
-/// The damaged base backups that a restore has met, each with its fault.
+/// The damaged base backups that a restore has met.
 #[derive(Default)]
-pub(super) struct DamagedBases(Vec<(Base, String)>);
+pub(super) struct DamagedBases {
+    /// Each with its fault.
+    found: Vec<(Base, String)>,
+    /// Whether a base is read before it is chosen. Otherwise only the sizes of its files are compared.
+    checks_bodies: bool,
+    /// The files that were read. Incremental bases share most of them.
+    intact: Mutex<HashSet<PathBuf>>,
+}
 
 impl DamagedBases {
+    pub(super) fn new(checks_bodies: bool) -> Self {
+        Self {
+            checks_bodies,
+            ..Self::default()
+        }
+    }
+
     /// The route from the newest base that is not known to be damaged. Without one, the route from the newest.
     pub(super) fn route(
         &mut self,
@@ -42,7 +62,7 @@ impl DamagedBases {
         newest: &Route,
     ) -> Result<Option<Route>, BackupError> {
         loop {
-            catalog.avoided_bases = self.0.iter().map(|(base, _)| base.taken_ms).collect();
+            catalog.avoided_bases = self.found.iter().map(|(base, _)| base.taken_ms).collect();
             let route = catalog.route(target)?;
             let leg = last_leg(&route);
             let is_short = leg.ends.gap_ms.is_some_and(|ms| ms < newest.base.taken_ms);
@@ -56,45 +76,62 @@ impl DamagedBases {
     }
 
     /// Takes the error of a replay. Returns it, unless it has shown a further base to be damaged.
-    pub(super) fn note(
-        &mut self,
-        catalog: &Catalog,
-        route: &Route,
-        error: BackupError,
-    ) -> Result<(), BackupError> {
-        let found = match &error {
-            _ if self.has(&route.base) => None,
-            BackupError::Damaged { .. } => fault(&error),
-            // `--skip-damaged` refuses damaged rows.
-            BackupError::Refused(_) => read_rows(catalog, route).err().as_ref().and_then(fault),
-            _ => None,
-        };
-        self.0.push((route.base.clone(), found.ok_or(error)?));
+    pub(super) fn note(&mut self, route: &Route, error: BackupError) -> Result<(), BackupError> {
+        if self.has(&route.base) || !matches!(error, BackupError::Damaged { .. }) {
+            return Err(error);
+        }
+        self.found.push((route.base.clone(), damage(error)?));
         Ok(())
     }
 
     /// Those that a route has passed over.
-    pub(super) fn replaced(mut self, route: &Route) -> Vec<(Base, String)> {
-        self.0
-            .retain(|(base, _)| base.taken_ms > route.base.taken_ms);
-        self.0
+    pub(super) fn replaced(self, route: &Route) -> Vec<(Base, String)> {
+        let mut found = self.found;
+        found.retain(|(base, _)| base.taken_ms > route.base.taken_ms);
+        found
     }
 
     fn has(&self, base: &Base) -> bool {
-        self.0.iter().any(|(it, _)| it.location == base.location)
+        self.found
+            .iter()
+            .any(|(it, _)| it.location == base.location)
     }
 
-    /// A replay reads no bodies, so this compares the sizes of all files.
     fn is_damaged(&mut self, catalog: &Catalog, route: &Route) -> Result<bool, BackupError> {
-        if self.has(&route.base) {
-            return Ok(true);
+        if !self.has(&route.base)
+            && let Err(error) = self.check(catalog, route)
+        {
+            self.found.push((route.base.clone(), damage(error)?));
         }
-        let Err(error) = compare_sizes(catalog, route) else {
-            return Ok(false);
+        Ok(self.has(&route.base))
+    }
+
+    /// Finds the damage that a replay would miss, since it reads no bodies.
+    fn check(&self, catalog: &Catalog, route: &Route) -> Result<(), BackupError> {
+        let base = open_base(catalog, route)?;
+        let Some(backup) = base.unlocked() else {
+            return Ok(());
         };
-        let fault = fault(&error).ok_or(error)?;
-        self.0.push((route.base.clone(), fault));
-        Ok(true)
+        let files = Earlier(Arc::new(backup.clone()));
+        let shards: Vec<u32> = (0..=base.shard_count()).collect();
+        in_parallel(shards.len(), &|at| match self.checks_bodies {
+            true => self.read_chunks(backup, shards[at]),
+            false => files.shard(shards[at])?.damage.map_or(Ok(()), Err),
+        })
+    }
+
+    fn read_chunks(&self, source: &Unlocked, shard: u32) -> Result<(), BackupError> {
+        let intact = || self.intact.lock().unwrap_or_else(PoisonError::into_inner);
+        let Unlocked { backup, codec, .. } = source;
+        let list = backup.list(shard)?;
+        for chunk in list.state.iter().chain(&list.bodies) {
+            let path = backup.home(chunk).path(&chunk.name(shard));
+            if !intact().contains(&path) {
+                backup.chunk::<SnapshotRows>(codec, shard, chunk)?;
+                intact().insert(path);
+            }
+        }
+        Ok(())
     }
 }
 
@@ -118,30 +155,4 @@ pub(super) fn warnings(
         }
     }
     Ok(warnings)
-}
-
-/// `None` for an error that may be temporary, or that asks for a key.
-fn fault(error: &BackupError) -> Option<String> {
-    match error {
-        BackupError::Damaged { path, what } => Some(format!("{}: {what}", path.display())),
-        _ => None,
-    }
-}
-
-fn compare_sizes(catalog: &Catalog, route: &Route) -> Result<(), BackupError> {
-    let base = open_base(catalog, route)?;
-    let Some(backup) = base.unlocked() else {
-        return Ok(());
-    };
-    let files = Earlier(Arc::new(backup.clone()));
-    (0..=base.shard_count()).try_for_each(|shard| files.shard(shard)?.damage.map_or(Ok(()), Err))
-}
-
-fn read_rows(catalog: &Catalog, route: &Route) -> Result<(), BackupError> {
-    let base = open_base(catalog, route)?;
-    for shard in 0..=base.shard_count() {
-        let mut pages = base.state(shard)?;
-        while pages.next()?.is_some() {}
-    }
-    Ok(())
 }

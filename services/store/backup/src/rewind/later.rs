@@ -6,6 +6,7 @@ use postino_proto::raft::v1::entry::Payload;
 use postino_store_state::apply::mend::{Later, Purges, Shard, mend};
 
 use super::RewindReport;
+use super::fallback::DamagedBases;
 use super::replay::{Replay, follow, last_leg, open_base};
 use crate::damaged::damage;
 use crate::log::{Catalog, Claim, Ends, Positions, Route, Tails, Target, time_text};
@@ -151,7 +152,8 @@ fn newest(
             Target::Time(own.map(|it| it.to_ms).max().ok_or_else(unknown)?)
         }
     };
-    let (route, replay) = follow(catalog, target, &mut |catalog, route| {
+    let bases = DamagedBases::default();
+    let (route, replay) = follow(catalog, target, bases, &mut |catalog, route| {
         if !is_ours(&last_leg(route).claim.history) {
             return Err(unknown());
         }

@@ -40,6 +40,8 @@ pub struct RewindOptions {
     pub purges: Purges,
     /// Goes on without the base's damaged bodies.
     pub skip_damaged: bool,
+    /// Reads the whole base first, so that an older one replaces it if its bodies are damaged.
+    pub checks_bodies: bool,
     /// Fills in the checksums of [`ShardEnd`].
     pub checksums: bool,
 }
@@ -139,7 +141,8 @@ fn build(
     let mut catalog = Catalog::new(archive);
     let target = options.at_ms.map_or(Target::Latest, Target::Time);
     let mut damaged_files = Vec::new();
-    let (route, replay) = replay::follow(&mut catalog, target, &mut |catalog, route| {
+    let bases = fallback::DamagedBases::new(options.checks_bodies);
+    let (route, replay) = replay::follow(&mut catalog, target, bases, &mut |catalog, route| {
         let mut base = replay::open_base(catalog, route)?;
         if options.skip_damaged {
             (base, damaged_files) = damaged::without_damaged_bodies(base, tell)?;
@@ -149,8 +152,8 @@ fn build(
     let mut report = replay.report(&route)?;
     report.damaged_files = damaged_files;
     report.warnings = catalog.damaged();
-    let bases = fallback::warnings(&catalog, &route, &replay.replaced)?;
-    report.warnings.extend(bases);
+    let warnings = fallback::warnings(&catalog, &route, &replay.replaced)?;
+    report.warnings.extend(warnings);
     if target == Target::Latest {
         let replaced: Vec<&Base> = replay.replaced.iter().map(|(base, _)| base).collect();
         report.left_behind = catalog.left_behind(replay::last_leg(&route), &replaced)?;

@@ -52,15 +52,15 @@ type Run<'a> = dyn FnMut(&Catalog, &Route) -> Result<Replay, BackupError> + 'a;
 pub(super) fn follow(
     catalog: &mut Catalog,
     target: Target,
+    mut bases: DamagedBases,
     run: &mut Run<'_>,
 ) -> Result<(Route, Replay), BackupError> {
-    let mut bases = DamagedBases::default();
     loop {
         let route = bases.route(catalog, target)?;
         let known = catalog.damaged().len();
         match run(catalog, &route) {
             Err(_) if catalog.damaged().len() > known => {}
-            Err(error) => bases.note(catalog, &route, error)?,
+            Err(error) => bases.note(&route, error)?,
             Ok(mut replay) => {
                 replay.replaced = bases.replaced(&route);
                 return Ok((route, replay));
