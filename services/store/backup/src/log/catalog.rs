@@ -289,6 +289,19 @@ impl Catalog {
         files.map(|file| file.time_ms).max()
     }
 
+    /// The shards that have committed entries after their ends.
+    pub(super) fn held_back(&self, history: &str, ends: &Ends) -> Vec<u32> {
+        let Some(runs) = self.runs(history) else {
+            return Vec::new();
+        };
+        let has_more = |end: &&End| {
+            let mut runs = runs.of(end.shard).iter();
+            runs.any(|run| !run.header.is_tentative && run.last.index > end.index)
+        };
+        let shards = ends.shards.iter().filter(has_more);
+        shards.map(|end| end.shard).collect()
+    }
+
     pub(super) fn unreadable(&self) -> MutexGuard<'_, BTreeSet<String>> {
         let unreadable = self.unreadable.lock();
         unreadable.unwrap_or_else(PoisonError::into_inner)

@@ -45,6 +45,10 @@ impl Catalog {
             Some(format!("the archive has a gap after {}", time_text(gap_ms)))
         } else if let Some(time_ms) = self.last_damaged_ms(history).filter(|ms| *ms > reach_ms) {
             Some(format!("a segment of {} is damaged", time_text(time_ms)))
+        } else if let Some(shard) = self.held_back(history, &leg.ends).first() {
+            Some(format!(
+                "shard {shard} ends early, because the archive lacks changes of another shard that it depends on"
+            ))
         } else {
             replaced.iter().copied().find(is_ahead).map(|base| {
                 let time = time_text(base.taken_ms);

@@ -138,6 +138,11 @@ impl Catalog {
         let cut = |catalog: &Self, aim| catalog.ends(history, from, since_ms, fork, aim);
         self.load(history, since_ms.saturating_sub(MARGIN_MS)..=u64::MAX)?;
         let mut ends = cut(self, Aim::Furthest(Tails::Include));
+        if ends.gap_ms.is_none() && !self.held_back(history, &ends).is_empty() {
+            // A listing can miss a segment and yet show a later one that needs it.
+            self.load(history, since_ms.saturating_sub(MARGIN_MS)..=u64::MAX)?;
+            ends = cut(self, Aim::Furthest(Tails::Include));
+        }
         if let Some(gap_ms) = ends.gap_ms {
             self.search(history, from, gap_ms, u64::MAX)?;
             ends = cut(self, Aim::Furthest(Tails::Include));

@@ -13,7 +13,7 @@ use super::{body, heartbeat, indexes, positions, run, segment};
 use crate::Location;
 use crate::log::continuity::Continuity;
 use crate::log::layout::DAY_MS;
-use crate::log::{Archive, Catalog, Claim, Damage, End, Fork, Part, Run, Scrub, Tails, Target};
+use crate::log::{Archive, Catalog, Claim, Damage, End, Fork, Need, Part, Run, Scrub, Tails, Target};
 use crate::tests::fixture::{keys, take};
 
 const HOUR: u64 = 3_600_000;
@@ -103,6 +103,31 @@ fn damage_content(path: &std::path::Path) {
     let mut file = std::fs::read(path).unwrap();
     *file.last_mut().unwrap() ^= 1;
     std::fs::write(path, file).unwrap();
+}
+
+#[test]
+fn entries_that_need_lost_ones_of_another_shard_are_left_behind() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    let needy = Run {
+        needs: vec![Need {
+            at: 18,
+            shard: 1,
+            upto: 5,
+        }],
+        ..run(0, 9..=20, 21)
+    };
+    it.upload("a", 21, vec![needy, run(1, 1..=3, 4)]);
+    let left_behind = || {
+        let mut catalog = it.catalog();
+        let route = catalog.route(Target::Latest).unwrap();
+        assert_eq!(route.legs[0].ends.gap_ms, None);
+        let left = catalog.left_behind(&route.legs[0], &[]).unwrap();
+        left.map(|left| left.entries)
+    };
+    assert_eq!(left_behind(), Some(3));
+    it.upload("a", 22, vec![run(1, 4..=5, 22)]);
+    assert_eq!(left_behind(), None);
 }
 
 #[test]
