@@ -17,8 +17,10 @@ pub(crate) struct Checked {
     history: String,
     /// With a key: the times that its last record covers.
     recorded: Range<u64>,
-    /// Without one: the key id of the newest base backup, once that was read.
-    base_key: Option<Option<String>>,
+    /// Without one: a key of the archive. It stays known if its record is deleted.
+    needed: Option<String>,
+    /// Whether the base backups were searched for such a key.
+    has_read_bases: bool,
 }
 
 impl Archiver {
@@ -38,17 +40,17 @@ impl Archiver {
             }
             return Ok(());
         }
-        let archive = self.reachable()?;
-        let mut needed = detached(move || archive.recorded_key()).await?;
-        if needed.is_none() {
-            if checked.base_key.is_none() {
-                let archive = self.reachable()?;
-                checked.base_key = Some(detached(move || archive.newest_base_key()).await?);
-            }
-            needed = checked.base_key.clone().flatten();
+        if checked.needed.is_none() {
+            let archive = self.reachable()?;
+            checked.needed = detached(move || archive.recorded_key()).await?;
         }
-        self.book().lacks_key = needed.is_some();
-        match needed {
+        if checked.needed.is_none() && !checked.has_read_bases {
+            let archive = self.reachable()?;
+            checked.needed = detached(move || archive.newest_base_key()).await?;
+            checked.has_read_bases = true;
+        }
+        self.book().lacks_key = checked.needed.is_some();
+        match &checked.needed {
             None => Ok(()),
             Some(id) => Err(Status::failed_precondition(format!(
                 "it has no key and uploads nothing, because the archive is encrypted with the key {id}; \
