@@ -202,6 +202,7 @@ impl Process {
         let store_reached = self.watch_store();
         self.report_process(store_reached);
         self.report_unreachable_stores();
+        self.end_with_cluster();
         process_metrics::register(self);
         self.serve_http();
         Ok(())
@@ -305,6 +306,24 @@ impl Process {
                     .await;
                 anyhow::Ok(())
             });
+    }
+
+    /// Fails the process once another cluster has replaced its own, so that its supervisor restarts it. A store
+    /// has its cluster on its disk, so a restart would change nothing.
+    fn end_with_cluster(&mut self) {
+        if self.has(Role::Store) {
+            return;
+        }
+        let (store, shutdown) = (self.store.clone(), self.tiers.shutdown(Place::Base));
+        self.tiers.spawn(Place::Base, "cluster id", async move {
+            let Some(other) = shutdown.until_begun(store.replaced_by()).await else {
+                return anyhow::Ok(());
+            };
+            let own = store.channels().cluster_id().unwrap_or_default();
+            Err(anyhow::anyhow!(
+                "all stores now belong to cluster {other} instead of {own}: start this process again"
+            ))
+        });
     }
 
     fn follow_providers(&mut self) {

@@ -27,6 +27,7 @@ mod read_stream;
 mod reads;
 mod records;
 mod recovery;
+mod replacement;
 pub(crate) mod reports;
 mod scripts;
 mod search;
