@@ -17,6 +17,8 @@ use crate::{AdminError, output, time};
 
 /// The interval between two steps.
 const POLL: Duration = Duration::from_millis(250);
+/// The timeout of one step, which may read the headers of all segments since the last base backup.
+const STEP: Duration = Duration::from_secs(600);
 
 const UNFINISHED: &str = "the cluster may be closed: repeat the command, or reopen it with \
     postino cluster demote --cancel";
@@ -68,7 +70,10 @@ impl Demote {
         let (mut stage, mut since) = (Stage::Unspecified, Instant::now());
         loop {
             let force = stage == Stage::Draining && since.elapsed().as_secs() >= self.drain_timeout;
-            let step = async |request| client.clone().demote(request).await;
+            let step = async |mut request: tonic::Request<DemoteRequest>| {
+                request.set_timeout(STEP);
+                client.clone().demote(request).await
+            };
             let now = match patiently(ANSWER, DemoteRequest { force }, step).await {
                 Ok(now) if now.stage() == Stage::Demoted => return Ok(now),
                 Ok(now) => now,
