@@ -30,6 +30,9 @@ pub struct PromoteArgs {
     /// Rehearse: leave the primary and the archive as they are. Afterwards, empty the stores.
     #[arg(long, conflicts_with = "fence")]
     drill: bool,
+    /// Exit with 0 although the promotion leaves known mail behind.
+    #[arg(long, conflicts_with = "cancel")]
+    accept_loss: bool,
     /// End an interrupted promotion that has not claimed the archive, and follow again.
     #[arg(long, conflicts_with_all = ["fence", "drill"])]
     cancel: bool,
@@ -52,9 +55,20 @@ impl PromoteArgs {
         let mut result = report(&promoted);
         result["duration_ms"] =
             json!(u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX));
+        let fails = has_losses(&promoted) && !self.accept_loss;
+        if fails {
+            output::bad_news();
+        }
         output::done(target.json, &sentences(&promoted).join("\n"), &result);
-        Ok(())
+        match fails {
+            true => Err(AdminError::Shown),
+            false => Ok(()),
+        }
     }
+}
+
+fn has_losses(promoted: &Promoted) -> bool {
+    !promoted.plan.omissions.is_empty() || !promoted.finalised.losses.is_empty()
 }
 
 fn cluster_of(promoted: &Promoted) -> String {
@@ -84,6 +98,7 @@ fn report(promoted: &Promoted) -> Value {
         "shards": shards.collect::<Vec<_>>(),
         "tail_messages": finalised.tail_messages,
         "unpacked": plan.unpackings.len(),
+        "omissions": plan.omissions,
         "losses": listed(&finalised.losses),
         "repairs": listed(&finalised.repairs),
         "has_packs": promoted.has_packs,
@@ -101,6 +116,10 @@ fn sentences(promoted: &Promoted) -> Vec<String> {
     let is_stalled = |reach_ms: u64| reach_ms + STALLED_MS < newest_ms;
     let reached_ms = reaches().filter(|ms| !is_stalled(*ms)).min().unwrap_or(0);
     let mut lines = vec![match fork.planned {
+        _ if has_losses(promoted) => format!(
+            "cluster {cluster} is in service, but lacks mail of its primary; its log reaches {}",
+            output::time(reached_ms)
+        ),
         true => format!("cluster {cluster} is in service, with all mail of its demoted primary"),
         false => format!(
             "cluster {cluster} is in service, with the mail up to {}",
@@ -115,6 +134,9 @@ fn sentences(promoted: &Promoted) -> Vec<String> {
             "shard {shard} had stalled, and reaches only to {}",
             output::time(ms)
         ));
+    }
+    for omission in &plan.omissions {
+        lines.push(output::harmless(&format!("left behind: {omission}")));
     }
     for (kind, findings) in [
         ("lost", &finalised.losses),

@@ -16,6 +16,7 @@
 mod finish;
 mod follow;
 mod keeping;
+mod omissions;
 mod plan;
 mod promote;
 mod saved;

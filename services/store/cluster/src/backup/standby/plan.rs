@@ -200,9 +200,16 @@ impl Follower {
             );
             return Err(refused(why));
         }
+        // First the marker: all that it covers is archived by then.
+        let marker = self.archive().demotion(&saved.history)?;
         self.catch_up(Yields::Never)?;
-        let demotion = self.demotion(&newest)?.filter(|_| !request.drill);
-        if demotion.is_none() && !request.drill && request.fence.is_empty() {
+        let (demotion, unreached) = match marker.filter(|_| newest.history == saved.history) {
+            Some(marker) if self.is_before(&marker)? => (None, Some(marker)),
+            Some(marker) if !request.drill && self.is_sealed(&marker)? => (Some(marker), None),
+            _ => (None, None),
+        };
+        let is_unforced = !request.drill && request.fence.is_empty();
+        if is_unforced && demotion.is_none() && unreached.is_none() {
             self.await_silence(&newest)?;
         }
         let mut ends = self.catch_up(Yields::Never)?;
@@ -211,16 +218,26 @@ impl Follower {
                 "the archive has a newer base backup, which the stores must load first: wait until postino cluster status says that they follow",
             ));
         }
+        let mut omissions = Vec::new();
         if demotion.is_none() {
             let (from, since_ms) = (self.positions()?, self.saved().since_ms());
             ends = self
                 .catalog
                 .advance(&saved.history, &from, since_ms, Tails::Include)?;
+            omissions = self.left_in_archive(&newest, &ends, unreached.as_ref())?;
+        }
+        if is_unforced && unreached.is_some() {
+            let (cluster, why) = (&newest.cluster, omissions.join("; "));
+            return Err(refused(format!(
+                "cluster {cluster} is demoted, but this standby cannot reach its end: {why}. On that \
+                 cluster, run postino cluster demote --cancel, then postino archive base. To promote \
+                 without that mail, add --fence {cluster}"
+            )));
         }
         let cut = self.all_ends(&ends)?;
         self.check_reachable(&stores, &cut)?;
-        let unpackings = self.unpackings()?;
-        self.check_unpackings(&stores, &unpackings)?;
+        let mut plan = self.compose(&stores, &ends, demotion.as_ref(), request, act)?;
+        plan.omissions.extend(omissions);
 
         if let Some(marker) = &demotion
             && !self.archive().announce_promotion(&saved.history, marker)?
@@ -229,52 +246,17 @@ impl Follower {
                 "the primary's demotion has just been cancelled or repeated",
             ));
         }
-
-        let now_ms = postino_clock::now_ms();
-        let id = ClusterId::random().map_err(refused)?;
-        let reaches = self.saved().reaches_ms;
-        let end = |end: &End| fork::End {
-            term: end.term,
-            index: end.index,
-            committed: end.committed,
-            reach_ms: reach_of(&ends, end.shard)
-                .max(reaches.get(end.shard as usize).copied().unwrap_or(0)),
-        };
-        let fork = Fork {
-            parent_cluster: saved.primary.clone(),
-            parent_history: saved.history.clone(),
-            ends: cut.iter().map(end).collect(),
-            promoted_ms: now_ms,
-            planned: demotion.is_some(),
-            drill: request.drill,
-        };
-        let plan = PromotionPlan {
-            cluster: Some(RestorePlan {
-                cluster_id: id.to_bytes(),
-                backup: saved.history.clone(),
-                now_ms,
-                ..placement(&stores, cut.len())
-            }),
-            history: if request.drill {
-                String::new()
-            } else {
-                log::new_history()
-            },
-            act: Some(described(act, &fork, request)),
-            fork: Some(fork),
-            cut: serde_json::to_vec(&cut).map_err(refused)?.into(),
-            held_shards: demotion.map(|it| it.undrained).unwrap_or_default(),
-            unpackings,
-        };
+        let cluster = plan.cluster.clone().unwrap_or_default();
+        let id = ClusterId::from_bytes(&cluster.cluster_id).map_err(refused)?;
         let claim = Claim {
             epoch: newest.epoch + 1,
             history: plan.history.clone(),
             cluster: id.to_string(),
-            volumes: stores.iter().map(|it| it.frozen.volume.clone()).collect(),
-            time_ms: now_ms,
+            volumes: volumes(&stores),
+            time_ms: cluster.now_ms,
             fork: Some(log::Fork {
                 history: saved.history,
-                time_ms: now_ms,
+                time_ms: cluster.now_ms,
                 ends: cut,
             }),
             plan: plan.encode_to_vec(),
@@ -285,24 +267,74 @@ impl Follower {
         Ok(plan)
     }
 
-    /// The marker of a planned demotion, if the shards are sealed at its ends.
-    fn demotion(&self, newest: &Claim) -> Result<Option<Demotion>, BackupError> {
-        let (db, saved) = (self.db(), self.saved());
-        let marker = self.archive().demotion(&saved.history)?;
-        let Some(marker) = marker.filter(|_| newest.history == saved.history) else {
-            return Ok(None);
+    /// The plan of a new cluster that has these stores, and begins at `ends`.
+    fn compose(
+        &self,
+        stores: &[Store<'_>],
+        ends: &Ends,
+        demotion: Option<&Demotion>,
+        request: &PlanPromotionRequest,
+        act: AuditAct,
+    ) -> Result<PromotionPlan, BackupError> {
+        let (saved, cut) = (self.saved(), self.all_ends(ends)?);
+        let unpackings = self.unpackings()?;
+        self.check_unpackings(stores, &unpackings)?;
+        let now_ms = postino_clock::now_ms();
+        let id = ClusterId::random().map_err(refused)?;
+        let reaches = &saved.reaches_ms;
+        let end = |end: &End| fork::End {
+            term: end.term,
+            index: end.index,
+            committed: end.committed,
+            reach_ms: reach_of(ends, end.shard)
+                .max(reaches.get(end.shard as usize).copied().unwrap_or(0)),
         };
+        let fork = Fork {
+            parent_cluster: saved.primary.clone(),
+            parent_history: saved.history.clone(),
+            ends: cut.iter().map(end).collect(),
+            promoted_ms: now_ms,
+            planned: demotion.is_some(),
+            drill: request.drill,
+        };
+        Ok(PromotionPlan {
+            cluster: Some(RestorePlan {
+                cluster_id: id.to_bytes(),
+                backup: saved.history.clone(),
+                now_ms,
+                ..placement(stores, cut.len())
+            }),
+            history: if request.drill {
+                String::new()
+            } else {
+                log::new_history()
+            },
+            act: Some(described(act, &fork, request)),
+            fork: Some(fork),
+            cut: serde_json::to_vec(&cut).map_err(refused)?.into(),
+            held_shards: demotion.map(|it| it.undrained.clone()).unwrap_or_default(),
+            unpackings,
+            omissions: Vec::new(),
+        })
+    }
+
+    /// Whether a shard has not reached its end in the marker of a demotion.
+    fn is_before(&self, marker: &Demotion) -> Result<bool, BackupError> {
         let positions = self.positions()?;
-        for (shard, end) in &marker.ends {
-            let space = db.space(ShardId::new(*shard)).map_err(broken)?;
-            let is_sealed = archive::closed(db, space)
-                .map_err(broken)?
-                .is_some_and(|it| it.sealed);
-            if !is_sealed || positions.get(shard).is_none_or(|place| place.index < *end) {
-                return Ok(None);
+        let index = |shard: &u32| positions.get(shard).map_or(0, |place| place.index);
+        Ok(marker.ends.iter().any(|(shard, end)| index(shard) < *end))
+    }
+
+    /// Whether all shards of the marker are still sealed.
+    fn is_sealed(&self, marker: &Demotion) -> Result<bool, BackupError> {
+        for shard in marker.ends.keys() {
+            let space = self.db().space(ShardId::new(*shard)).map_err(broken)?;
+            let closed = archive::closed(self.db(), space).map_err(broken)?;
+            if closed.is_none_or(|it| !it.sealed) {
+                return Ok(false);
             }
         }
-        Ok(Some(marker))
+        Ok(true)
     }
 
     /// Fails if the archive's owner still uploads. The time that has passed without news counts, if both the
@@ -398,6 +430,10 @@ impl Follower {
         }
         Ok(())
     }
+}
+
+fn volumes(stores: &[Store<'_>]) -> Vec<String> {
+    stores.iter().map(|it| it.frozen.volume.clone()).collect()
 }
 
 /// Every store gets a replica of every shard.
