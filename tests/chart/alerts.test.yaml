@@ -814,6 +814,17 @@ tests:
         alertname: PostinoStandbyBehind
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-0}}]
 
+  - name: the bucket of a standby gets its old objects late
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_standby_unreadable_packs{namespace="post",pod="mail-postino-store-0"}', values: 7x34 0x5}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: PostinoStandbyLacksPacks}
+      - eval_time: 31m
+        alertname: PostinoStandbyLacksPacks
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 37m, alertname: PostinoStandbyLacksPacks}
+
   - name: a clone is confirmed
     interval: 1m
     input_series:

@@ -310,6 +310,14 @@ groups:
           summary: '{{ "{{ $labels.pod }}" }} does not keep up with the log archive'
           description: 'A promotion would take longer, or lose mail. postino cluster status on that pod gives the reason.'
           runbook_url: '{{ $runbooks }}/PostinoStandbyBehind.md'
+      - alert: PostinoStandbyLacksPacks
+        expr: max by (namespace) (postino_store_standby_unreadable_packs{ {{- $pods -}} }) > 0
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the bucket of the standby lacks old mail'
+          description: 'After a promotion, that mail could not be read. postino cluster status on a store gives the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoStandbyLacksPacks.md'
   - name: postino-queue
     rules:
       - alert: PostinoQueueUnworked

@@ -36,6 +36,11 @@ pub(crate) fn write_metrics(cluster: &Cluster, to: &mut Exposition) {
             "Packs whose objects the standby's bucket lacks, so that it keeps their bodies",
             status.missing_packs,
         ),
+        (
+            "postino_store_standby_unreadable_packs",
+            "Packs that the standby has not found in its bucket, and whose bodies it does not have",
+            status.unreadable_packs,
+        ),
     ] {
         to.gauge(name, help).put(&[], value);
     }

@@ -30,7 +30,8 @@ pub struct PromoteArgs {
     /// Rehearse: leave the primary and the archive as they are. Afterwards, empty the stores.
     #[arg(long, conflicts_with = "fence")]
     drill: bool,
-    /// Exit with 0 although the promotion leaves known mail behind.
+    /// Exit with 0 although the promotion leaves known mail behind. After a demotion, also promote although the
+    /// bucket lacks packs.
     #[arg(long, conflicts_with = "cancel")]
     accept_loss: bool,
     /// End an interrupted promotion that has not claimed the archive, and follow again.
@@ -51,6 +52,7 @@ impl PromoteArgs {
         }
         let mut options = PromoteOptions::default();
         (options.fence, options.drill) = (self.fence, self.drill);
+        options.accept_loss = self.accept_loss;
         let promoted = promote(&channels, &members, &options, TELL).await?;
         let mut result = report(&promoted);
         result["duration_ms"] =
@@ -195,7 +197,11 @@ pub(crate) fn show(status: &StandbyStatus, is_json: bool) {
     let mut lines = vec![format!("this store is a standby, and {what}")];
     if let Some(reach_ms) = reach_ms {
         let (primary, time) = (&status.primary, output::time(reach_ms));
-        lines.push(format!("it has all mail of cluster {primary} up to {time}"));
+        let what = match status.unreadable_packs {
+            0 => "all mail",
+            _ => "the log",
+        };
+        lines.push(format!("it has {what} of cluster {primary} up to {time}"));
     }
     if status.missing_packs > 0 {
         let packs = output::counted(status.missing_packs, "pack", "packs");
@@ -216,6 +222,7 @@ pub(crate) fn show(status: &StandbyStatus, is_json: bool) {
         "reach_ms": reach_ms.unwrap_or(0),
         "problem": status.problem,
         "missing_packs": status.missing_packs,
+        "unreadable_packs": status.unreadable_packs,
         "shards": shards.collect::<Vec<_>>(),
     });
     let all = json!({ "identity": null, "groups": [], "standby": standby });

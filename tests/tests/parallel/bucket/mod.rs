@@ -12,3 +12,4 @@ mod outages;
 mod providers;
 mod reading;
 mod site;
+mod standby;

@@ -11,8 +11,10 @@
 //! | finalised | `Finalise`                                  | `finish`            |
 //! | promoted  | `Start`, or a started peer with its digest  | `start`             |
 //!
-//! `promote` is the client, and `saved` the state that outlasts a restart.
+//! `promote` is the client, and `saved` the state that outlasts a restart. `comparison` looks for the packs in the
+//! bucket, and `omissions` describes what a promotion leaves behind.
 
+mod comparison;
 mod finish;
 mod follow;
 mod keeping;
@@ -42,6 +44,7 @@ use tonic::Status;
 use super::BackupError;
 use crate::shards::internal;
 use crate::{Cluster, ClusterError};
+use comparison::Unreadable;
 use follow::Follower;
 pub use promote::{PromoteOptions, Promoted, cancel_promotion, promote};
 use saved::Saved;
@@ -75,6 +78,7 @@ struct State {
     is_seeding: bool,
     problem: String,
     missing_packs: u64,
+    unreadable: Unreadable,
 }
 
 /// Counts in [`Standby::waiting`].
@@ -132,6 +136,7 @@ impl Cluster {
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = following => {}
+                () = cluster.watch_packs() => {}
                 () = cluster.follow_promotion(&peers) => {}
             }
             // The follower refers to the cluster, and so keeps the database open.
@@ -199,7 +204,14 @@ impl Cluster {
             missing_packs: state.missing_packs,
             cluster_id: cluster.map(|it| it.cluster_id.clone()).unwrap_or_default(),
             digest: digest.unwrap_or_default(),
+            ..StandbyStatus::default()
         };
+        if !is_member {
+            status.unreadable_packs = state.unreadable.count;
+            if status.problem.is_empty() {
+                status.problem.clone_from(&state.unreadable.why);
+            }
+        }
         let reaches = (saved.is_whole && !is_member).then(|| saved.reaches_ms.clone());
         drop(state);
         for (shard, reach_ms) in (0..).zip(reaches.unwrap_or_default()) {

@@ -279,6 +279,14 @@ impl Follower {
         let (saved, cut) = (self.saved(), self.all_ends(ends)?);
         let unpackings = self.unpackings()?;
         self.check_unpackings(stores, &unpackings)?;
+        let unreadable = self.unreadable_packs(&unpackings)?;
+        if unreadable.count > 0 && demotion.is_some() && !request.accept_loss {
+            return Err(refused(format!(
+                "{}. Copy the primary's objects there and repeat the promotion, or reopen the primary with \
+                 postino cluster demote --cancel. To promote without that mail, add --accept-loss",
+                unreadable.why
+            )));
+        }
         let now_ms = postino_clock::now_ms();
         let id = ClusterId::random().map_err(refused)?;
         let reaches = &saved.reaches_ms;
@@ -314,7 +322,7 @@ impl Follower {
             cut: serde_json::to_vec(&cut).map_err(refused)?.into(),
             held_shards: demotion.map(|it| it.undrained.clone()).unwrap_or_default(),
             unpackings,
-            omissions: Vec::new(),
+            omissions: Vec::from_iter((unreadable.count > 0).then_some(unreadable.why)),
         })
     }
 

@@ -25,6 +25,8 @@ pub struct PromoteOptions {
     pub fence: Option<String>,
     /// Claim nothing and archive nothing.
     pub drill: bool,
+    /// Promote after a demotion although the bucket lacks packs.
+    pub accept_loss: bool,
 }
 
 /// A standby that is in service.
@@ -186,6 +188,7 @@ async fn plan(
         stores: frozen.to_vec(),
         fence: options.fence.clone().unwrap_or_default(),
         drill: options.drill,
+        accept_loss: options.accept_loss,
     };
     match planner.client.clone().plan(request).await {
         Ok(plan) => Ok(plan.into_inner()),
@@ -276,7 +279,11 @@ mod tests {
                 ..Default::default()
             };
             let frozen: Vec<_> = endpoints.iter().map(store).collect();
-            check(&plan, &frozen, &PromoteOptions { fence: None, drill }).is_ok()
+            let options = PromoteOptions {
+                drill,
+                ..Default::default()
+            };
+            check(&plan, &frozen, &options).is_ok()
         };
         assert!(allows(&["c", "a", "b"], false) && allows(&["b", "c"], false));
         assert!(!allows(&["a"], false) && !allows(&["a", "a"], false));
