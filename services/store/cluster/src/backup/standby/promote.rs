@@ -158,9 +158,14 @@ pub async fn promote(
 #[postino_boxed::boxed(local)]
 pub async fn cancel_promotion(channels: &Channels, members: &[String]) -> Result<(), BackupError> {
     let stores = Store::all(channels, members)?;
+    let why = "the promotion can no longer be cancelled: repeat it, or empty the stores";
+    // A store that followed again would pass the ends of another store's plan.
+    let frozen = join_all(stores.iter().map(|store| store.freeze(false))).await;
+    if frozen.iter().flatten().any(|store| store.plan.is_some()) {
+        return Err(refused(why));
+    }
     for thawed in join_all(stores.iter().map(|store| store.freeze(true))).await {
         if thawed?.plan.is_some() {
-            let why = "the promotion can no longer be cancelled: repeat it, or empty the stores";
             return Err(refused(why));
         }
     }
