@@ -30,6 +30,11 @@ pub struct PromoteArgs {
     /// Rehearse: leave the primary and the archive as they are. Afterwards, empty the stores.
     #[arg(long, conflicts_with = "fence")]
     drill: bool,
+    /// Promote from what the stores have, because the archive is unreachable or lost. This does not fence the
+    /// primary, whose id it takes: stop that yourself.
+    #[arg(long, value_name = "PRIMARY_ID", conflicts_with_all = ["fence", "drill", "cancel"])]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    without_archive: Option<String>,
     /// Exit with 0 although the promotion leaves known mail behind. After a demotion, also promote although the
     /// bucket lacks packs.
     #[arg(long, conflicts_with = "cancel")]
@@ -52,7 +57,7 @@ impl PromoteArgs {
         }
         let mut options = PromoteOptions::default();
         (options.fence, options.drill) = (self.fence, self.drill);
-        options.accept_loss = self.accept_loss;
+        (options.accept_loss, options.without_archive) = (self.accept_loss, self.without_archive);
         let promoted = promote(&channels, &members, &options, TELL).await?;
         let mut result = report(&promoted);
         result["duration_ms"] =
@@ -91,7 +96,9 @@ fn report(promoted: &Promoted) -> Value {
     };
     json!({
         "cluster": cluster_of(promoted),
-        "history": (!fork.drill).then_some(&plan.history),
+        "history": (!fork.drill && fork.unclaimed.is_none()).then_some(&plan.history),
+        "without_archive": fork.unclaimed.is_some(),
+        "left_out": promoted.left_out,
         "parent_cluster": fork.parent_cluster,
         "parent_history": fork.parent_history,
         "planned": fork.planned,
@@ -148,6 +155,23 @@ fn sentences(promoted: &Promoted) -> Vec<String> {
             let subject = format!("shard {} {}", it.shard, it.account);
             output::harmless(&format!("{kind}: {}: {}", subject.trim_end(), it.what))
         }));
+    }
+    if let Some(unclaimed) = &fork.unclaimed {
+        lines.push(format!(
+            "the old primary {} is NOT FENCED: keep it stopped, or it accepts mail and sends its queue again",
+            fork.parent_cluster
+        ));
+        lines.push(
+            "nothing is archived until the archive returns; take a backup now, and see: postino archive status"
+                .to_owned(),
+        );
+        if !promoted.left_out.is_empty() {
+            lines.push(format!(
+                "the mail is on {} until these stores, which were at other positions, have joined: {}",
+                output::counted(unclaimed.volumes.len() as u64, "store", "stores"),
+                promoted.left_out.join(", ")
+            ));
+        }
     }
     if !finalised.tail_messages.is_empty() {
         let ids = finalised.tail_messages.join(", ");

@@ -13,6 +13,7 @@ mod demotion;
 mod duty;
 mod fence;
 mod keys;
+mod late;
 mod metrics;
 mod owner;
 mod progress;

@@ -13,7 +13,7 @@ use tonic::Status;
 use crate::rollback::{Comparison, Outcome};
 use crate::standing::Evidence;
 use crate::survey::Survey;
-use crate::{Archiver, detached};
+use crate::{Archiver, detached, late};
 
 /// The key of the [`ArchiveNote`] in [`Family::Meta`].
 const NOTE: &[u8] = b"archive-note";
@@ -65,8 +65,17 @@ impl Archiver {
         }
         let archive = self.reachable()?;
         let newest = detached(move || archive.newest_claim()).await?;
-        let epoch = newest.map_or(0, |claim| claim.epoch) + 1;
+        let mut epoch = newest.map_or(0, |claim| claim.epoch) + 1;
+        let (cluster, note) = (self.cluster_name()?, self.note().await?);
+        let fork = self.awaiting_fork(&cluster, &note).await?;
+        // A check between the two claims would take the second epoch itself.
+        let no_check = self.inner.owner.lock().await;
+        if let Some(fork) = fork.filter(|_| epoch == 1) {
+            self.restate_parent(fork).await?;
+            epoch = 2;
+        }
         let claim = self.claim(epoch, &self.ask_all().await).await?;
+        drop(no_check);
         self.check_owner().await?;
         self.upload_soon();
         Ok(claim)
@@ -102,8 +111,14 @@ impl Archiver {
     /// Reads the newest claim and updates the standing. A failure leaves the standing as it was.
     pub(crate) async fn check_owner(&self) -> Result<(), Status> {
         let mut owner = self.inner.owner.lock().await;
-        let claim = self.read_claim(&mut owner).await?;
         let (cluster, note) = (self.cluster_name()?, self.note().await?);
+        let fork = self.awaiting_fork(&cluster, &note).await?;
+        let has_read = self.book().claim.is_some();
+        if fork.is_some() && !has_read && self.standing() == ArchiveStanding::Checking {
+            let reason = late::AWAITED.to_owned();
+            self.publish(None, ArchiveStanding::Unclaimed, reason, false);
+        }
+        let claim = self.read_claim(&mut owner).await?;
         let earlier = owner.histories.split_last().map(|(_, earlier)| earlier);
         let note_is_ancestor = earlier.is_some_and(|it| it.contains(&note.history));
         let last_survey = self.with_last_answers(self.own_progress().await);
@@ -122,6 +137,13 @@ impl Archiver {
         let (mut standing, mut reason) = evidence.judge();
         let mut rolled_back = evidence.is_rolled_back();
         match (&claim, standing) {
+            (None, ArchiveStanding::Unclaimed) if fork.is_some() => reason = late::EMPTY.to_owned(),
+            (Some(claim), ArchiveStanding::Foreign) => {
+                if let Some(fork) = &fork {
+                    let judged = self.claim_late(fork, claim, &owner.histories, evidence.survey);
+                    (standing, reason) = judged.await?.unwrap_or((standing, reason));
+                }
+            }
             (None, ArchiveStanding::Unclaimed) => reason = self.claim_empty(&evidence).await?,
             (Some(claim), ArchiveStanding::Owner) => {
                 match self.compare(&mut owner.comparison, claim).await? {
@@ -171,11 +193,20 @@ impl Archiver {
         if let Some(obstacle) = evidence.obstacle(read.await? != 0) {
             return Ok(obstacle);
         }
+        self.claim_as_leader(1, evidence.survey).await
+    }
+
+    /// Claims an epoch, if this node leads shard 0. Returns what the archive waits for.
+    pub(crate) async fn claim_as_leader(
+        &self,
+        epoch: u64,
+        survey: &Survey,
+    ) -> Result<String, Status> {
         if self.shards().led(ShardId::CONTROL).is_ok() && self.clock_is_agreed() {
             if self.shards().level(ShardId::CONTROL) < levels::ARCHIVE {
                 return Ok("archiving starts once all stores are upgraded".to_owned());
             }
-            self.claim(1, evidence.survey).await?;
+            self.claim(epoch, survey).await?;
             self.upload_soon();
         }
         Ok("the leader of shard 0 has yet to claim the archive".to_owned())

@@ -54,7 +54,7 @@ pub fn finalise(shards: &[Shard], plan: &PromotionPlan) -> Result<Finalised, DbE
         // The lost seconds may have placed a legal hold.
         false => record_restore(db, cluster.now_ms, act)?,
     }
-    if !plan.history.is_empty() {
+    if !plan.history.is_empty() && fork.unclaimed.is_none() {
         for shard in shards {
             shard.start_archive(&plan.history)?;
         }

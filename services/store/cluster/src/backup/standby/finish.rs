@@ -11,7 +11,7 @@ use postino_proto::store::v1::command::Kind;
 use postino_store_backup::finalise::{finalise, record_merge_point};
 use postino_store_backup::log::End;
 use postino_store_db::{DbError, Family};
-use postino_store_raft::hash_row;
+use postino_store_raft::{discard_unapplied, hash_row};
 use postino_store_state::apply::mend::{Finding, Findings, Shard};
 use postino_store_state::command;
 use postino_store_state::model::{Rows, account};
@@ -64,9 +64,20 @@ impl Follower {
             return Ok(finalised);
         }
         let from = self.positions()?;
-        self.catalog
-            .locate(&saved.history, &from, saved.since_ms(), &ends)?;
+        let is_reached =
+            |end: &End| from.get(&end.shard).copied().unwrap_or_default() == end.place();
+        // A store that is at the ends reads nothing from the archive.
+        if !ends.iter().all(is_reached) {
+            if plan.fork.as_ref().is_some_and(|it| it.unclaimed.is_some()) {
+                return Err(refused("it has passed the ends of the plan: leave it out"));
+            }
+            self.catalog
+                .locate(&saved.history, &from, saved.since_ms(), &ends)?;
+        }
         if saved.plan.is_none() {
+            for shard in saved.shards() {
+                discard_unapplied(self.db(), shard).map_err(broken)?;
+            }
             let (committed, tail_messages) = self.split_tails(&ends)?;
             self.replay(&committed, Yields::Never)?;
             self.save(|saved| {

@@ -12,7 +12,7 @@
 //! | promoted  | `Start`, or a started peer with its digest  | `start`             |
 //!
 //! `promote` is the client, and `saved` the state that outlasts a restart. `comparison` looks for the packs in the
-//! bucket, and `omissions` describes what a promotion leaves behind.
+//! bucket, and `omissions` describes what a promotion leaves behind. `unclaimed` plans without the archive.
 
 mod comparison;
 mod finish;
@@ -24,6 +24,7 @@ mod promote;
 mod saved;
 mod seed;
 mod start;
+mod unclaimed;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -31,12 +32,14 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use postino_bucket::Bucket;
+use postino_proto::admin::v1::Fork;
 use postino_proto::cluster::v1::StandbyStatus;
 use postino_proto::cluster::v1::standby_status::{self, Phase};
 use postino_proto::{Fault, FaultKind};
 use postino_store_backup::log::Archive;
 use postino_store_db::{Db, DbError};
 use postino_store_raft::position;
+use postino_store_state::model::{layout, restored};
 use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -53,6 +56,9 @@ const FOLLOWS: &str = "this store is a standby (archive.standby), and only follo
     service with postino cluster promote";
 const HAS_DATA: &str = "this store has the data of a standby: set archive.standby and run postino cluster \
     promote, or empty its data directory";
+const AHEAD: &str = "the other stores were promoted without the archive, and lack mail that this one has. \
+    Stop it, run postino backup salvage on its directory and postino cluster merge on the result, then \
+    empty it";
 
 /// The longest pause between two looks at the archive.
 const POLL: Duration = Duration::from_secs(2);
@@ -79,6 +85,8 @@ struct State {
     problem: String,
     missing_packs: u64,
     unreadable: Unreadable,
+    /// It has entries that its peers lack, which were promoted without the archive.
+    is_ahead: bool,
 }
 
 /// Counts in [`Standby::waiting`].
@@ -208,12 +216,18 @@ impl Cluster {
         };
         if !is_member {
             status.unreadable_packs = state.unreadable.count;
-            if status.problem.is_empty() {
+            if state.is_ahead {
+                status.problem = AHEAD.to_owned();
+            } else if status.problem.is_empty() {
                 status.problem.clone_from(&state.unreadable.why);
             }
         }
         let reaches = (saved.is_whole && !is_member).then(|| saved.reaches_ms.clone());
         drop(state);
+        if is_member && let Ok(Some(fork)) = self.unclaimed_fork() {
+            status.fork_ends = fork.ends.iter().map(|end| end.index).collect();
+            status.fork_parent = fork.parent_cluster;
+        }
         for (shard, reach_ms) in (0..).zip(reaches.unwrap_or_default()) {
             match position(self.db(), ShardId::new(shard)) {
                 Ok(place) => status.shards.push(standby_status::Shard {
@@ -228,6 +242,16 @@ impl Cluster {
             }
         }
         Some(status)
+    }
+
+    /// Where the cluster left its parent, if it was promoted without the archive. Reads this node's shard 0.
+    #[doc(hidden)]
+    pub fn unclaimed_fork(&self) -> Result<Option<Fork>, DbError> {
+        let control = self.db().space(ShardId::CONTROL)?;
+        let fork = layout::find::<Fork>(self.db(), control, restored::FORK)?;
+        Ok(fork
+            .map(|(fork, _)| fork)
+            .filter(|it| it.unclaimed.is_some()))
     }
 
     fn standby(&self) -> &Standby {

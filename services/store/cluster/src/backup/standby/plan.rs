@@ -25,6 +25,7 @@ use tonic::Status;
 
 use super::follow::{Follower, Yields, reach_of};
 use super::keeping::kept_packs;
+use super::unclaimed::incomplete_shards;
 use super::{broken, refused};
 use crate::backup::BackupError;
 use crate::backup::bases::segments_arrive;
@@ -41,7 +42,7 @@ impl Cluster {
     #[doc(hidden)]
     #[postino_boxed::boxed]
     pub async fn freeze_standby(&self, thaw: bool) -> Result<FrozenStandby, Status> {
-        let mut kept_packs = Vec::new();
+        let mut frozen = FrozenStandby::default();
         if let Some(node) = self.node() {
             if self.standby().saved().finalised.is_none() {
                 let why = format!("it belongs to cluster {} already", node.identity().cluster);
@@ -53,14 +54,14 @@ impl Cluster {
         } else if self.loads_new_base() {
             return Err(Status::failed_precondition(SEEDS));
         } else {
-            kept_packs = self.with_follower(move |it| it.freeze(thaw)).await?;
+            frozen = self.with_follower(move |it| it.freeze(thaw)).await?;
         }
         Ok(FrozenStandby {
-            target: None,
             status: self.standby_status(),
             volume: self.db().volume().id,
-            kept_packs,
             plan: self.standby().saved().plan,
+            knows_unclaimed: true,
+            ..frozen
         })
     }
 
@@ -83,14 +84,14 @@ impl Cluster {
 }
 
 /// One store of the request.
-struct Store<'a> {
-    target: &'a RestoreTarget,
-    status: &'a StandbyStatus,
+pub(super) struct Store<'a> {
+    pub(super) target: &'a RestoreTarget,
+    pub(super) status: &'a StandbyStatus,
     frozen: &'a FrozenStandby,
 }
 
 impl Store<'_> {
-    fn place(&self, shard: usize) -> Place {
+    pub(super) fn place(&self, shard: usize) -> Place {
         let own = self.status.shards.get(shard);
         own.map_or_else(Place::default, |it| Place {
             term: it.term,
@@ -147,7 +148,8 @@ fn stores<'a>(
 }
 
 impl Follower {
-    fn freeze(&self, thaw: bool) -> Result<Vec<KeptPack>, BackupError> {
+    /// Returns what the shards say.
+    fn freeze(&self, thaw: bool) -> Result<FrozenStandby, BackupError> {
         if !thaw && !self.saved().is_whole {
             let problem = self.cluster.standby().state().problem.clone();
             return Err(refused(match problem.is_empty() {
@@ -175,7 +177,11 @@ impl Follower {
                 pack,
             }));
         }
-        Ok(kept)
+        Ok(FrozenStandby {
+            kept_packs: kept,
+            incomplete_shards: incomplete_shards(self.db(), &self.saved()).map_err(broken)?,
+            ..FrozenStandby::default()
+        })
     }
 
     fn plan(
@@ -188,8 +194,17 @@ impl Follower {
         if !saved.is_frozen || saved.plan.is_some() {
             return Err(refused("another promotion is running"));
         }
-        let newest = self.archive().newest_claim()?;
-        let newest = newest.ok_or_else(|| refused("the archive has no claim"))?;
+        if !request.without_archive.is_empty() {
+            return self.plan_unclaimed(stores, request, act);
+        }
+        let newest = self.archive().newest_claim();
+        let newest = newest.and_then(|it| it.ok_or_else(|| refused("the archive has no claim")));
+        let newest = newest.map_err(|error| {
+            refused(format!(
+                "{error}. If the archive is lost, stop the primary, and add --without-archive {}",
+                saved.primary
+            ))
+        })?;
         if self.is_promoted_by(&newest) {
             return PromotionPlan::decode(&newest.plan[..]).map_err(refused);
         }
@@ -268,7 +283,7 @@ impl Follower {
     }
 
     /// The plan of a new cluster that has these stores, and begins at `ends`.
-    fn compose(
+    pub(super) fn compose(
         &self,
         stores: &[Store<'_>],
         ends: &Ends,
@@ -304,6 +319,10 @@ impl Follower {
             promoted_ms: now_ms,
             planned: demotion.is_some(),
             drill: request.drill,
+            unclaimed: (!request.without_archive.is_empty()).then(|| fork::Unclaimed {
+                cluster: id.to_string(),
+                volumes: volumes(stores),
+            }),
         };
         Ok(PromotionPlan {
             cluster: Some(RestorePlan {
@@ -471,6 +490,7 @@ fn described(act: AuditAct, fork: &Fork, request: &PlanPromotionRequest) -> Audi
         ("planned", fork.planned.to_string()),
         ("fence", request.fence.clone()),
         ("drill", request.drill.to_string()),
+        ("without_archive", fork.unclaimed.is_some().to_string()),
     ];
     let argument = |(name, value): (&str, String)| AuditArgument {
         name: name.to_owned(),

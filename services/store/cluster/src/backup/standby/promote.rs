@@ -17,6 +17,8 @@ use crate::admission::url;
 use crate::backup::{BackupError, Tell, Told};
 use crate::form::await_levels;
 
+const RESUMING: &str = "resuming the interrupted promotion";
+
 /// The flags of a promotion.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
@@ -27,6 +29,8 @@ pub struct PromoteOptions {
     pub drill: bool,
     /// Promote after a demotion although the bucket lacks packs.
     pub accept_loss: bool,
+    /// The id of the primary, to promote from what the stores have. The primary is not fenced.
+    pub without_archive: Option<String>,
 }
 
 /// A standby that is in service.
@@ -39,6 +43,8 @@ pub struct Promoted {
     pub finalised: FinalisedStandby,
     /// Whether it refers to bodies in object storage.
     pub has_packs: bool,
+    /// The named stores that are no part of it yet.
+    pub left_out: Vec<String>,
 }
 
 struct Store {
@@ -112,17 +118,32 @@ pub async fn promote(
 ) -> Result<Promoted, BackupError> {
     let stores = Store::all(channels, members)?;
     let frozen = join_all(stores.iter().map(|store| store.freeze(false))).await;
-    let frozen: Vec<_> = match frozen.into_iter().collect::<Result<_, _>>() {
-        Ok(frozen) => frozen,
-        Err(error) => return Err(thawed(&stores, error).await),
-    };
-    let plan = match frozen.iter().find_map(|store| store.plan.clone()) {
-        Some(plan) => {
-            tell(Told::Line("resuming the interrupted promotion"));
-            plan
+    let begun = frozen.iter().flatten().find_map(|store| store.plan.clone());
+    let (plan, frozen) = match begun {
+        // A store that this plan leaves out may have joined since, and none may follow again.
+        Some(plan) if is_unclaimed(&plan) => {
+            tell(Told::Line(RESUMING));
+            (
+                plan,
+                frozen.into_iter().map(Result::unwrap_or_default).collect(),
+            )
         }
-        None => plan(&stores, &frozen, options, tell).await?,
+        begun => {
+            let frozen: Vec<FrozenStandby> = match frozen.into_iter().collect::<Result<_, _>>() {
+                Ok(frozen) => frozen,
+                Err(error) => return Err(thawed(&stores, error).await),
+            };
+            let plan = match begun {
+                Some(plan) => {
+                    tell(Told::Line(RESUMING));
+                    plan
+                }
+                None => plan(&stores, &frozen, options, tell).await?,
+            };
+            (plan, frozen)
+        }
     };
+    let (stores, frozen, left_out) = select(&plan, stores, frozen);
     check(&plan, &frozen, options)?;
     tell(Told::Line(
         "replaying the last entries, and renewing the shards",
@@ -151,7 +172,32 @@ pub async fn promote(
         plan,
         finalised,
         has_packs,
+        left_out,
     })
+}
+
+fn is_unclaimed(plan: &PromotionPlan) -> bool {
+    plan.fork.as_ref().is_some_and(|it| it.unclaimed.is_some())
+}
+
+/// The stores that take part, their answers, and the addresses of the others. Only a plan without the archive leaves
+/// out any.
+fn select(
+    plan: &PromotionPlan,
+    stores: Vec<Store>,
+    frozen: Vec<FrozenStandby>,
+) -> (Vec<Store>, Vec<FrozenStandby>, Vec<String>) {
+    let unclaimed = plan.fork.as_ref().and_then(|it| it.unclaimed.as_ref());
+    let (mut planned, mut answers, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
+    for (store, answer) in stores.into_iter().zip(frozen) {
+        if unclaimed.is_none_or(|it| it.volumes.contains(&answer.volume)) {
+            planned.push(store);
+            answers.push(answer);
+        } else {
+            left_out.push(store.address);
+        }
+    }
+    (planned, answers, left_out)
 }
 
 /// Has the stores of an interrupted promotion follow the archive again. Fails if one has begun its plan.
@@ -178,13 +224,23 @@ async fn plan(
     options: &PromoteOptions,
     tell: &Tell,
 ) -> Result<PromotionPlan, BackupError> {
-    // The store that is furthest has passed all gaps that another has.
+    let without_archive = options.without_archive.clone().unwrap_or_default();
+    let has_archive = without_archive.is_empty();
+    if !has_archive && !frozen.iter().all(|store| store.knows_unclaimed) {
+        let why = "a promotion without the archive needs stores of 0.4.0 or later: upgrade them";
+        return Err(thawed(stores, refused(why)).await);
+    }
+    // The store that is furthest has passed all gaps that another has. Only the archive completes its shards.
     let progress = |at: &usize| {
         let shards = frozen[*at].status.iter().flat_map(|status| &status.shards);
-        Reverse(shards.map(|shard| shard.index).sum::<u64>())
+        let is_incomplete = !has_archive && !frozen[*at].incomplete_shards.is_empty();
+        (
+            is_incomplete,
+            Reverse(shards.map(|shard| shard.index).sum::<u64>()),
+        )
     };
     let planner = &stores[(0..stores.len()).min_by_key(progress).unwrap_or(0)];
-    if !options.drill && options.fence.is_none() {
+    if has_archive && !options.drill && options.fence.is_none() {
         tell(Told::Line(
             "checking that the primary is demoted, or silent for 35 s",
         ));
@@ -194,6 +250,7 @@ async fn plan(
         fence: options.fence.clone().unwrap_or_default(),
         drill: options.drill,
         accept_loss: options.accept_loss,
+        without_archive,
     };
     match planner.client.clone().plan(request).await {
         Ok(plan) => Ok(plan.into_inner()),

@@ -1,7 +1,8 @@
 //! Makes a finalised store a member, as a restore does.
 //!
 //! The first store that starts commits the promotion, and the others follow it by themselves. A store that was left
-//! out, or has lost its disk since, deletes its shards and joins as a new node.
+//! out, or has lost its disk since, deletes its shards and joins as a new node. After a promotion without the archive,
+//! a store that is ahead keeps them: they may be the only copy.
 
 use std::time::Duration;
 
@@ -81,7 +82,7 @@ impl Cluster {
         let answers = join_all(answers).await.into_iter().flatten().flatten();
         // A member that has joined since has no digest.
         let promoted = answers.filter(|peer| peer.phase() == Phase::Promoted);
-        promoted.max_by_key(|peer| peer.digest.len())
+        promoted.max_by_key(|peer| (peer.digest.len(), peer.fork_ends.len()))
     }
 
     async fn join_promoted(&self, peer: StandbyStatus) -> Result<(), Status> {
@@ -95,8 +96,21 @@ impl Cluster {
                 .await
                 .map(drop);
         }
+        if is_ahead(&own, &peer) {
+            let freeze = |it: &mut Follower| it.save(|saved| saved.is_frozen = true);
+            self.with_follower(freeze).await?;
+            self.standby().state().is_ahead = true;
+            return Ok(());
+        }
         self.with_follower(move |it| it.leave(&own)).await
     }
+}
+
+/// Whether a standby has entries of the primary that a peer lacks, which was promoted without the archive.
+fn is_ahead(own: &StandbyStatus, peer: &StandbyStatus) -> bool {
+    let end = |shard: usize| peer.fork_ends.get(shard).copied().unwrap_or(0);
+    let mut shards = own.shards.iter().enumerate();
+    own.primary == peer.fork_parent && shards.any(|(shard, it)| it.index > end(shard))
 }
 
 impl Follower {
