@@ -217,6 +217,11 @@ fn read(paths: &[PathBuf], keys: Option<&Keyring>, tell: &Tell) -> Result<Salvag
     if salvaged.stores.len() < paths.len() {
         return Err(BackupError::Refused(report.warnings.join("; ")));
     }
+    if salvaged.stores.iter().any(|it| it.standby.is_some()) {
+        let why =
+            "a standby cannot be renewed: use postino cluster promote, or postino backup salvage";
+        return Err(BackupError::Refused(why.to_owned()));
+    }
     let mut shards = report.shards.iter();
     if let Some(absent) = shards.find(|it| it.directory.is_none() && !it.is_complete) {
         return Err(BackupError::Refused(format!(

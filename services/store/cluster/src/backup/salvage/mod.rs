@@ -114,6 +114,15 @@ impl Salvaged {
     ) -> Result<Self, BackupError> {
         let mut report = SalvageReport::default();
         let stores = Stopped::open_all(directories, keys, &mut report.warnings)?;
+        if let Some(standby) = &stores[0].standby {
+            let warning = "the directory is a standby's, and has only the mail that it had read from the archive";
+            report.warnings.push(warning.to_owned());
+            for shard in &standby.incomplete {
+                let what = "its last replay was interrupted, so it lacks mail that has left the queue; \
+                    try another store of the standby";
+                report.findings.lost(*shard, "", what);
+            }
+        }
         let scratch = Scratch::new(keys)?;
         let counts = stores.iter().map(|store| store.shards_created);
         let mut shards = Vec::new();

@@ -142,6 +142,7 @@ pub(super) fn choose(
     origin.until_ms = state.time_ms().map_err(unusable)?;
     origin.is_complete = own.log.end == newest_end
         && !is_cut_short
+        && stores[own.store].standby.is_none()
         && state.gaps.is_empty()
         && meets_every_quorum(&own.log.voters, &witnesses(stores, &replicas));
     Ok((Chosen { state, replicas }, origin))

@@ -18,6 +18,7 @@ use rustix::io::Errno;
 use tempfile::TempDir;
 
 use crate::backup::BackupError;
+use crate::backup::standby::Remains;
 use crate::count::KnownCount;
 
 /// Where the database is: in a data directory; in its `store`, or a directory that was set aside there.
@@ -37,6 +38,8 @@ pub(in crate::backup) struct Stopped {
     pub(super) shards_ready: u32,
     /// Whether it has all that it acknowledged, as far as it knows.
     pub(super) is_whole: bool,
+    /// Set if it is a standby. It then has the primary's cluster id.
+    pub(in crate::backup) standby: Option<Remains>,
     _overlay: TempDir,
     _lock: Option<File>,
 }
@@ -59,6 +62,15 @@ impl Stopped {
             }
             let mut warn = |what: &str| warnings.push(format!("{}: {what}", path.display()));
             stores.extend(Self::open(path, keys, &mut warn)?);
+        }
+        if stores.iter().any(|it| it.standby.is_none()) {
+            for standby in stores.extract_if(.., |it| it.standby.is_some()) {
+                let path = standby.path.display();
+                warnings.push(format!("{path}: it is a standby, and is left out"));
+            }
+        } else if let Some(second) = stores.get(1) {
+            let why = "each store of a standby has all shards; salvage each by itself";
+            return Err(refused(&second.path, why));
         }
         let Some(first) = stores.first() else {
             let why = format!("no directory has a usable store: {}", warnings.join("; "));
@@ -115,12 +127,19 @@ impl Stopped {
         };
         let known = Identity::load(&db, overlay.path()).map_err(|error| error.to_string());
         let counts = KnownCount::load(db.clone()).map_err(|error| error.to_string());
-        let (identity, counts) = match (known, counts) {
-            (Ok(Some(identity)), Ok(counts)) => (identity, counts),
-            (Ok(None), _) => {
-                warn("it belongs to no cluster, and is left out");
-                return Ok(None);
-            }
+        let (identity, counts, standby) = match (known, counts) {
+            (Ok(Some(identity)), Ok(counts)) => (identity, counts, None),
+            (Ok(None), Ok(counts)) => match Remains::open(&db) {
+                Ok(Ok(standby)) => (standby.identity, counts, Some(standby)),
+                Ok(Err(why)) => {
+                    warn(&format!("{why}, and is left out"));
+                    return Ok(None);
+                }
+                Err(error) => {
+                    warn(&format!("it is left out: {error}"));
+                    return Ok(None);
+                }
+            },
             (Err(error), _) | (_, Err(error)) => {
                 warn(&format!("it is left out: {error}"));
                 return Ok(None);
@@ -129,13 +148,15 @@ impl Stopped {
         if let Some(damage) = &damage {
             warn(&format!("it is damaged, and may lack changes: {damage}"));
         }
+        let created = standby.as_ref().map_or(counts.created(), |it| it.shards);
         Ok(Some(Self {
             path: path.to_owned(),
             db,
             identity,
-            shards_created: identity.shard_count.max(counts.created()),
+            shards_created: identity.shard_count.max(created),
             shards_ready: identity.shard_count.max(counts.ready()),
             is_whole: damage.is_none() && !database.join("old-volume").exists(),
+            standby,
             _overlay: overlay,
             _lock: lock,
         }))

@@ -151,6 +151,13 @@ pub(super) fn revive(db: &Db, space: Space, pack: u64, id: BodyId) -> Result<boo
     db.write(batch).map(|()| true)
 }
 
+/// Deletes all kept bodies of a shard.
+pub(super) fn forget_kept(db: &Db, space: Space) -> Result<(), DbError> {
+    let mut batch = db.batch();
+    batch.delete_range(Family::Log, &KeyRange::prefix(space.key().u8(KEPT)));
+    db.write(batch)
+}
+
 async fn is_missing(pack: Option<&Pack>, bucket: Option<&Bucket>, deadline: Instant) -> bool {
     let (Some(pack), Some(bucket)) = (pack, bucket) else {
         // A pack without a row was deleted by the primary.

@@ -13,6 +13,7 @@
 //!
 //! `promote` is the client, and `saved` the state that outlasts a restart. `comparison` looks for the packs in the
 //! bucket, and `omissions` describes what a promotion leaves behind. `unclaimed` plans without the archive.
+//! `remains` opens a stopped standby for a salvage.
 
 mod comparison;
 mod finish;
@@ -21,6 +22,7 @@ mod keeping;
 mod omissions;
 mod plan;
 mod promote;
+mod remains;
 mod saved;
 mod seed;
 mod start;
@@ -50,6 +52,7 @@ use crate::{Cluster, ClusterError};
 use comparison::Unreadable;
 use follow::Follower;
 pub use promote::{PromoteOptions, Promoted, cancel_promotion, promote};
+pub(super) use remains::Remains;
 use saved::Saved;
 
 const FOLLOWS: &str = "this store is a standby (archive.standby), and only follows the archive: put it in \
