@@ -4,6 +4,7 @@ mod bases;
 mod damage;
 mod keys;
 mod losses;
+mod damaged_promotion;
 mod lost_region;
 mod moves;
 mod outage;

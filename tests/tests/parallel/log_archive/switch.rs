@@ -191,12 +191,12 @@ fn site(hop: &NextHop) -> Builder {
         .arguments(["--route", &format!("far.test={}", hop.address())])
 }
 
-fn now_ms() -> Result<u64> {
+pub(super) fn now_ms() -> Result<u64> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
     Ok(u64::try_from(now.as_millis())?)
 }
 
-async fn json(cluster: &Cluster, arguments: &[&str]) -> Result<Value> {
+pub(super) async fn json(cluster: &Cluster, arguments: &[&str]) -> Result<Value> {
     let output = cluster.command(&[arguments, &["--json"]].concat()).await?;
     Ok(serde_json::from_str(&output.success()?)?)
 }
@@ -212,11 +212,11 @@ fn message(subject: &str, size: usize) -> Vec<u8> {
     format!("From: {ALICE}\r\nSubject: {subject}\r\n\r\n{body}").into_bytes()
 }
 
-async fn send(cluster: &Cluster, subject: &str, to: &[&str]) -> Result<String> {
+pub(super) async fn send(cluster: &Cluster, subject: &str, to: &[&str]) -> Result<String> {
     smtp::send(cluster.smtp()?, SENDER, to, &message(subject, 200)).await
 }
 
-async fn is_deferred(cluster: &Cluster) -> Result<()> {
+pub(super) async fn is_deferred(cluster: &Cluster) -> Result<()> {
     let mut client = Smtp::greet(cluster.smtp()?).await?;
     let refused = message("refused", 200);
     let reply = client.transaction(SENDER, &[BOB], &refused).await?;
@@ -225,7 +225,7 @@ async fn is_deferred(cluster: &Cluster) -> Result<()> {
 }
 
 /// The subjects in a mailbox, sorted and joined.
-async fn subjects(cluster: &Cluster, user: &str, mailbox: &str) -> Result<String> {
+pub(super) async fn subjects(cluster: &Cluster, user: &str, mailbox: &str) -> Result<String> {
     let mut imap = Imap::login(cluster.imap()?, user, PASSWORD).await?;
     let mut subjects = Vec::new();
     for message in imap.messages(mailbox).await? {
