@@ -227,9 +227,16 @@ impl Cluster {
         }
         let reaches = (saved.is_whole && !is_member).then(|| saved.reaches_ms.clone());
         drop(state);
-        if is_member && let Ok(Some(fork)) = self.unclaimed_fork() {
-            status.fork_ends = fork.ends.iter().map(|end| end.index).collect();
-            status.fork_parent = fork.parent_cluster;
+        if is_member {
+            let has_control = position(self.db(), ShardId::CONTROL).is_ok_and(|it| it.index > 0);
+            match self.unclaimed_fork() {
+                Ok(Some(fork)) => {
+                    status.fork_ends = fork.ends.iter().map(|end| end.index).collect();
+                    status.fork_parent = fork.parent_cluster;
+                }
+                Ok(None) => status.fork_unknown = !has_control,
+                Err(_) => status.fork_unknown = true,
+            }
         }
         for (shard, reach_ms) in (0..).zip(reaches.unwrap_or_default()) {
             match position(self.db(), ShardId::new(shard)) {

@@ -82,7 +82,7 @@ impl Cluster {
         let answers = join_all(answers).await.into_iter().flatten().flatten();
         // A member that has joined since has no digest.
         let promoted = answers.filter(|peer| peer.phase() == Phase::Promoted);
-        promoted.max_by_key(|peer| (peer.digest.len(), peer.fork_ends.len()))
+        promoted.max_by_key(|peer| (peer.digest.len(), !peer.fork_unknown))
     }
 
     async fn join_promoted(&self, peer: StandbyStatus) -> Result<(), Status> {
@@ -95,6 +95,10 @@ impl Cluster {
                 .start_promoted(StartPromotedRequest { cluster_id, digest })
                 .await
                 .map(drop);
+        }
+        // Only a peer that knows the fork can show that these shards may be deleted.
+        if peer.fork_unknown && !own.shards.is_empty() {
+            return Ok(());
         }
         if is_ahead(&own, &peer) {
             let freeze = |it: &mut Follower| it.save(|saved| saved.is_frozen = true);
