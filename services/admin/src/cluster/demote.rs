@@ -17,7 +17,7 @@ use crate::{AdminError, output, time};
 
 /// The interval between two steps.
 const POLL: Duration = Duration::from_millis(250);
-/// The timeout of one step, which may read the headers of all segments since the last base backup.
+/// The timeout of one step, which reads a day's headers if it must search for a missing segment.
 const STEP: Duration = Duration::from_secs(600);
 
 const UNFINISHED: &str = "the cluster may be closed: repeat the command, or reopen it with \

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use postino_store_cluster::backup::log::{Catalog, Demotion, Positions, Tails, time_text};
+use postino_store_cluster::backup::log::{Catalog, Demotion, time_text};
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
@@ -13,65 +13,39 @@ use crate::{Archiver, detached};
 /// How long one call waits for the uploads: above the longest `archive.interval`, below the client's timeout.
 const WAIT: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
-
-/// How far the log is known to follow a base backup without a hole.
-pub(crate) struct Checked {
-    history: String,
-    positions: Positions,
-    time_ms: u64,
-}
+/// How far back a demotion reads headers. The periodic check has recorded the holes in the older log.
+const RECENT_MS: u64 = 600_000;
 
 impl Archiver {
-    /// Fails unless the archive leads from a base backup to the present without a gap. It reads the header of each
-    /// segment since that base.
+    /// Fails unless the archive leads from a base backup to the present without a gap.
     #[postino_boxed::boxed]
     pub async fn check_followable(&self, history: &str) -> Result<(), Status> {
-        let base = self.check_base(history, &self.ask_all().await).await?;
-        let checked = self.check_log(base, &[]).await?;
-        self.book().checked = Some(checked);
-        Ok(())
+        self.check_log(history, &self.ask_all().await, &[]).await
     }
 
-    /// Returns the end of the newest base.
-    async fn check_base(&self, history: &str, survey: &Survey) -> Result<Checked, Status> {
+    /// Also fails if the log does not reach `ends`.
+    async fn check_log(&self, history: &str, survey: &Survey, ends: &[u64]) -> Result<(), Status> {
         let (archive, name) = (self.reachable()?, history.to_owned());
         let base = detached(move || archive.bases(&name)).await?.pop();
         let since = archived_since(&survey.nodes, history);
-        match base.filter(|it| Need::after(&it.positions, &since) == Need::Nothing) {
-            Some(base) => Ok(Checked {
-                history: base.history,
-                positions: base.positions,
-                time_ms: base.taken_ms,
-            }),
-            None => Err(Status::failed_precondition(
+        let Some(base) = base.filter(|it| Need::after(&it.positions, &since) == Need::Nothing)
+        else {
+            return Err(Status::failed_precondition(
                 "the archive needs a new base backup before a standby can follow it, and only an \
                  open cluster takes one; see postino archive status",
-            )),
-        }
-    }
-
-    /// Fails if the log after `from` has a hole, or does not reach `ends`.
-    async fn check_log(&self, from: Checked, ends: &[u64]) -> Result<Checked, Status> {
-        let (mut catalog, start_ms) = (Catalog::new(self.reachable()?), from.time_ms);
-        let history = from.history.clone();
-        let read = move || catalog.advance(&from.history, &from.positions, start_ms, Tails::Omit);
-        let reached = detached(read).await?;
-        let (positions, time_ms) = (reached.positions(), reached.time_ms.max(start_ms));
-        let index = |shard: u32| positions.get(&shard).map_or(0, |place| place.index);
-        let is_short = (0..).zip(ends).any(|(shard, end)| index(shard) < *end);
-        if is_short || reached.gap_ms.is_some() {
-            return Err(Status::failed_precondition(format!(
-                "the archive lacks a segment after {}, so it needs a new base backup before a standby \
+            ));
+        };
+        let (mut catalog, ends) = (Catalog::new(self.reachable()?), ends.to_vec());
+        let since_ms = postino_clock::now_ms().saturating_sub(RECENT_MS);
+        match detached(move || catalog.recent_hole(&base, since_ms, &ends)).await? {
+            Some(time_ms) => Err(Status::failed_precondition(format!(
+                "the archive lacks a segment near {}, so it needs a new base backup before a standby \
                  can follow it. Run postino archive base; a closed cluster first needs postino cluster \
                  demote --cancel",
-                time_text(reached.gap_ms.unwrap_or(time_ms))
-            )));
+                time_text(time_ms)
+            ))),
+            None => Ok(()),
         }
-        Ok(Checked {
-            history,
-            positions,
-            time_ms,
-        })
     }
 
     /// Writes the marker once the archive reaches `ends`, the log indexes of the shards from 0. Returns the
@@ -102,11 +76,7 @@ impl Archiver {
             }
             sleep(POLL).await;
         };
-        let base = self.check_base(history, &survey).await?;
-        // Mail waits now, so the part that was checked before the shards closed is not read again.
-        let checked = self.book().checked.take();
-        let from = checked.filter(|it| it.history == history).unwrap_or(base);
-        self.check_log(from, ends).await?;
+        self.check_log(history, &survey, ends).await?;
         let (archive, history) = (self.reachable()?, history.to_owned());
         detached(move || archive.demote(&history, &demotion)).await?;
         Ok(Vec::new())
@@ -117,7 +87,6 @@ impl Archiver {
     pub async fn clear_demotion(&self) -> Result<(), Status> {
         let (archive, own) = (self.reachable()?, self.confirm().await?);
         let (epoch, history) = (own.epoch, own.history);
-        self.book().checked = None;
         let cleared = detached(move || {
             archive.clear_demotion(&history)?;
             archive.is_promoting(&history)

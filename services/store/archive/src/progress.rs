@@ -18,7 +18,6 @@ use tokio::time::{Instant, timeout};
 use tonic::{Request, Response, Status};
 
 use crate::Archiver;
-use crate::demotion::Checked;
 use crate::survey::Survey;
 
 /// How long a node may take to answer.
@@ -49,8 +48,6 @@ pub(crate) struct Book {
     /// The last term in which this node has led each shard.
     pub(crate) led: BTreeMap<u32, u64>,
     pub(crate) clock_is_agreed: bool,
-    /// What a running demotion has checked.
-    pub(crate) checked: Option<Checked>,
 }
 
 /// See the fields of [`ShardProgress`].

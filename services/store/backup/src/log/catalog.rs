@@ -137,6 +137,45 @@ impl Catalog {
         check(self).map_err(|lack| self.lacks(&lack))
     }
 
+    /// A time near a hole in the log between `base` and `ends`, the indexes of the shards from 0. For the
+    /// segments before `since_ms`, it relies on the gap markers.
+    #[doc(hidden)]
+    pub fn recent_hole(
+        &mut self,
+        base: &super::Base,
+        since_ms: u64,
+        ends: &[u64],
+    ) -> Result<Option<u64>, BackupError> {
+        let (history, mut from) = (base.history.as_str(), base.positions.clone());
+        for marker in GapMarker::list(&self.archive.root.child(history))? {
+            let place = from.get(&marker.shard);
+            if place.is_some_and(|place| place.index < marker.index) {
+                return Ok(Some(marker.time_ms));
+            }
+        }
+        if base.taken_ms < since_ms {
+            self.load(history, since_ms..=u64::MAX)?;
+            let runs = &self.history(history).runs;
+            for (shard, place) in &mut from {
+                let own = runs.of(*shard).iter();
+                let committed = own.filter(|run| !run.header.is_tentative);
+                let starts = committed.map(|run| run.header.before());
+                if let Some(first) = starts.min_by_key(|mark| mark.index)
+                    && first.index > place.index
+                {
+                    (place.term, place.index) = (first.term, first.index);
+                }
+            }
+        }
+        let since_ms = since_ms.max(base.taken_ms);
+        let reached = self.advance(history, &from, since_ms, Tails::Omit)?;
+        let positions = reached.positions();
+        let index = |shard: u32| positions.get(&shard).map_or(0, |place| place.index);
+        let is_short = (0..).zip(ends).any(|(shard, end)| index(shard) < *end);
+        let end_ms = is_short.then_some(reached.time_ms.max(since_ms));
+        Ok(reached.gap_ms.or(end_ms))
+    }
+
     /// Frees the memory for the entries up to these positions.
     pub fn forget(&mut self, history: &str, upto: &Positions) {
         let known = self.history(history);

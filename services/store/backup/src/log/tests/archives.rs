@@ -179,6 +179,26 @@ fn a_refusal_offers_no_time_after_a_deleted_segment() {
 }
 
 #[test]
+fn a_search_for_recent_holes_trusts_the_markers_for_older_ones() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    let base = it.archive.bases("a").unwrap().remove(0);
+    let hole = |since_ms, end| it.catalog().recent_hole(&base, since_ms, &[end]).unwrap();
+    it.upload("a", HOUR, vec![run(0, 11..=20, HOUR)]);
+    it.upload("a", 3 * HOUR, vec![run(0, 31..=40, 3 * HOUR)]);
+    assert!(hole(0, 40).is_some() && hole(HOUR, 40).is_some());
+    assert_eq!(hole(2 * HOUR, 40), None);
+    assert!(hole(2 * HOUR, 41).is_some());
+
+    let resumed = Run {
+        gap_upto: 30,
+        ..run(0, 31..=40, 3 * HOUR)
+    };
+    it.upload("a", 3 * HOUR + 1, vec![resumed]);
+    assert!(hole(2 * HOUR, 40).is_some());
+}
+
+#[test]
 fn a_route_finds_late_uploads_and_reads_no_later_headers() {
     let it = Fixture::new();
     it.base("a", 10);
