@@ -63,11 +63,9 @@ async fn a_switchover_refuses_until_the_standby_has_the_old_packs() -> Result<()
         "{refusal:?}"
     );
 
-    let objects = s3.objects("")?;
     for entry in s3.list(PREFIX).await? {
         let copy = entry.name.replacen(PREFIX, REPLICA, 1);
-        let content = s3.read(&entry.name).await?;
-        objects.put(&copy, content.into()).await?;
+        s3.write(&copy, s3.read(&entry.name).await?).await?;
     }
     assert_eq!(standby.promote(&[]).await?["planned"], true);
     assert_eq!(inbox(standby.imap()?, BOB, PASSWORD, 1).await?, mail);

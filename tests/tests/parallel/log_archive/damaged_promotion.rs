@@ -112,6 +112,7 @@ async fn a_hole_is_named_and_the_roles_of_a_drill_exit() -> Result<()> {
     let earlier = segments(root)?;
     deliver(old, "b").await?;
     json(old, &["cluster", "demote"]).await?;
+    // Only now, because an open primary would find the hole and take a new base backup.
     for segment in segments(root)?.difference(&earlier) {
         // The temporary file of an upload may be gone.
         let _ = fs::remove_file(segment);
@@ -145,6 +146,7 @@ fn site() -> Builder {
     Cluster::builder()
         .set("store.shards", 2)
         .set("archive.interval", "500ms")
+        .set("archive.base_interval", "3650d")
 }
 
 async fn cluster_id(cluster: &Cluster) -> Result<String> {
