@@ -35,9 +35,9 @@ pub mod probe;
 mod quarantine;
 mod reason;
 mod records;
-mod resolver;
 #[doc(hidden)]
 pub mod removal;
+mod resolver;
 mod role;
 mod route;
 mod rules;

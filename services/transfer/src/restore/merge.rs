@@ -3,13 +3,13 @@
 //! It reads each shard of the backup once. The stores decide what is known, and remember what was merged.
 
 mod compare;
+mod finish;
 mod live;
 mod mailboxes;
-mod queue;
-mod settle;
-mod finish;
 mod mailboxes;
 mod queue;
+mod queue;
+mod settle;
 mod source;
 mod summary;
 mod twins;
@@ -27,9 +27,9 @@ use postino_store::backup::{LaterMail, Location, Source};
 
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
+use crate::{AdminError, pages};
 use live::Live;
 use settle::Saved;
-use crate::{AdminError, pages};
 use summary::Summary;
 
 const NOTHING: &str = "this cluster has nothing to merge: it was neither promoted in a failover \

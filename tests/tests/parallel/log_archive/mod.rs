@@ -2,9 +2,9 @@
 
 mod bases;
 mod damage;
+mod damaged_promotion;
 mod keys;
 mod losses;
-mod damaged_promotion;
 mod lost_region;
 mod moves;
 mod outage;

@@ -9,8 +9,8 @@
 //! | note where a merge of the later mail starts                 | `point`                   |
 //! | serve the rows, with the base's bodies and then the log's   | `rows`                    |
 
-mod former;
 mod fallback;
+mod former;
 mod later;
 mod point;
 mod replay;

@@ -13,7 +13,9 @@ use super::{body, heartbeat, indexes, positions, run, segment};
 use crate::Location;
 use crate::log::continuity::Continuity;
 use crate::log::layout::DAY_MS;
-use crate::log::{Archive, Catalog, Claim, Damage, End, Fork, Need, Part, Run, Scrub, Tails, Target};
+use crate::log::{
+    Archive, Catalog, Claim, Damage, End, Fork, Need, Part, Run, Scrub, Tails, Target,
+};
 use crate::tests::fixture::{keys, take};
 
 const HOUR: u64 = 3_600_000;
