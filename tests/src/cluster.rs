@@ -528,7 +528,8 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        if std::thread::panicking() {
+        // A test that returns an error drops a running cluster too. Only a failed test's output is shown.
+        if std::thread::panicking() || !self.running().is_empty() {
             eprintln!("{}", self.logs());
         }
         // Not "down": a test that failed must not wait for a graceful end, and must leave nothing.
