@@ -56,16 +56,20 @@ fn replay(
 }
 
 fn gaps(report: &RewindReport, own: &Claim) -> Vec<String> {
-    // A damaged segment at the end of the log leaves no gap.
-    let mut gaps = report.warnings.clone();
-    if report.history != own.history {
+    // The report's warnings are no gaps: another segment or an older base backup may have had the same mail.
+    let mut gaps = Vec::new();
+    if let Some(left) = &report.left_behind {
+        gaps.push(format!(
+            "{}; later log entries: at least {}; messages accepted in them: at least {}",
+            left.reasons.join("; "),
+            left.entries,
+            left.messages
+        ));
+    } else if report.history != own.history {
         gaps.push(format!(
             "the history that began at {} has no base backup",
             time_text(own.time_ms)
         ));
-    }
-    if let Some(gap_ms) = report.gap_ms {
-        gaps.push(format!("the archive has a gap from {}", time_text(gap_ms)));
     }
     for end in &report.shards {
         if let Some(reach_ms) = end.stalled_ms {
