@@ -42,6 +42,7 @@ pub use route::{Leg, Route, Target};
 pub use scrub::Scrub;
 pub use segment::{Run, Segment};
 pub use verify::Verified;
+pub(crate) use verify::{compare_sizes, read_chunks};
 pub use window::{Gap, Interval, Reached, Recent, Window};
 
 use std::collections::BTreeMap;

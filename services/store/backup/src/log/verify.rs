@@ -36,15 +36,7 @@ impl Archive {
         name: &str,
         taken_ms: u64,
     ) -> Result<Option<Damage>, BackupError> {
-        self.judge_base(history, name, taken_ms, &mut |base| {
-            let earlier = Earlier(Arc::new(base.clone()));
-            for (shard, _) in (0..).zip(&base.backup.index.shards) {
-                if let Some(damage) = earlier.shard(shard)?.damage {
-                    return Err(damage);
-                }
-            }
-            Ok(())
-        })
+        self.judge_base(history, name, taken_ms, &mut compare_sizes)
     }
 
     /// Reads the base backups and the segments of all histories. It fails if a file cannot be fetched, or needs
@@ -198,8 +190,20 @@ fn precedes((_, from): &Origin, (_, to): &Origin) -> bool {
         .all(|(shard, place)| place.index <= index(shard))
 }
 
+/// Fails if a file of a base backup is missing, or has the wrong size.
+pub(crate) fn compare_sizes(base: &Unlocked) -> Result<(), BackupError> {
+    let files = Earlier(Arc::new(base.clone()));
+    let shards: Vec<u32> = (0..).take(base.backup.index.shards.len()).collect();
+    in_parallel(shards.len(), &|at| {
+        files.shard(shards[at])?.damage.map_or(Ok(()), Err)
+    })
+}
+
 /// Reads the chunks that are not in `intact`, and adds them. Incremental base backups share most of theirs.
-fn read_chunks(base: &Unlocked, intact: &mut HashSet<PathBuf>) -> Result<(), BackupError> {
+pub(crate) fn read_chunks(
+    base: &Unlocked,
+    intact: &mut HashSet<PathBuf>,
+) -> Result<(), BackupError> {
     let backup = &base.backup;
     for (shard, _) in (0..).zip(&backup.index.shards) {
         let list = backup.list(shard)?;

@@ -5,27 +5,22 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
-
-use postino_proto::raft::v1::SnapshotRows;
 
 use super::replay::{last_leg, open_base};
 use crate::catalog::survey;
-use crate::chunked::Unlocked;
 use crate::damaged::damage;
-use crate::earlier::Earlier;
-use crate::log::{Base, Catalog, Route, Target, time_text};
-use crate::{BackupError, State, in_parallel};
+use crate::log::{Base, Catalog, Route, Target, compare_sizes, read_chunks, time_text};
+use crate::{BackupError, State};
 
 /// The damaged base backups that a restore has met.
 #[derive(Default)]
 pub(super) struct DamagedBases {
     /// Each with its fault.
     found: Vec<(Base, String)>,
-    /// Whether a base is read before it is chosen. Otherwise only the sizes of its files are compared.
+    /// Whether each base is read before it is chosen. Otherwise only one that is recorded as damaged is.
     checks_bodies: bool,
     /// The files that were read. Incremental bases share most of them.
-    intact: Mutex<HashSet<PathBuf>>,
+    intact: HashSet<PathBuf>,
 }
 
 impl DamagedBases {
@@ -107,31 +102,17 @@ impl DamagedBases {
     }
 
     /// Finds the damage that a replay would miss, since it reads no bodies.
-    fn check(&self, catalog: &Catalog, route: &Route) -> Result<(), BackupError> {
+    fn check(&mut self, catalog: &Catalog, route: &Route) -> Result<(), BackupError> {
         let base = open_base(catalog, route)?;
         let Some(backup) = base.unlocked() else {
             return Ok(());
         };
-        let files = Earlier(Arc::new(backup.clone()));
-        let shards: Vec<u32> = (0..=base.shard_count()).collect();
-        in_parallel(shards.len(), &|at| match self.checks_bodies {
-            true => self.read_chunks(backup, shards[at]),
-            false => files.shard(shards[at])?.damage.map_or(Ok(()), Err),
-        })
-    }
-
-    fn read_chunks(&self, source: &Unlocked, shard: u32) -> Result<(), BackupError> {
-        let intact = || self.intact.lock().unwrap_or_else(PoisonError::into_inner);
-        let Unlocked { backup, codec, .. } = source;
-        let list = backup.list(shard)?;
-        for chunk in list.state.iter().chain(&list.bodies) {
-            let path = backup.home(chunk).path(&chunk.name(shard));
-            if !intact().contains(&path) {
-                backup.chunk::<SnapshotRows>(codec, shard, chunk)?;
-                intact().insert(path);
-            }
+        // A record alone does not rule a base out: the operator may have put the file back.
+        let recorded = catalog.archive().damaged_bases(&route.base.history)?;
+        match self.checks_bodies || recorded.contains(&route.base.taken_ms) {
+            true => read_chunks(backup, &mut self.intact),
+            false => compare_sizes(backup),
         }
-        Ok(())
     }
 }
 
