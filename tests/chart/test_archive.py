@@ -88,6 +88,7 @@ class Rendered(unittest.TestCase):
         archive = BUCKET | OWN_KEY | {"verify": {"enabled": True}}
         objects = chart.rendered({"archive": archive})
         job = pods(objects)["verify"]
+        self.assertIn("find_member() {", job["containers"][0]["command"][2])
         variables = environment(job)
         self.assertEqual(variables["ARCHIVE"], "s3://log/mail")
         self.assertEqual(mounted(job)[variables["KEY_FILES"].split()[0]], ("log-keys", "new"))

@@ -13,15 +13,9 @@ for file in ${KEY_FILES:-}; do
     flag=--previous-key-file
 done
 
-while :; do
-    for store in ${STORES:?}; do
-        if answer=$(postino cluster status --json --endpoint "$store" 2>&1) &&
-            grep -q '"cluster": "[^"]' <<<"$answer"; then
-            exec postino archive verify "${arguments[@]}" --endpoint "$store"
-        fi
-    done
-    [ $SECONDS -lt "${PATIENCE:-60}" ] || break
-    sleep 1
-done
+# shellcheck source=charts/postino/files/member.sh
+source "${BASH_SOURCE[0]%/*}/member.sh"
+find_member --wait-for-cluster
+[ -z "$member" ] || exec postino archive verify "${arguments[@]}" --endpoint "$member"
 echo "no member of a cluster answers, so the result cannot be recorded. The last answer: $answer" >&2
 exec postino archive verify "${arguments[@]}"
