@@ -105,6 +105,12 @@ async fn an_address_shows_its_steps_and_references_within_the_callers_domains() 
     assert_eq!(references(&show("bob@example.org").await?), expected);
     let forwarding = ["forwarding bob@example.org x@remote.test"];
     assert_eq!(references(&show("x@remote.test").await?), forwarding);
+    let tagged = json!({"address": "news@example.org", "members": ["late+news@late.test"]});
+    alice.call("POST /groups", tagged).await?;
+    bench.postino.done(&["domain", "add", "late.test"]).await?;
+    set_aliases(alice, &[("late@late.test", &["alice@example.org"])]).await?;
+    let member = ["group news@example.org late+news@late.test"];
+    assert_eq!(references(&show("late@late.test").await?), member);
 
     // Olga learns neither where example.org sends her mail, nor that it leads back to her.
     let seen = async |local_part: &str| -> Result<Value> {

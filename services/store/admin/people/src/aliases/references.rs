@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::admin::v1::{AddressReference, Share};
 use postino_proto::mail::v1::RuleAddress;
-use postino_proto::store::v1::{GroupMember, RuleList};
+use postino_proto::store::v1::RuleList;
 use postino_resolver::Name;
 use postino_store_admin_base::console::View;
 use postino_store_admin_base::console::view::Side;
@@ -57,8 +57,9 @@ pub(super) fn find(
     if row.is_some() {
         finder.add_domain_aliases()?;
     }
-    finder.add_targets()?;
-    finder.add_groups()?;
+    let referrers = finder.referrers()?;
+    finder.add_targets(&referrers)?;
+    finder.add_groups(&referrers)?;
     finder.add_rules()?;
     Ok(finder.found)
 }
@@ -105,15 +106,31 @@ impl<R: Rows> Finder<'_, R> {
         Ok(())
     }
 
-    /// Aliases, catch-alls and forwarding, by the index of targets.
-    fn add_targets(&mut self) -> Result<(), DbError> {
-        let (rows, space, name) = (self.rows, self.space, self.name);
+    /// What the index of targets has for the address, with any tag.
+    fn referrers(&self) -> Result<BTreeSet<Referrer>, DbError> {
+        let (rows, space) = (self.rows, self.space);
         let mut referrers = BTreeSet::new();
         for it in &self.spellings {
             let prefix = targets::by_target(space, (&it.domain, &it.local_part));
             referrers.extend(targets::referrers(rows, prefix)?);
         }
-        for referrer in &referrers {
+        Ok(referrers)
+    }
+
+    /// Whether a stored address resolves to this one.
+    fn leads_here(&self, target: &str) -> Result<bool, DbError> {
+        let (rows, space, name) = (self.rows, self.space, self.name);
+        let is_near = Name::of_stored(target).is_some_and(|it| {
+            targets::untagged(&it.local_part) == targets::untagged(&name.local_part)
+        });
+        Ok(is_near
+            && addresses::target_row(rows, space, target, Some(name))?.as_ref() == Some(name))
+    }
+
+    /// Aliases, catch-alls and forwarding.
+    fn add_targets(&mut self, referrers: &BTreeSet<Referrer>) -> Result<(), DbError> {
+        let (rows, space) = (self.rows, self.space);
+        for referrer in referrers {
             let Some(row) = row_of(rows, space, referrer)? else {
                 continue;
             };
@@ -123,13 +140,7 @@ impl<R: Rows> Finder<'_, R> {
                 _ => ("forwarding", row.forward.unwrap_or_default().targets),
             };
             for target in all {
-                let is_near = Name::of_stored(&target).is_some_and(|it| {
-                    targets::untagged(&it.local_part) == targets::untagged(&name.local_part)
-                });
-                if is_near
-                    && addresses::target_row(rows, space, &target, Some(name))?.as_ref()
-                        == Some(name)
-                {
+                if self.leads_here(&target)? {
                     self.add(kind, &row.address, &target);
                 }
             }
@@ -138,7 +149,7 @@ impl<R: Rows> Finder<'_, R> {
     }
 
     /// The groups that contain it, also by nesting, and those that admit it as a sender by name.
-    fn add_groups(&mut self) -> Result<(), DbError> {
+    fn add_groups(&mut self, referrers: &BTreeSet<Referrer>) -> Result<(), DbError> {
         let (rows, space, address) = (self.rows, self.space, self.name.to_string());
         let direct = groups::parents(rows, space, self.holder)?;
         let mut open = Vec::new();
@@ -149,13 +160,18 @@ impl<R: Rows> Finder<'_, R> {
             if direct.contains(&group.id) {
                 open.push((group.id, address.clone()));
             }
-            for spelling in &self.spellings {
-                let member = GroupMember {
-                    address: spelling.to_string(),
-                    ..GroupMember::default()
+            // A member that is not migrated yet is missing from the index.
+            let mut stored = BTreeSet::from_iter(self.spellings.iter().map(Name::to_string));
+            for referrer in referrers.range(Referrer::member(group.id, "")..) {
+                match referrer {
+                    Referrer::Member(id, text) if *id == group.id => stored.insert(text.clone()),
+                    _ => break,
                 };
-                let key = groups::member(space, group.id, &member);
-                if rows.get(Family::Directory, key)?.is_some() {
+            }
+            for text in &stored {
+                if let Some(member) = groups::member_at(rows, space, group.id, text)?
+                    && self.leads_here(&member.address)?
+                {
                     open.push((group.id, member.address));
                 }
             }
