@@ -6,6 +6,7 @@ use postino_client::{AdminClient, CallError, NAMED_LETTERS};
 use postino_proto::admin::v1::{
     ControlMessagesRequest, ControlMessagesResponse, QueueFilter, SuspensionRequest,
 };
+use postino_types::shell;
 use serde::Serialize;
 use serde_json::json;
 
@@ -180,8 +181,8 @@ pub(super) async fn suspend(
     let result = json!({ "sender": scope.sender, "domain": scope.domain });
     let flags = [("sender", &scope.sender), ("domain", &scope.domain)];
     let flags = flags.iter().filter_map(|(name, value)| {
-        let quoted = value.as_ref()?.replace('\'', r"'\''");
-        Some(format!(" --{name} '{quoted}'"))
+        let quoted = shell::in_quotes(value.as_deref()?);
+        Some(format!(" --{name} {quoted}"))
     });
     let flags: String = flags.collect();
     let sentence = format!(

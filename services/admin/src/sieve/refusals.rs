@@ -1,6 +1,7 @@
 //! Warns that a domain's `before` script cannot stop forwarding.
 
 use postino_sieve::{Limits, Refusal, refusals};
+use postino_types::shell;
 
 /// The most bytes of a rule's reason.
 const MAX_REASON: usize = 200;
@@ -13,7 +14,7 @@ pub(super) fn warnings(domain: &str, source: &[u8]) -> Vec<String> {
 
 fn warning(domain: &str, refusal: &Refusal) -> String {
     let Refusal { line, command, .. } = refusal;
-    let flag = |(name, value): &(&str, String)| format!(" --{name} {}", shell_word(value));
+    let flag = |(name, value): &(&str, String)| format!(" --{name} {}", shell::quoted(value));
     let conditions: String = match &refusal.flags {
         Some(flags) => flags.iter().map(flag).collect(),
         None => " CONDITIONS".to_owned(),
@@ -22,7 +23,7 @@ fn warning(domain: &str, refusal: &Refusal) -> String {
         reason.len() <= MAX_REASON && reason.is_ascii() && !reason.contains(char::is_control)
     };
     let action = match refusal.reason.as_deref().map(str::trim) {
-        Some(reason) if fits(reason) => format!("--reject={}", shell_word(reason)),
+        Some(reason) if fits(reason) => format!("--reject={}", shell::quoted(reason)),
         Some(_) => "--reject".to_owned(),
         None => "--quarantine".to_owned(),
     };
@@ -30,8 +31,4 @@ fn warning(domain: &str, refusal: &Refusal) -> String {
         "line {line}: {command} does not stop an account's forwarding; a rule does: postino rule add \
          {command}-{line} --domain {domain} --direction incoming,internal{conditions} {action}"
     )
-}
-
-fn shell_word(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

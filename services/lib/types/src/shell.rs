@@ -5,8 +5,13 @@ pub fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@._-+/=:".contains(c);
     match !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
         true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+        false => in_quotes(word),
     }
+}
+
+/// The same, with quotes even if the word needs none.
+pub fn in_quotes(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// A `postino` command. A flag with a value is one word, such as `--mailbox=NAME`.

@@ -4,7 +4,7 @@
 //! terminal, and a question would stop it.
 
 use postino_classifier::Label;
-use postino_types::MailboxName;
+use postino_types::{MailboxName, shell};
 use serde::Serialize;
 
 use super::selection::{Selection, Training};
@@ -31,10 +31,8 @@ pub(crate) enum SpamTraining {
 impl SpamTraining {
     /// The offer to train from these accounts.
     pub(crate) fn offer(addresses: &[String]) -> Self {
-        let is_plain = |c: char| c.is_alphanumeric() || "@.+-_".contains(c);
         let accounts = match addresses {
-            [one] if one.chars().all(is_plain) => format!("--account {one}"),
-            [one] => format!("--account '{}'", one.replace('\'', "'\\''")),
+            [one] => format!("--account {}", shell::quoted(one)),
             _ => "--all-accounts".to_owned(),
         };
         Self::Offered {
