@@ -59,6 +59,11 @@ impl Archiver {
         if note.cluster == cluster {
             return Ok(None);
         }
+        self.own_fork(cluster).await
+    }
+
+    /// The fork of this cluster, if it was promoted without the archive.
+    pub(crate) async fn own_fork(&self, cluster: &str) -> Result<Option<Fork>, Status> {
         let node = self.shards().cluster().clone();
         let read = postino_task::blocking(move || node.unclaimed_fork()).await;
         let fork = read.map_err(internal)?.map_err(broken)?;

@@ -1,5 +1,6 @@
 //! Reads and writes claims, and keeps the node's standing current.
 
+use postino_proto::admin::v1::PromotionPlan;
 use postino_proto::cluster::v1::{ArchiveNote, ArchiveStanding};
 use postino_store_cluster::backup::log::{Archive, Claim, new_history};
 use postino_store_cluster::shards::{broken, internal};
@@ -91,10 +92,17 @@ impl Archiver {
     }
 
     pub(crate) async fn claim(&self, epoch: u64, survey: &Survey) -> Result<Claim, Status> {
+        let cluster = self.cluster_name()?;
+        // After a promotion without the archive, this tells a standby whether it is ahead. Otherwise it has no bytes.
+        let plan = PromotionPlan {
+            fork: self.own_fork(&cluster).await?,
+            ..PromotionPlan::default()
+        };
         let claim = Claim {
             epoch,
             history: new_history(),
-            cluster: self.cluster_name()?,
+            cluster,
+            plan: plan.encode_to_vec(),
             volumes: survey.nodes.iter().map(|it| it.volume.clone()).collect(),
             time_ms: postino_clock::now_ms(),
             ..Claim::default()

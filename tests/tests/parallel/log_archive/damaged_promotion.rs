@@ -93,7 +93,25 @@ async fn a_standby_takes_over_without_its_archive_and_claims_it_later() -> Resul
     })
     .await?;
     let defers = async || is_deferred(old).await.ok();
-    until("the old primary defers mail", seconds(60), defers).await
+    until("the old primary defers mail", seconds(60), defers).await?;
+
+    // Without an answer from a peer, only the archive tells the store that it is ahead.
+    new.stop("store-1").await?;
+    new.stop("store-2").await?;
+    new.start("store-3").await?;
+    let cancel = ["cluster", "promote", "--cancel"];
+    let thaws = async || {
+        new.command_at("store-3", &cancel)
+            .await
+            .ok()?
+            .success()
+            .ok()
+    };
+    until("the store follows again", seconds(60), thaws).await?;
+    until_status(new, "store-3", "it still keeps its data", keeps_it).await?;
+    let status = new.status_at("store-3").await?;
+    assert_eq!(status["standby"]["primary"], id.as_str(), "{status}");
+    Ok(())
 }
 
 #[tokio::test]

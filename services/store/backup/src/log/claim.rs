@@ -34,7 +34,8 @@ pub struct Claim {
     pub time_ms: u64,
     /// Where a promoted standby left its parent.
     pub fork: Option<Fork>,
-    /// The plan of that promotion. It is not encrypted.
+    /// The plan of that promotion. It is not encrypted. After a promotion without the archive, `fork` is `None`, and
+    /// this plan has only its own fork.
     #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
     pub plan: Vec<u8>,
 }

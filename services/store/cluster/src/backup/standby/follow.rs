@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::keeping::Keeper;
-use super::{Saved, broken, refused};
+use super::{AHEAD, Saved, broken, refused};
 use crate::Cluster;
 use crate::backup::BackupError;
 
@@ -138,6 +138,7 @@ impl Follower {
             return self.save(|saved| saved.is_frozen = true).map(|()| None);
         }
         match self.due_base(&claim, LASTING)? {
+            Some(_) if self.is_ahead_of(&claim)? => return Ok(Some(AHEAD.to_owned())),
             Some(base) => self.seed_again(&claim, &base)?,
             None => self.seed_failure = None,
         }
@@ -161,7 +162,9 @@ impl Follower {
 
     /// Whether a claim is that of this store's promotion.
     pub(super) fn is_promoted_by(&self, claim: &Claim) -> bool {
-        !claim.plan.is_empty() && claim.volumes.contains(&self.db().volume().id)
+        claim.fork.is_some()
+            && !claim.plan.is_empty()
+            && claim.volumes.contains(&self.db().volume().id)
     }
 
     /// The base backup that must be loaded before the store can follow the newest claim. A gap counts once

@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use postino_proto::admin::v1::{AuditAct, PlanPromotionRequest, PromotionPlan};
-use postino_store_backup::log::{End, Ends};
+use postino_store_backup::log::{Claim, End, Ends};
 use postino_store_db::{Db, DbError};
 use postino_store_raft::{Place, position};
 use postino_store_state::model::archive;
 use postino_types::ShardId;
+use prost::Message as _;
 use tokio::time::timeout;
 
 use super::follow::Follower;
@@ -77,6 +78,30 @@ impl Follower {
         let mut plan = self.compose(&stores, &ends, None, request, act)?;
         plan.omissions.extend(omissions);
         Ok(plan)
+    }
+
+    /// Whether the shards have entries that the `newest` claim's cluster lacks, because of a promotion without the
+    /// archive. They may be the only copy, so no base backup may replace them.
+    pub(super) fn is_ahead_of(&self, newest: &Claim) -> Result<bool, BackupError> {
+        let saved = self.saved();
+        if !saved.is_whole || newest.cluster == saved.primary {
+            return Ok(false);
+        }
+        let (own, claims) = (self.positions()?, self.archive().claims()?);
+        let newest_first = claims.iter().rev();
+        for claim in newest_first.take_while(|it| it.history != saved.history) {
+            let plan = PromotionPlan::decode(&claim.plan[..]).map_err(refused)?;
+            let Some(fork) = plan.fork.filter(|it| it.unclaimed.is_some()) else {
+                continue;
+            };
+            let end = |shard: u32| fork.ends.get(shard as usize).map_or(0, |end| end.index);
+            if fork.parent_cluster == saved.primary
+                && own.iter().any(|(shard, place)| place.index > end(*shard))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Fails if the archive answers after all, and belongs to another cluster.
