@@ -73,7 +73,7 @@ async fn a_changed_pack_and_a_lost_segment_before_the_last_base_are_found() -> R
 }
 
 /// Repeats a command until its output with `--json` meets a condition, whatever its exit code.
-async fn until_json(
+pub(super) async fn until_json(
     cluster: &Cluster,
     arguments: &[&str],
     holds: impl Fn(&Value) -> bool,

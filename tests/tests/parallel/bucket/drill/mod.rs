@@ -3,11 +3,17 @@
 //! After each step, the cluster must hold what the model holds, each message once. No id may have a second meaning,
 //! and the commands must report each loss. `POSTINO_DRILL_ROUNDS` makes the drill longer. `POSTINO_DRILL_WITHOUT`
 //! names steps to leave out, such as those that an older build in `POSTINO_BIN` lacks.
+//!
+//! `damage` and `manual` drill the log archive and the standby. CI does not run them.
 
 mod checks;
+mod damage;
 mod disasters;
+mod mail;
+mod manual;
 mod model;
 mod people;
+mod reset;
 
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
@@ -60,6 +66,15 @@ fn round(random: &mut Rng) -> Vec<Step> {
     }
     steps.extend([Hire, Deliver, Mend, LoseObject, Mend, Dismiss]);
     steps
+}
+
+fn rounds() -> Result<usize> {
+    Ok(std::env::var("POSTINO_DRILL_ROUNDS").map_or(Ok(1), |it| it.parse::<usize>())?)
+}
+
+fn is_left_out(step: impl std::fmt::Debug) -> bool {
+    let without = std::env::var("POSTINO_DRILL_WITHOUT").unwrap_or_default();
+    without.split(',').any(|it| it == format!("{step:?}"))
 }
 
 fn cluster(s3: &S3) -> Builder {
@@ -129,12 +144,11 @@ impl<'a> Drill<'a> {
 
 #[tokio::test]
 async fn no_mix_of_backups_restores_and_losses_does_harm() -> Result<()> {
-    let rounds = std::env::var("POSTINO_DRILL_ROUNDS").map_or(Ok(1), |it| it.parse::<usize>())?;
-    let without = std::env::var("POSTINO_DRILL_WITHOUT").unwrap_or_default();
+    let rounds = rounds()?;
     let s3 = S3::start().await?;
     let mut drill = Drill::start(&s3).await?;
     let mut steps: Vec<_> = (0..rounds).flat_map(|_| round(&mut drill.random)).collect();
-    steps.retain(|step| !without.split(',').any(|it| it == format!("{step:?}")));
+    steps.retain(|step| !is_left_out(step));
     let mut outcome = Ok(());
     for (number, step) in steps.into_iter().enumerate() {
         println!("step {number}: {step:?}");
