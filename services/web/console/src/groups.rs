@@ -29,6 +29,9 @@ pub(crate) struct Member {
     name: String,
     /// `account`, `group` or `outside`.
     kind: String,
+    /// It is `outside`, but has an account or a group here. It gets only mail until added again. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unconfirmed: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -71,6 +74,7 @@ impl From<ListedMember> for Member {
             address: member.address,
             name: member.name,
             kind: member.kind,
+            unconfirmed: member.unconfirmed,
         }
     }
 }

@@ -844,6 +844,8 @@ export interface components {
             /** @description `account`, `group` or `outside`. */
             kind: string;
             name: string;
+            /** @description It is `outside`, but has an account or a group here. It gets only mail until added again. Left out if false. */
+            unconfirmed?: boolean;
         };
         /**
          * @description A message has the first of these that applies to one of its recipients, but `discarded` ranks after `bounced`.
@@ -1270,6 +1272,8 @@ export interface components {
                 /** @description `account`, `group` or `outside`. */
                 kind: string;
                 name: string;
+                /** @description It is `outside`, but has an account or a group here. It gets only mail until added again. Left out if false. */
+                unconfirmed?: boolean;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;

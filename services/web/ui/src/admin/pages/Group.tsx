@@ -64,7 +64,11 @@ function Members({ address, onDone }: { address: string; onDone: () => void }): 
               row.kind === "outside" ? row.address : <a href={href([`${row.kind}s`, row.address])}>{row.address}</a>,
           },
           { title: text.name, cell: (row) => row.name },
-          { title: own.kind, cell: ({ kind }) => ({ account: own.account, group: own.group })[kind] ?? own.outside },
+          {
+            title: own.kind,
+            cell: ({ kind, unconfirmed }) =>
+              unconfirmed ? own.unconfirmed : ({ account: own.account, group: own.group }[kind] ?? own.outside),
+          },
           {
             title: text.actions,
             kind: "actions",

@@ -28,6 +28,7 @@ export const own = messages("groupForm", {
   account: "Account",
   group: "Group",
   outside: "Outside address",
+  unconfirmed: "Unconfirmed: gets only mail until added again",
 });
 
 export type GroupEntry = Schemas["Group"];

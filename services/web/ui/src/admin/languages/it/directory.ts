@@ -183,4 +183,5 @@ export const groupForm: ConsoleTexts["groupForm"] = {
   account: "Account",
   group: "Gruppo",
   outside: "Indirizzo esterno",
+  unconfirmed: "Non confermato: riceve solo la posta finché non viene aggiunto di nuovo",
 };
