@@ -25,8 +25,12 @@ use tracing::Instrument;
 use crate::{BodyStream, CallError};
 pub(crate) use pool::Pool;
 
-/// The most that a reader gets at once, and the smallest range.
+/// What a reader gets at once until it has proved fast, and the smallest range.
 const PIECE: u64 = 64 << 10;
+/// A fast reader gets chunks up to this size whole, which saves a copy and most task switches.
+const LARGE_PIECE: usize = 256 << 10;
+/// Socket buffers take this much at once, so a reader proves its speed only after it.
+const BUFFERED: u64 = 1 << 20;
 /// A reader is fast if it spends less than this on a piece.
 const PIECE_TIME: Duration = Duration::from_millis(50);
 /// The credit of a new download. It makes the first range 512 KiB.
@@ -77,6 +81,7 @@ pub(crate) async fn start(
         pool,
         open,
         offset,
+        proved_at: offset.saturating_add(BUFFERED),
         end: end_of(offset, length),
         email: 0,
         is_first: true,
@@ -119,6 +124,8 @@ struct Download {
     open: Open,
     /// Of the next byte for the reader.
     offset: u64,
+    /// The offset from which a reader with full credit counts as fast.
+    proved_at: u64,
     /// `u64::MAX` while it is not known.
     end: u64,
     email: u64,
@@ -155,6 +162,11 @@ impl Download {
     async fn piece(&mut self) -> Result<Option<Bytes>, CallError> {
         loop {
             if let Some(mut chunk) = self.held.chunks.pop_front() {
+                let is_fast = self.credit == MAX_CREDIT && self.offset >= self.proved_at;
+                if is_fast && chunk.len() <= LARGE_PIECE {
+                    self.offset += chunk.len() as u64;
+                    return Ok(Some(chunk));
+                }
                 let length = chunk.len().min(PIECE as usize);
                 // A slice would keep the whole chunk in memory while the reader stalls.
                 let piece = Bytes::copy_from_slice(&chunk.split_to(length));

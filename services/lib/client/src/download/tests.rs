@@ -60,7 +60,15 @@ impl Store {
 
 async fn rest(pieces: BodyStream) -> Result<Vec<u8>, CallError> {
     let pieces: Vec<Bytes> = pieces.try_collect().await?;
-    assert!(pieces.iter().all(|piece| piece.len() as u64 <= PIECE));
+    let mut read = 0;
+    for piece in &pieces {
+        let most = match read < BUFFERED {
+            true => PIECE as usize,
+            false => LARGE_PIECE,
+        };
+        assert!(piece.len() <= most, "{} bytes at {read}", piece.len());
+        read += piece.len() as u64;
+    }
     Ok(pieces.concat())
 }
 
@@ -81,6 +89,16 @@ async fn a_fast_reader_and_a_small_message_take_one_call() {
         assert!(store.read(&pool, 0, 0).await.unwrap() == store.body);
         assert_eq!(store.take_calls().len(), 1);
     }
+}
+
+#[tokio::test]
+async fn a_reader_gets_whole_chunks_only_while_it_is_fast() {
+    let store = Store::new(16 << 20);
+    let mut pieces = store.start(&new_pool(), 0, 0).await.unwrap();
+    while pieces.try_next().await.unwrap().unwrap().len() < CHUNK {}
+    sleep(PIECE_TIME * 2).await;
+    let piece = pieces.try_next().await.unwrap().unwrap();
+    assert_eq!(piece.len() as u64, PIECE);
 }
 
 #[tokio::test]
