@@ -6,8 +6,6 @@ mod compare;
 mod finish;
 mod live;
 mod mailboxes;
-mod mailboxes;
-mod queue;
 mod queue;
 mod settle;
 mod source;
