@@ -95,6 +95,8 @@ impl<'a> Securing<'a> {
                 steps: self.steps.clone(),
                 ..SecureAccountResponse::default()
             };
+            // Each run finds the held mail again.
+            report.steps.retain(|step| step.kind() != Kind::Queue);
             while report.encoded_len() > VALUE_LIMIT {
                 report.steps.truncate(report.steps.len() * 9 / 10);
             }
