@@ -171,7 +171,10 @@ impl<'a> Call<'a> {
     /// A node has answered: the next calls ask it, too, if the leader is silent or not known.
     fn answered(&self, endpoint: &str) {
         self.client.update(|view| {
-            view.stand_in(self.shard, &self.silent, endpoint);
+            match self.limits.finds_leader {
+                true => view.hint(self.shard, endpoint.to_owned()),
+                false => view.stand_in(self.shard, &self.silent, endpoint),
+            }
             // Other calls prove nothing: a leader without quorum answers some from memory.
             if self.has_failed {
                 view.stop_avoiding(self.shard);

@@ -127,6 +127,8 @@ pub(crate) struct Limits {
     /// to somebody who has other work meanwhile.
     pub(crate) waits_for_moves: bool,
     pub(crate) gives_up: GivesUp,
+    /// Whether the next call must go to the node that answers this one.
+    pub(crate) finds_leader: bool,
 }
 
 /// When a call to a shard without a leader or quorum ends.
@@ -301,6 +303,7 @@ impl StoreClient {
             attempt: config.attempt_timeout.get(),
             answer: Duration::ZERO,
             waits_for_moves: true,
+            finds_leader: false,
             gives_up: GivesUp::AtDeadline,
         }
     }
@@ -319,6 +322,7 @@ impl StoreClient {
             attempt: whole,
             answer: Duration::ZERO,
             waits_for_moves: false,
+            finds_leader: false,
             gives_up: GivesUp::AtDeadline,
         }
     }

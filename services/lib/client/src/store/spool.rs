@@ -82,6 +82,7 @@ impl StoreClient {
         };
         let limits = Limits {
             gives_up,
+            finds_leader: true,
             ..self.quick()
         };
         let repeat = DirectoryClient::CALLS.confirm_leader.repeat;

@@ -291,3 +291,25 @@ async fn a_new_message_leaves_a_shard_without_quorum_unless_it_may_be_there() {
     let accepted = soon(large.finish(AcceptFinish::default())).await;
     accepted.expect("by the other shard");
 }
+
+/// The view kept the skipped leader, so the one attempt went to any of the other nodes.
+#[tokio::test]
+async fn a_large_message_goes_to_the_successor_of_a_skipped_leader() {
+    let (leader, follower) = (Node::default(), Node::default());
+    let (leader_at, follower_at) = (leader.start().await, follower.start().await);
+    let stale = Act::Refuse(Fault::not_leader(Some(CLOSED.to_owned())).into());
+    follower.script("get_letter", vec![stale; 1000]);
+    leader.topology(crate::leader::led_by(CLOSED, 1));
+    follower.topology(crate::leader::led_by(CLOSED, 1));
+    let process = Process::new();
+    for _ in 0..12 {
+        let store = process.store(&[CLOSED, &leader_at, &follower_at], HOUR);
+        let mut upload = store.accept(queue_id(), 0);
+        for chunk in chunks(30_000) {
+            soon(upload.chunk(chunk)).await.expect("sent");
+        }
+        let accepted = soon(upload.finish(AcceptFinish::default())).await;
+        accepted.expect("accepted");
+    }
+    assert_eq!((leader.count("accept"), follower.count("accept")), (12, 0));
+}
