@@ -72,7 +72,7 @@ pub struct IngressConfig {
     /// must always be an owned address.
     pub from_check: FromCheck,
     /// Milters, in order. Each is a table with `address` ("inet:HOST:PORT" or "unix:PATH"), and optionally
-    /// `timeout` ("30s") and `on_failure` ("defer" or "accept"). See deploy/docs/spam.md.
+    /// `timeout` ("30s") and `on_failure` ("defer" or "accept"). See deploy/docs/content-filters.md.
     pub milters: Vec<MilterConfig>,
     /// Lists and greylisting.
     pub spam: SpamConfig,

@@ -110,7 +110,7 @@ pub enum OnFailure {
     Accept,
 }
 
-/// Section `[ingress.rspamd]`: content filtering with rspamd. See deploy/docs/spam.md.
+/// Section `[ingress.rspamd]`: content filtering with rspamd. See deploy/docs/content-filters.md.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RspamdConfig {
