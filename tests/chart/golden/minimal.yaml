@@ -1156,24 +1156,34 @@ data:
         flag=--previous-key-file
     done
     
+    # shellcheck source=charts/postino/files/member.sh
+    # shellcheck shell=bash
+    # Sets "member" to the first of STORES that belongs to a cluster, or to nothing. A standby is no member.
+    # Also sets "answer" to the last answer, and "silent" to the error of a store that did not answer.
+    #
+    # Without a member, it retries for up to PATIENCE seconds:
+    #   --wait-for-answers  until all stores answer: a network policy may reject a new pod at first
+    #   --wait-for-cluster  also after that
     find_member() {
-        member='' silent=''
-        for store in ${STORES:?}; do
-            if ! answer=$(postino cluster status --json --endpoint "$store"); then
-                silent=yes
-            elif [[ $answer == *'"cluster":'* ]]; then
-                member=$store
-                return
-            fi
+        local store
+        while :; do
+            member='' silent=''
+            for store in ${STORES:?}; do
+                if ! answer=$(postino cluster status --json --endpoint "$store" 2>&1); then
+                    silent="$store does not answer: $answer"
+                elif [[ $answer == *'"cluster": "'[!\"]* ]]; then
+                    # shellcheck disable=SC2034 # The caller reads it.
+                    member=$store
+                    return 0
+                fi
+            done
+            [ -n "$silent" ] || [ "$1" = --wait-for-cluster ] || return 0
+            [ $SECONDS -lt "${PATIENCE:-60}" ] || return 0
+            sleep 1
         done
     }
-    find_member
-    # Some network plugins admit a new pod only after a few seconds. A retry of the Job would be a new pod again.
-    while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
-        sleep 1
-        find_member
-    done
-    [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
+    find_member --wait-for-answers
+    [ -n "$member" ] || { say "no member of a cluster answers${silent:+; $silent}"; exit 1; }
     
     if [ -n "${RESTORE:-}${ACCOUNT:-}${MAILBOX:-}" ]; then
         exec postino restore "$root/${RESTORE:?must name a backup}" "--account=${ACCOUNT:?must name an account}" \
@@ -2859,24 +2869,33 @@ spec:
               exit 1
           }
           
-          # Any store will do that belongs to the cluster.
+          # shellcheck source=charts/postino/files/member.sh
+          # shellcheck shell=bash
+          # Sets "member" to the first of STORES that belongs to a cluster, or to nothing. A standby is no member.
+          # Also sets "answer" to the last answer, and "silent" to the error of a store that did not answer.
+          #
+          # Without a member, it retries for up to PATIENCE seconds:
+          #   --wait-for-answers  until all stores answer: a network policy may reject a new pod at first
+          #   --wait-for-cluster  also after that
           find_member() {
-              member= silent=
-              for store in ${STORES:?}; do
-                  if ! answer=$(postino cluster status --json --endpoint "$store" 2>&1); then
-                      silent="$store does not answer: $answer"
-                  elif grep -q '"mail_shards":' <<<"$answer"; then
-                      member=$store
-                      return
-                  fi
+              local store
+              while :; do
+                  member='' silent=''
+                  for store in ${STORES:?}; do
+                      if ! answer=$(postino cluster status --json --endpoint "$store" 2>&1); then
+                          silent="$store does not answer: $answer"
+                      elif [[ $answer == *'"cluster": "'[!\"]* ]]; then
+                          # shellcheck disable=SC2034 # The caller reads it.
+                          member=$store
+                          return 0
+                      fi
+                  done
+                  [ -n "$silent" ] || [ "$1" = --wait-for-cluster ] || return 0
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || return 0
+                  sleep 1
               done
           }
-          find_member
-          # Network policies let a new pod through only after a moment.
-          while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
-              sleep 1
-              find_member
-          done
+          find_member --wait-for-answers
           if [ -z "$member" ]; then
               [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
               echo "ok: there is no cluster yet"
