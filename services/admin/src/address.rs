@@ -76,6 +76,8 @@ fn line(step: &AddressStep) -> String {
         "catch-all" => format!("taken by the catch-all {detail}"),
         "tag" => "has a tag".to_owned(),
         "group" => format!("group; senders: {detail}"),
+        "mailbox" if !detail.is_empty() => format!("mailbox; {detail}"),
+        "forwarding" if !detail.is_empty() => format!("forwards, and keeps no copy; {detail}"),
         "forwarding" => "forwards, and keeps no copy".to_owned(),
         "waiting" => "account that waits for its switch".to_owned(),
         "split" => "unknown here, in a split domain".to_owned(),

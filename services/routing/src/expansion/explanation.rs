@@ -111,6 +111,9 @@ impl<'a> Expansion<'a> {
         let kind = match (taker, &mut found.entry) {
             (Taker::Account(id), Some(Entry::Account(account))) => {
                 note.principal = *id;
+                if !account.old_address.is_empty() && !self.returned.is_empty() {
+                    note.detail = "the account waits, but the old server refuses it".to_owned();
+                }
                 if open.is_for_oldest {
                     note.address.clone_from(&account.address);
                 }
@@ -168,6 +171,7 @@ impl<'a> Expansion<'a> {
     pub(super) fn note_pass(&mut self, open: &Open, to: &EmailAddress) {
         if let Some(note) = self.note_of(open) {
             note.passed_to = Some(to.to_string());
+            note.detail.clear();
             note.kind = match note.principal {
                 0 => "split",
                 _ => "waiting",
@@ -230,6 +234,12 @@ impl<'a> Expansion<'a> {
         lines.push(line);
         if let Some(address) = &note.passed_to {
             let mut line = Line::new(depth + 1, address, "old-server");
+            // `expand_and_verify` clears this if it asks.
+            let outcome = match note.principal {
+                0 => "bounces",
+                _ => "is delivered here",
+            };
+            line.step.detail = format!("not asked: if it refuses the address, the copy {outcome}");
             line.step.is_recipient = is_accepted;
             lines.push(line);
         }

@@ -72,7 +72,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             } else if !request.is_restricted
                 && let Some(hop) = self.next_hop(&step)
             {
-                step.detail = hop;
+                step.detail = match step.detail.as_str() {
+                    "" => hop,
+                    caveat => format!("{hop}; {caveat}"),
+                };
             }
             steps.push(step);
         }

@@ -74,7 +74,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         sender: u64,
         source: Source<'_>,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
-        let expanded = self
+        let mut expanded = self
             .expand_or_reverse(recipient, relay, sender, source)
             .await?;
         let (leg, address) = match &expanded.0 {
@@ -88,6 +88,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             return Ok(expanded);
         };
         let finding = Box::pin(self.find_at_old_server(recipient, &address, source)).await;
+        for line in &mut expanded.1.lines {
+            if line.step.kind == "old-server" {
+                line.step.detail.clear();
+            }
+        }
         let refusal = match finding {
             // A mailbox may take the message instead.
             Finding::Unknown => {

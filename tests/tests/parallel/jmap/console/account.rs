@@ -38,6 +38,7 @@ async fn a_target_at_the_old_server_is_not_dead(cluster: &Cluster, api: &Api) ->
         dana@example.org: unknown here, in a split domain\n    \
         dana@example.org: at the old server, 127.0.0.1:";
     assert!(shown.starts_with(expected), "{shown}");
+    assert!(!shown.contains("not asked"), "{shown}");
     Ok(())
 }
 

@@ -101,6 +101,13 @@ async fn set_up(both: &Move) -> Result<()> {
     ] {
         both.done(line).await?;
     }
+    let shown = both.done("address show all@split.test").await?;
+    for outcome in ["bounces", "is delivered here"] {
+        let caveat = format!("not asked: if it refuses the address, the copy {outcome}");
+        assert!(shown.contains(&caveat), "{shown}");
+    }
+    let shown = both.done(&format!("address show {NEW}")).await?;
+    assert!(shown.contains("mailbox; the account waits"), "{shown}");
     both.refuses("domain split split.test off", "switch them first")
         .await?;
     both.refuses("domain rename split.test new.test", "split delivery")
