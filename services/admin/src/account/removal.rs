@@ -4,8 +4,8 @@ use clap::Args;
 use postino_client::AdminClient;
 use postino_config::Duration;
 use postino_proto::admin::v1::{
-    EraseAccountRequest, ListRemovedAccountsRequest, RemoveAccountRequest, RemovedAccount,
-    RemovedAccountRequest,
+    EraseAccountRequest, ListGroupsRequest, ListRemovedAccountsRequest, RemoveAccountRequest,
+    RemovedAccount, RemovedAccountRequest,
 };
 use postino_types::Domain;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::alias::members;
 use crate::next_step::ADDRESSES;
 use crate::target::Target;
-use crate::{AdminError, output};
+use crate::{AdminError, details, output};
 
 const RESTORABLE: &str = "postino account removed shows the accounts that can be restored; postino \
     restore --account reads one from a backup";
@@ -58,12 +58,25 @@ pub(crate) async fn remove(
     let request = RemoveAccountRequest {
         address: address.to_owned(),
     };
+    let groups = memberships(admin, address).await;
     let expires_ms = admin.remove_account(request).await?.expires_ms;
     report(admin, address, expires_ms, json).await;
+    output::warnings(&groups);
     if expires_ms > 0 {
         output::warnings(&bookings(admin, address).await);
     }
     Ok(())
+}
+
+/// Warnings about the groups that lose the account. Call it before the removal, which reports any error.
+async fn memberships(admin: &AdminClient, address: &str) -> Vec<String> {
+    let request = ListGroupsRequest {
+        member: address.to_owned(),
+        ..ListGroupsRequest::default()
+    };
+    let groups = details::groups(admin, request).await.unwrap_or_default();
+    let left = |it: &String| format!("{address} is no longer in the group {it}");
+    groups.iter().map(left).collect()
 }
 
 /// Warnings about the rooms that a removed account keeps. The removal has succeeded, so errors give none.
@@ -92,6 +105,7 @@ pub(crate) async fn erase(target: &Target, address: &str) -> Result<(), AdminErr
     let request = EraseAccountRequest {
         address: address.to_owned(),
     };
+    let groups = memberships(&admin, address).await;
     match admin.erase_account(request).await {
         // Earlier releases erase every account that they remove.
         Err(error) if error.is_unknown_method() => {
@@ -100,6 +114,7 @@ pub(crate) async fn erase(target: &Target, address: &str) -> Result<(), AdminErr
         erased => erased?,
     };
     report(&admin, address, 0, target.json).await;
+    output::warnings(&groups);
     Ok(())
 }
 
