@@ -147,7 +147,8 @@ fn problems(domain: &str, server: &OldServer, has_catch_all: bool) -> Vec<String
     match server.verification() {
         Verification::AcceptsAny => all.push(
             "the old server accepts any address, so mail for unknown ones bounces after it is accepted; \
-             turn on recipient validation there"
+             turn on recipient validation there, unless it is an Exchange Mailbox server, which then \
+             refuses the whole message"
                 .to_owned(),
         ),
         Verification::Unanswered => all.push(
