@@ -179,6 +179,7 @@ async fn merge(new: &Cluster, backup: &Path, hop: &NextHop) -> Result<()> {
     assert_eq!(finished["finished"], true);
     let warning = finished["warning"].as_str().context("a warning")?;
     assert!(warning.contains("1 message as not merged"), "{warning}");
+    assert!(warning.contains("restore BACKUP --account"), "{warning}");
     let refusal = new.command(&["cluster", "merge", &backup]).await?;
     assert!(refusal.stderr.contains("nothing to merge"), "{refusal:?}");
     Ok(())

@@ -1,5 +1,7 @@
 //! `postino cluster merge --finish`, and the record of the last merge that it checks.
 
+use std::io::{self, IsTerminal as _};
+
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{FinishMergeRequest, GetMergePointRequest, MergeMailRequest};
 use postino_proto::store::v1::{MergePoint, MergeResult};
@@ -12,6 +14,8 @@ use crate::{AdminError, output, prompt};
 
 /// The result of a merge until it ends.
 pub(super) const UNFINISHED: &str = "it did not run to its end";
+const RECOVERY: &str = "after --finish, postino restore BACKUP --account ADDRESS still adds an \
+    account's mail; an archive also needs --at TIME";
 
 impl Merge<'_> {
     /// Records what this run has left out; an empty text if nothing. A dry run records nothing.
@@ -53,7 +57,7 @@ fn doubt(point: &MergePoint, result: Option<&MergeResult>) -> Option<String> {
     }
 }
 
-/// Asks only at a terminal. A script gets the reason as a warning.
+/// Asks if stdin is a terminal, also if the output is redirected. A script gets only the warning.
 pub(super) async fn finish(
     target: &Target,
     admin: &AdminClient,
@@ -62,8 +66,9 @@ pub(super) async fn finish(
     let open = admin.get_merge_point(GetMergePointRequest {}).await?;
     let result = open.result.as_ref();
     let doubt = open.point.as_ref().and_then(|point| doubt(point, result));
+    let doubt = doubt.map(|why| format!("{why}; {RECOVERY}"));
     output::warnings(doubt.as_slice());
-    if doubt.is_some() && !is_confirmed && prompt::is_interactive(target) {
+    if doubt.is_some() && !is_confirmed && io::stdin().is_terminal() {
         prompt::confirm("No merge is possible afterwards. Finish?")?;
     }
     let finished = admin.finish_merge(FinishMergeRequest {}).await?;
