@@ -64,6 +64,14 @@ impl Live {
         all.filter(move |id| id.shard().get() == shard)
     }
 
+    /// Whether a recipient is held on the former primary, and queued without a hold here.
+    pub(super) fn lacks_hold(&self, id: QueueId, there: &RecipientState) -> bool {
+        let states = self.messages.get(&id);
+        let own = states.and_then(|it| find(it, there.recipient));
+        let is_free = |it: &RecipientState| it.is_queued() && !it.held && !it.cancelled;
+        there.is_queued() && there.held && own.is_some_and(is_free)
+    }
+
     /// Whether a recipient's state on the former primary may change a pending one here.
     pub(super) fn is_affected(&self, id: QueueId, there: &RecipientState) -> bool {
         let states = self.messages.get(&id);

@@ -178,6 +178,13 @@ impl Merge<'_> {
     ) -> Result<Settlement, AdminError> {
         let mut settlement = Settlement::default();
         for (&id, states) in &saved.states {
+            if states.iter().any(|it| live.lacks_hold(id, it)) {
+                let why = format!(
+                    "it is held only on the former primary; to keep it from being sent, run postino \
+                     queue hold {id} or postino queue remove {id} before postino queue release"
+                );
+                summary.warn(id.to_string(), &why);
+            }
             let is_affected = states.iter().any(|it| live.is_affected(id, it));
             let is_notable =
                 |it: &RecipientState| is_canceled(it) || saved.has_copy((id, it.recipient));

@@ -30,7 +30,7 @@ struct Omission {
 #[derive(Debug, Serialize)]
 struct QueueWarning {
     queue_id: String,
-    reason: &'static str,
+    reason: String,
 }
 
 #[derive(Debug, Default)]
@@ -63,7 +63,8 @@ impl Summary {
         self.accounts.entry(address.to_owned()).or_default()
     }
 
-    pub(super) fn warn(&mut self, queue_id: String, reason: &'static str) {
+    pub(super) fn warn(&mut self, queue_id: String, reason: &str) {
+        let reason = reason.to_owned();
         self.queue_warnings.push(QueueWarning { queue_id, reason });
     }
 
