@@ -89,7 +89,7 @@ impl VerifyArgs {
         if is_recorded {
             lines.push(
                 "the primary has recorded the damage, and takes a base backup if the present needs \
-                 one; see postino archive status"
+                 one; postino archive status lists only damage in the current history"
                     .to_owned(),
             );
         }
