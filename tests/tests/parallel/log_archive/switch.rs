@@ -147,6 +147,9 @@ async fn merge(new: &Cluster, backup: &Path, hop: &NextHop) -> Result<()> {
             output.code == 1 && is_listed && report["error"].is_null(),
             "{report:#}"
         );
+        let reason = unplaced[0]["reason"].as_str().context("a reason")?;
+        let command = format!("postino restore {backup} --account {DAVE}");
+        ensure!(reason.ends_with(&command), "{reason}");
         Ok((report["merged"].clone(), report["queue"]["merged"].clone()))
     };
     assert_eq!(run(&["--dry-run"]).await?, (5.into(), 1.into()));

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::merged_emails::Email;
 use postino_proto::store::v1::{AccountEntry, MergeStep, MergedEmails, MessageRow};
+use postino_store::backup::log::time_text;
 use postino_store::backup::{LaterAccount, LaterMail};
 use postino_types::MailboxName;
 
@@ -21,8 +22,6 @@ const BATCH: usize = 256;
 /// Octets of messages that are collected before they are appended, account by account.
 const BUFFER: u64 = 128 << 20;
 
-const NO_ACCOUNT: &str = "this cluster has no such account; use postino account restore and \
-    repeat the merge, or postino restore BACKUP --account";
 const HELD: &str = "only a legal hold keeps them; restore the backup into a separate cluster, and \
     run postino discovery export there";
 
@@ -79,7 +78,8 @@ impl Merge<'_> {
             }
             summary.omit(&saved.address, "held", saved.held.len(), HELD);
             let Some(live) = self.accounts.get(id) else {
-                summary.omit(&saved.address, "all", saved.messages.len(), NO_ACCOUNT);
+                let why = self.no_account(&saved.address);
+                summary.omit(&saved.address, "all", saved.messages.len(), &why);
                 continue;
             };
             let arrivals = self.begin(live, arrivals(mail, *id, saved), settlement, summary);
@@ -112,6 +112,20 @@ impl Merge<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The advice for an account that only the source has.
+    fn no_account(&self, address: &str) -> String {
+        // In an archive, `--at latest` would read this cluster's history.
+        let at = match self.source.is_rewound() {
+            true => format!(" --at {}", time_text(self.source.taken_ms())),
+            false => String::new(),
+        };
+        format!(
+            "this cluster has no such account; use postino account restore and repeat the merge, \
+             or run: postino restore {}{at} --account {address}",
+            self.request.backup
+        )
     }
 
     /// Returns the arrivals that the cluster lacks.
