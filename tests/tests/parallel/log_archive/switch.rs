@@ -92,6 +92,11 @@ async fn a_failover_is_merged_once_and_the_way_back_loses_nothing() -> Result<()
     let stale = new.command(&["cluster", "merge", &early]).await?;
     let is_named = stale.stderr.contains("shard 1 is not merged: it is behind");
     assert!(stale.code == 1 && is_named, "{stale:?}");
+    let empty = tempfile::tempdir()?;
+    let path = empty.path().to_string_lossy();
+    let refusal = new.command(&["cluster", "merge", &path]).await?;
+    let is_named = refusal.stderr.contains("nor a restorable archive");
+    assert!(refusal.code != 0 && is_named, "{refusal:?}");
     merge(new, &backup, hop).await?;
 
     let back = &site(hop).stores(1).standby(&root).start().await?;

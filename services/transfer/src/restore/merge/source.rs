@@ -17,6 +17,8 @@ use crate::{AdminError, output, pages};
 
 const TOO_OLD: &str =
     "the source is older than this cluster's mail; merge a newer backup of the former primary";
+/// Part of the refusal for a location without a backup. Other refusals, as for a missing key, are kept.
+const NO_MANIFEST: &str = "has no manifest.json";
 
 /// A shard of the source that ends before the merge point.
 #[derive(Debug, Serialize)]
@@ -57,8 +59,15 @@ pub(super) async fn open(
 ) -> Result<(Source, Coverage), AdminError> {
     let (source, gaps) = match Source::open(location, keys.keyring()?).await {
         Err(error @ BackupError::Refused(_)) => {
-            if !matches!(restorable_times(location).await, Ok(Some(_))) {
-                return Err(error.into());
+            match restorable_times(location).await {
+                Ok(Some(_)) => {}
+                Ok(None) if error.to_string().contains(NO_MANIFEST) => {
+                    return Err(AdminError::Input(format!(
+                        "{location} holds neither a finished backup nor a restorable archive; if it \
+                         holds a series, postino backup list {location} names its backups"
+                    )));
+                }
+                _ => return Err(error.into()),
             }
             let replayed = replay_former(location, keys.keyring()?, point.clone(), TELL).await;
             PROGRESS.end();
