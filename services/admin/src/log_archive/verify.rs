@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use postino_proto::admin::v1::RecordArchiveCheckRequest;
 use postino_proto::admin::v1::record_archive_check_request::Found;
+use postino_proto::admin::v1::{GetArchiveStatusRequest, RecordArchiveCheckRequest};
 use postino_store::backup::bases::{check_base_objects, verify_archive};
 use postino_store::backup::log::{Archive, Damage, Part};
 use postino_store::backup::{Location, ObjectCheck};
@@ -14,6 +14,9 @@ use super::client;
 use crate::backup::{KeyArgs, PROGRESS, TELL, named_store};
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, output};
+
+const EARLIER: &str = "damage in an earlier history is not recorded, and postino archive status \
+    does not list it";
 
 /// The arguments of `postino archive verify`.
 #[derive(Debug, Args)]
@@ -46,8 +49,17 @@ impl VerifyArgs {
         }
         let mut is_recorded = false;
         if !verified.damage.is_empty() {
-            match record(&root, &verified.damage, target).await {
-                Ok(()) => is_recorded = true,
+            let recorded = async {
+                record(&root, &verified.damage, target).await?;
+                current_history(target).await
+            };
+            match recorded.await {
+                Ok(history) => {
+                    is_recorded = verified.damage.iter().any(|it| it.history == history);
+                    if verified.damage.iter().any(|it| it.history != history) {
+                        warnings.push(EARLIER.to_owned());
+                    }
+                }
                 Err(error) => warnings.push(format!("the damage is not recorded: {error}")),
             }
         }
@@ -88,8 +100,8 @@ impl VerifyArgs {
         }
         if is_recorded {
             lines.push(
-                "the primary has recorded the damage, and takes a base backup if the present needs \
-                 one; postino archive status lists only damage in the current history"
+                "the primary has recorded the damage in its current history, and takes a base backup \
+                 if the present needs one; see postino archive status"
                     .to_owned(),
             );
         }
@@ -109,6 +121,14 @@ impl VerifyArgs {
             false => Err(AdminError::Shown),
         }
     }
+}
+
+/// The history that the archive's owner writes. It records no damage of any other.
+async fn current_history(target: &Target) -> Result<String, AdminError> {
+    let client = client(target)?;
+    let get = async |request| client.clone().get_archive_status(request).await;
+    let status = patiently(ANSWER, GetArchiveStatusRequest { quick: true }, get).await?;
+    Ok(status.history)
 }
 
 /// Has the archive's owner record damage, or without any that the archive is intact.
