@@ -3,7 +3,7 @@
 mod settle;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
@@ -24,15 +24,20 @@ const CAROL: &str = "carol@example.org";
 const RENAMED: &str = "caroline@example.org";
 const DAVE: &str = "dave@example.org";
 
+/// The archive, its disk, a file that stands for a lost disk, the link to one of these two, and a backup.
+fn paths(directory: &Path) -> Result<[PathBuf; 5]> {
+    let paths = ["disk/archive", "disk", "broken", "mount", "backup"].map(|it| directory.join(it));
+    let [root, disk, broken, mount, _] = &paths;
+    fs::create_dir_all(root)?;
+    fs::write(broken, "no directory")?;
+    point(mount, disk)?;
+    Ok(paths)
+}
+
 #[tokio::test]
 async fn a_failover_is_merged_once_and_the_way_back_loses_nothing() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let [disk, broken, mount, backup] =
-        ["disk", "broken", "mount", "backup"].map(|it| directory.path().join(it));
-    let root = disk.join("archive");
-    fs::create_dir_all(&root)?;
-    fs::write(&broken, "no directory")?;
-    point(&mount, &disk)?;
+    let [root, disk, broken, mount, backup] = paths(directory.path())?;
     let hop = &NextHop::start(Mode::Accept).await?;
     let old = site(hop).stores(1);
     let old = old.set("archive.url", mount.join("archive").display());

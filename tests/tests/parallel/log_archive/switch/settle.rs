@@ -1,7 +1,5 @@
 //! A merge settles the queued, scheduled and quarantined recipients as the former primary did.
 
-use std::fs;
-
 use anyhow::{Context, Result};
 use postino_tests::imap::Imap;
 use postino_tests::jmap::{Jmap, basic, text};
@@ -12,19 +10,14 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
 use serde_json::Value;
 
-use super::{REMOTE, SENDER, json, message, now_ms, point, site, subjects};
+use super::{REMOTE, SENDER, json, message, now_ms, paths, point, site, subjects};
 
 const STAFF: &str = "staff@example.org";
 
 #[tokio::test]
 async fn a_merge_settles_what_the_former_primary_sent_canceled_or_released() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let [disk, broken, mount, backup] =
-        ["disk", "broken", "mount", "backup"].map(|it| directory.path().join(it));
-    let root = disk.join("archive");
-    fs::create_dir_all(&root)?;
-    fs::write(&broken, "no directory")?;
-    point(&mount, &disk)?;
+    let [root, _, broken, mount, backup] = paths(directory.path())?;
     let hop = &NextHop::start(Mode::Defer).await?;
     let old = site(hop).stores(1).set("listen.web", "127.0.0.1:0");
     let old = old.set("archive.url", mount.join("archive").display());

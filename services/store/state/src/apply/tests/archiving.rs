@@ -41,8 +41,9 @@ pub(super) fn rows(bench: &Bench, tag: u8) -> usize {
     bench.count(Family::Spool, bench.space.key().u8(tag))
 }
 
-pub(super) fn repair(bench: &Bench) -> Findings {
-    let shard = Shard {
+/// The shard as a replay without gaps leaves it.
+pub(super) fn replayed(bench: &Bench) -> Shard {
+    Shard {
         db: bench.db.clone(),
         space: bench.space,
         end: Place {
@@ -50,7 +51,11 @@ pub(super) fn repair(bench: &Bench) -> Findings {
             index: bench.index,
         },
         gaps: Vec::new(),
-    };
+    }
+}
+
+pub(super) fn repair(bench: &Bench) -> Findings {
+    let shard = replayed(bench);
     let mut findings = Findings::default();
     shard.repair_archive(&mut findings).unwrap();
     findings

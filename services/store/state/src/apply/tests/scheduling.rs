@@ -1,9 +1,8 @@
 use postino_proto::CANCELED_BY_SENDER;
-use postino_store_raft::Place;
 
 use super::settling::{due, states};
 use super::*;
-use crate::apply::mend::{Later, Shard};
+use crate::apply::mend::Later;
 use crate::model::decode;
 use crate::model::spool::{self, StoryRow};
 
@@ -98,15 +97,7 @@ fn a_release_after_a_cancel_finds_no_message() {
 fn a_rewind_keeps_a_later_cancel_unless_the_release_came_first() {
     for (cancels, left, listed) in [([true, true], 0, 1), ([false, true], 2, 0)] {
         let bench = scheduled();
-        let shard = Shard {
-            db: bench.db.clone(),
-            space: bench.space,
-            end: Place {
-                term: 3,
-                index: bench.index,
-            },
-            gaps: Vec::new(),
-        };
+        let shard = super::archiving::replayed(&bench);
         let mut later = Later::default();
         for cancel in cancels {
             let command = crate::command::encode(end(cancel));
