@@ -19,6 +19,7 @@ use crate::call::{Call, Outcome};
 use crate::documents::{self, ATTEMPTS, Documents};
 use crate::failure::refused;
 use defaults::Origin;
+pub(crate) use defaults::domain_of;
 
 const KIND: DocumentKind = DocumentKind::Identity;
 /// Bytes of one identity's JSON.

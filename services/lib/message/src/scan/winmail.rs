@@ -2,7 +2,7 @@
 
 use crate::content::PartFields;
 use crate::decode::TransferDecoder;
-use crate::outlook::tnef::Searched;
+use crate::outlook::tnef::{Searched, TNEF_NAMES, TNEF_TYPES};
 use crate::text::part_name;
 
 /// Bytes that the names of one message may take.
@@ -29,12 +29,12 @@ pub(super) struct WinmailReader {
 }
 
 fn is_winmail(fields: &PartFields) -> bool {
-    let has_type = |subtype: &str| fields.content_type.is("application", subtype);
+    let mut types = TNEF_TYPES.iter().filter_map(|it| it.split_once('/'));
     let has_name = || {
         let name = part_name(fields).unwrap_or_default();
-        name.eq_ignore_ascii_case("winmail.dat") || name.eq_ignore_ascii_case("win.dat")
+        TNEF_NAMES.iter().any(|it| name.eq_ignore_ascii_case(it))
     };
-    has_type("ms-tnef") || has_type("vnd.ms-tnef") || has_name()
+    types.any(|(kind, subtype)| fields.content_type.is(kind, subtype)) || has_name()
 }
 
 impl WinmailReader {

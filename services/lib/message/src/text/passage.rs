@@ -6,9 +6,8 @@ use super::header::{MAX_HEADER, push_header_text};
 use super::tnef::{Shown, TnefText};
 use super::{HtmlText, push_casemap};
 use crate::decode::{Encoding, TextDecoder};
+use crate::outlook::tnef::{TNEF_NAMES, TNEF_TYPES};
 use crate::{ByteRange, Email};
-
-const TNEF_TYPES: [&str; 2] = ["application/ms-tnef", "application/vnd.ms-tnef"];
 
 /// The search keys that see a passage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,11 +87,12 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
 
 /// Only BODYSTRUCTURE has the file names. A part that is not TNEF after all has no text.
 fn names_winmail(structure: &[u8]) -> bool {
-    let is_named = |name: &[u8]| {
-        let mut words = structure.windows(name.len());
-        words.any(|it| it.eq_ignore_ascii_case(name))
+    let is_named = |name: &str| {
+        let quoted = format!("\"{name}\"");
+        let mut words = structure.windows(quoted.len());
+        words.any(|it| it.eq_ignore_ascii_case(quoted.as_bytes()))
     };
-    is_named(b"\"winmail.dat\"") || is_named(b"\"win.dat\"")
+    TNEF_NAMES.into_iter().any(is_named)
 }
 
 impl Passage<'_> {

@@ -117,10 +117,15 @@ impl Archive {
                 summary,
             })
         };
+        let all = self.complete_bases(history)?;
+        Ok(all.into_iter().filter_map(base).collect())
+    }
+
+    pub(super) fn complete_bases(&self, history: &str) -> Result<Vec<Listed>, BackupError> {
         let series = self.base_storage(history);
         let mut all = layout::or_empty(&series, survey(&series))?;
         all.retain(|listed| listed.state == State::Complete);
-        Ok(all.into_iter().filter_map(base).collect())
+        Ok(all)
     }
 
     /// Writes a segment durably. After a failure, send it again with a fresh time.

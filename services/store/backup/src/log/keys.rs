@@ -8,9 +8,8 @@ use std::ops::Range;
 use postino_seal::KeyId;
 
 use super::Archive;
-use super::layout::{self, DAY_MS};
-use crate::catalog::survey;
-use crate::{BackupError, Listed, Location, State, blocking};
+use super::layout::DAY_MS;
+use crate::{BackupError, Listed, Location, blocking};
 
 const KEY_IDS: &str = "key-ids";
 
@@ -115,13 +114,6 @@ impl Archive {
     fn key_records(&self) -> Result<Vec<Record>, BackupError> {
         let files = self.root.list(KEY_IDS)?.into_iter();
         Ok(files.filter_map(|(name, _)| Record::parse(name)).collect())
-    }
-
-    fn complete_bases(&self, history: &str) -> Result<Vec<Listed>, BackupError> {
-        let series = self.base_storage(history);
-        let mut all = layout::or_empty(&series, survey(&series))?;
-        all.retain(|listed| listed.state == State::Complete);
-        Ok(all)
     }
 }
 

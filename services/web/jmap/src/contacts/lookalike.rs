@@ -16,6 +16,7 @@ use serde_json::json;
 
 use crate::call::{Call, Outcome};
 use crate::collections::{blocking, failed};
+use crate::identity::domain_of;
 
 /// The most senders in one call.
 const MAX_SENDERS: usize = 200;
@@ -102,10 +103,6 @@ async fn is_inside(store: &StoreClient, own: &str, address: &str) -> Result<bool
     };
     let found = store.cached_lookup(format!("@{}", parsed.domain())).await?;
     Ok(found.domain_is_local && store.may_share(own, address).await?)
-}
-
-fn domain_of(address: &str) -> &str {
-    address.rsplit('@').next().unwrap_or_default()
 }
 
 /// The colleague who has this name, with or without an addition such as "(CEO)".

@@ -62,7 +62,7 @@ pub(super) async fn senders(
     Ok((login, senders))
 }
 
-fn domain_of(address: &str) -> &str {
+pub(crate) fn domain_of(address: &str) -> &str {
     address.rsplit_once('@').map_or("", |(_, domain)| domain)
 }
 

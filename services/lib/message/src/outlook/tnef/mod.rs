@@ -11,6 +11,8 @@ use super::{Reader, decode};
 
 /// The first four bytes of a stream.
 pub const SIGNATURE: u32 = 0x223e_9f78;
+pub(crate) const TNEF_TYPES: [&str; 2] = ["application/ms-tnef", "application/vnd.ms-tnef"];
+pub(crate) const TNEF_NAMES: [&str; 2] = ["winmail.dat", "win.dat"];
 const MAX_FILES: usize = 500;
 
 // The low words of attribute ids.
