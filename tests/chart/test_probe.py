@@ -41,7 +41,8 @@ class Probe(unittest.TestCase):
         trial = chart.objects(chart.template(f"{chart.CHART}/values-trial.yaml"))
         self.assertEqual(kinds(trial), {"Pod", "CronJob", "NetworkPolicy"})
         self.assertEqual(kinds(chart.rendered({})), set())
-        standby = {"archive": {"url": "s3://archive/mail", "existingSecret": "log", "standby": True}}
+        bucket = {"url": "s3://archive/mail", "existingSecret": "log", "existingClaim": ""}
+        standby = {"archive": bucket | {"standby": True}}
         self.assertEqual(kinds(chart.rendered(BOTH | standby)), set())
         for values in (standby, {"probe": {"periodic": False}}):
             self.assertNotIn("PostinoProbeFails", test_monitoring.alerts(**values))
