@@ -5,7 +5,8 @@
 //! ranges, which a task reads at once. A range grows with the reader's speed, within the [`Pool`].
 //!
 //! A download whose reader falls behind drops its stream or range, and later requests those bytes again.
-//! It then holds one piece at most, and nothing in the store.
+//! It then holds one piece at most, and nothing in the store. A slow reader that does not stop keeps a
+//! range of one chunk, because the store reads a whole chunk for any part of it.
 
 mod pool;
 #[cfg(test)]
@@ -23,19 +24,20 @@ use tokio::time::{Instant, sleep};
 use tracing::Instrument;
 
 use crate::{BodyStream, CallError};
+use pool::Pace;
 pub(crate) use pool::Pool;
 
 /// What a reader gets at once until it has proved fast, and the smallest range.
 const PIECE: u64 = 64 << 10;
-/// A fast reader gets chunks up to this size whole, which saves a copy and most task switches.
-const LARGE_PIECE: usize = 256 << 10;
+/// The size of a stored chunk. A fast reader gets it whole, which saves a copy and most task switches.
+const CHUNK: usize = 256 << 10;
 /// Socket buffers take this much at once, so a reader proves its speed only after it.
 const BUFFERED: u64 = 1 << 20;
 /// A reader is fast if it spends less than this on a piece.
 const PIECE_TIME: Duration = Duration::from_millis(50);
 /// The credit of a new download. It makes the first range 512 KiB.
 const FIRST_CREDIT: Duration = Duration::from_millis(350);
-/// The longest pause of a fast reader. It makes the largest range 2 MiB.
+/// The longest pause of a reader that has not stopped. It makes the largest range 2 MiB.
 const MAX_CREDIT: Duration = Duration::from_millis(1550);
 /// How often a download checks whether its reader has fallen behind.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -77,18 +79,7 @@ pub(crate) async fn start(
     offset: u64,
     length: u64,
 ) -> Result<BodyStream, CallError> {
-    let mut download = Download {
-        pool,
-        open,
-        offset,
-        proved_at: offset.saturating_add(BUFFERED),
-        end: end_of(offset, length),
-        email: 0,
-        is_first: true,
-        held: Held::default(),
-        credit: FIRST_CREDIT,
-        idle_since: Instant::now(),
-    };
+    let mut download = Download::new(pool, open, offset, length);
     download.request().await?;
     download.idle_since = Instant::now();
     let download = Arc::new(Mutex::new(download));
@@ -111,8 +102,10 @@ async fn watch(download: Weak<Mutex<Download>>) {
         };
         // It is locked while the reader waits for the store.
         if let Ok(mut idle) = shared.try_lock()
-            && idle.held.permit.is_some()
-            && idle.idle_since.elapsed() > idle.credit
+            && let Some(permit) = &idle.held.permit
+            && let is_small = idle.held.stream.is_none()
+            && permit.num_permits() <= CHUNK
+            && idle.idle_since.elapsed() > if is_small { MAX_CREDIT } else { idle.credit }
         {
             idle.held = Held::default();
         }
@@ -133,6 +126,8 @@ struct Download {
     held: Held,
     /// How far the reader is ahead of one that takes [`PIECE_TIME`] for each piece.
     credit: Duration,
+    /// The reader's last pause was longer than [`MAX_CREDIT`].
+    had_stopped: bool,
     /// When the reader got its last piece.
     idle_since: Instant,
 }
@@ -140,18 +135,58 @@ struct Download {
 /// The bytes from the download's offset on. They can be dropped at any time.
 #[derive(Default)]
 struct Held {
+    /// Copies of the parts of one chunk. They come before `chunks`.
+    pieces: VecDeque<Bytes>,
     chunks: VecDeque<Bytes>,
     stream: Option<Call>,
-    /// For the stream, or for the memory of the chunks.
+    /// For the stream, or for the memory of the pieces and chunks.
     permit: Option<OwnedSemaphorePermit>,
 }
 
+impl Held {
+    /// The next bytes that are in memory. Their share of the pool is returned.
+    fn take(&mut self, is_fast: bool) -> Option<Bytes> {
+        if self.pieces.is_empty() {
+            let chunk = self.chunks.pop_front()?;
+            if is_fast && chunk.len() <= CHUNK {
+                self.pieces.push_back(chunk);
+            } else {
+                // A slice would keep the whole chunk in memory while the reader stalls.
+                let copies = chunk.chunks(PIECE as usize).map(Bytes::copy_from_slice);
+                self.pieces.extend(copies);
+            }
+        }
+        let piece = self.pieces.pop_front()?;
+        if let (None, Some(permit)) = (&self.stream, &mut self.permit) {
+            drop(permit.split(piece.len()));
+        }
+        Some(piece)
+    }
+}
+
 impl Download {
+    fn new(pool: Pool, open: Open, offset: u64, length: u64) -> Self {
+        Self {
+            pool,
+            open,
+            offset,
+            proved_at: offset.saturating_add(BUFFERED),
+            end: end_of(offset, length),
+            email: 0,
+            is_first: true,
+            held: Held::default(),
+            credit: FIRST_CREDIT,
+            had_stopped: false,
+            idle_since: Instant::now(),
+        }
+    }
+
     async fn next(&mut self) -> Result<Option<Bytes>, CallError> {
-        let credit = (self.credit + PIECE_TIME).saturating_sub(self.idle_since.elapsed());
-        self.credit = credit.min(MAX_CREDIT);
+        let pause = self.idle_since.elapsed();
+        let credit = (self.credit + PIECE_TIME).saturating_sub(pause);
+        (self.credit, self.had_stopped) = (credit.min(MAX_CREDIT), pause > MAX_CREDIT);
         // The reader may decode each piece. Other tasks must not wait until it has done so for a whole range.
-        if !self.held.chunks.is_empty() {
+        if !(self.held.pieces.is_empty() && self.held.chunks.is_empty()) {
             tokio::task::yield_now().await;
         }
         let piece = self.piece().await;
@@ -161,19 +196,9 @@ impl Download {
 
     async fn piece(&mut self) -> Result<Option<Bytes>, CallError> {
         loop {
-            if let Some(mut chunk) = self.held.chunks.pop_front() {
-                let is_fast = self.credit == MAX_CREDIT && self.offset >= self.proved_at;
-                if is_fast && chunk.len() <= LARGE_PIECE {
-                    self.offset += chunk.len() as u64;
-                    return Ok(Some(chunk));
-                }
-                let length = chunk.len().min(PIECE as usize);
-                // A slice would keep the whole chunk in memory while the reader stalls.
-                let piece = Bytes::copy_from_slice(&chunk.split_to(length));
-                if !chunk.is_empty() {
-                    self.held.chunks.push_front(chunk);
-                }
-                self.offset += length as u64;
+            let is_fast = self.credit == MAX_CREDIT && self.offset >= self.proved_at;
+            if let Some(piece) = self.held.take(is_fast) {
+                self.offset += piece.len() as u64;
                 return Ok(Some(piece));
             }
             match &mut self.held.stream {
@@ -192,7 +217,17 @@ impl Download {
     async fn request(&mut self) -> Result<(), CallError> {
         self.held = Held::default();
         let rest = self.end - self.offset;
-        let wanted = range_length(self.credit).min(rest);
+        let earned = range_length(self.credit);
+        let pace = match earned <= CHUNK as u64 {
+            true => Pace::Slow,
+            false => Pace::Fast,
+        };
+        let least = if self.had_stopped {
+            PIECE
+        } else {
+            CHUNK as u64
+        };
+        let wanted = earned.max(least).min(rest);
         let mut range = Range {
             offset: self.offset,
             length: if self.end == u64::MAX { 0 } else { rest },
@@ -211,7 +246,7 @@ impl Download {
             self.credit = MAX_CREDIT;
             return Ok(());
         }
-        let (length, permit) = self.pool.range(wanted);
+        let (length, permit) = self.pool.range(wanted, pace);
         range.length = length;
         let reading = receive((self.open)(range));
         // A task reads the response, since the reader may stop polling. Later ranges take turns, and
@@ -220,7 +255,7 @@ impl Download {
             true => postino_task::spawn(reading.in_current_span()),
             false => {
                 let pool = self.pool.clone();
-                postino_task::spawn(async move { pool.in_turn(Box::pin(reading)).await })
+                postino_task::spawn(async move { pool.in_turn(pace, Box::pin(reading)).await })
             }
         };
         let ended = task.await;

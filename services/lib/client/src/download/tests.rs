@@ -1,11 +1,10 @@
-use futures::TryStreamExt;
+use futures::{FutureExt, TryStreamExt};
 use postino_config::GrpcConfig;
 
-use super::pool::MEMORY;
+use super::pool::{FOR_FAST, MEMORY, SLOW_TURNS};
 use super::*;
 
 const EMAIL: u64 = 7;
-const CHUNK: usize = 256 << 10;
 
 /// A store with one body.
 #[derive(Clone)]
@@ -41,12 +40,16 @@ impl Store {
         }
     }
 
-    async fn start(&self, pool: &Pool, offset: u64, length: u64) -> Result<BodyStream, CallError> {
+    fn open(&self) -> Open {
         let store = self.clone();
         let open = move |range: Range| -> BoxFuture<'static, Result<Opened, CallError>> {
             Box::pin(std::future::ready(Ok(store.respond(range))))
         };
-        start(pool.clone(), Arc::new(open), offset, length).await
+        Arc::new(open)
+    }
+
+    async fn start(&self, pool: &Pool, offset: u64, length: u64) -> Result<BodyStream, CallError> {
+        start(pool.clone(), self.open(), offset, length).await
     }
 
     async fn read(&self, pool: &Pool, offset: u64, length: u64) -> Result<Vec<u8>, CallError> {
@@ -64,7 +67,7 @@ async fn rest(pieces: BodyStream) -> Result<Vec<u8>, CallError> {
     for piece in &pieces {
         let most = match read < BUFFERED {
             true => PIECE as usize,
-            false => LARGE_PIECE,
+            false => CHUNK,
         };
         assert!(piece.len() <= most, "{} bytes at {read}", piece.len());
         read += piece.len() as u64;
@@ -113,6 +116,30 @@ async fn ranges_grow_and_name_the_email() {
 }
 
 #[tokio::test]
+async fn a_slow_reader_requests_a_chunk_and_returns_its_memory_by_pieces() {
+    let (store, pool) = (Store::new(4 << 20), without_streams());
+    let mut download = Download::new(pool.clone(), store.open(), 0, 0);
+    download.credit = Duration::ZERO;
+    for left in [3, 2, 1, 0] {
+        download.piece().await.unwrap();
+        let held = MEMORY - pool.memory.available_permits();
+        assert_eq!(held as u64, left * PIECE);
+    }
+    assert_eq!(store.take_calls().len(), 1);
+}
+
+#[tokio::test]
+async fn slow_readers_leave_memory_and_turns_to_fast_ones() {
+    let (pool, chunk) = (new_pool(), CHUNK as u64);
+    pool.memory.forget_permits(MEMORY - FOR_FAST);
+    assert_eq!(pool.range(chunk, Pace::Slow).0, PIECE);
+    assert_eq!(pool.range(chunk, Pace::Fast).0, chunk);
+    pool.slow_turns.forget_permits(SLOW_TURNS);
+    let runs = |pace| pool.in_turn(pace, std::future::ready(())).now_or_never();
+    assert_eq!((runs(Pace::Slow), runs(Pace::Fast)), (None, Some(())));
+}
+
+#[tokio::test]
 async fn any_range_is_read_without_free_memory() {
     let (store, pool) = (Store::new(CHUNK), without_streams());
     pool.memory.forget_permits(MEMORY);
@@ -143,6 +170,7 @@ async fn stopped_readers_return_streams_and_memory_and_resume() {
     }
     let calls = store.take_calls();
     assert_eq!(calls.iter().filter(|it| it.length == 0).count(), 2);
+    sleep(MAX_CREDIT + PIECE_TIME).await;
     let deadline = Instant::now() + Duration::from_secs(30);
     while free() != (2, MEMORY) {
         assert!(Instant::now() < deadline, "free: {:?}", free());
