@@ -18,6 +18,7 @@ pub mod directory;
 mod dkim;
 mod edited;
 mod email;
+mod fairness;
 pub mod fault;
 mod flow;
 pub mod groups;
@@ -56,6 +57,8 @@ pub mod uid_set;
 mod unary;
 
 pub use dkim::DKIM_PENDING;
+#[doc(hidden)]
+pub use fairness::Flow;
 pub use fault::{Fault, FaultKind};
 #[doc(hidden)]
 pub use legacy::{NOT_RELEASED, QUARANTINE_DELETED};

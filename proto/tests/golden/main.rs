@@ -68,12 +68,22 @@ fn envelopes_are_golden() {
         local_members_only: false,
         handover: None,
         first_queue_id: String::new(),
+        bulk: false,
     };
     check(
         envelope,
         "0a0361406212130a0363406412036540661a040801100222016f180120012a0169300238\
          0742130a01781201681a017020042a0367406832016e4a033c6d3e",
     );
+}
+
+#[test]
+fn the_bulk_class_is_golden() {
+    let envelope = Envelope {
+        bulk: true,
+        ..Envelope::default()
+    };
+    check(envelope, "c03901");
 }
 
 #[test]

@@ -61,6 +61,7 @@ pub mod state;
 mod throttle;
 mod tracking;
 mod treatment;
+mod turns;
 mod untried;
 mod webhook;
 mod whole;

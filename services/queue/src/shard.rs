@@ -387,6 +387,7 @@ impl Reader {
             cursor: Default::default(),
             limit: self.settings.page,
             from_ms,
+            describe: false,
         };
         loop {
             match self.store.list_due(request.clone()).await {

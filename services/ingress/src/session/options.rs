@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use postino_message::Structure;
+use postino_message::{Field, Structure};
 use postino_proto::mail::v1::{
     Envelope, Handover, Notify, Recipient as Target, ReturnContent, TlsOption,
 };
@@ -95,6 +95,7 @@ impl Options {
         }
         envelope.utf8_header =
             self.smtputf8 && structure.fields().any(|field| !field.unfolded().is_ascii());
+        envelope.bulk = structure.fields().any(|field| marks_bulk(&field));
         envelope.set_tls(self.tls(structure));
         // RFC 8689 section 5: the way back may be less secure. The sender of spam may be forged.
         let withholds_body = self.mail.require_tls || envelope.spam;
@@ -121,6 +122,16 @@ impl Options {
             false => TlsOption::Unspecified,
         }
     }
+}
+
+/// Whether a header field marks bulk or list mail (RFC 2369, RFC 2919, RFC 2076 section 3.9).
+fn marks_bulk(field: &Field<'_>) -> bool {
+    if !field.is("Precedence") {
+        return field.is("List-Id") || field.is("List-Unsubscribe");
+    }
+    let value = field.unfolded().to_ascii_lowercase();
+    let mut words = value.trim_ascii().split(|it| b" \t(;,".contains(it));
+    matches!(words.next(), Some(b"bulk" | b"list" | b"junk"))
 }
 
 /// Withdraws NOTIFY=SUCCESS. A DSN to a forged sender would be backscatter.
@@ -202,6 +213,24 @@ mod tests {
             let envelope = options.record(envelope, &structure("Subject: x"));
             assert_eq!(envelope.recipients[0].notified().success, !spam);
             assert_eq!(envelope.return_content() == ReturnContent::Full, !spam);
+        }
+    }
+
+    #[test]
+    fn precedence_and_list_fields_mark_bulk_mail() {
+        for (header, bulk) in [
+            ("Subject: bulk", false),
+            ("Precedence: first-class", false),
+            ("Precedence:", false),
+            ("Auto-Submitted: auto-generated", false),
+            ("precedence:\r\n Bulk (news)", true),
+            ("Precedence: list", true),
+            ("Precedence: junk", true),
+            ("List-ID: <news.example.org>", true),
+            ("List-Unsubscribe: <mailto:leave@example.org>", true),
+        ] {
+            let envelope = Options::default().record(Envelope::default(), &structure(header));
+            assert_eq!(envelope.bulk, bulk, "{header}");
         }
     }
 

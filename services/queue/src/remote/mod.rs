@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use postino_client::QueueClient;
 use postino_proto::routing::v1::Route;
-use postino_proto::split;
 use postino_proto::store::v1::Letter;
+use postino_proto::{Flow, split};
 use postino_types::{Domain, EmailAddress, QueueId, Reply, ReversePath};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -110,6 +110,8 @@ pub(crate) struct Parcel {
     pub(crate) eight_bit: bool,
     /// Decides whether the message is signed.
     pub(crate) sender: Sender,
+    /// Decides when the message gets its turn at a site.
+    pub(crate) flow: Flow,
     /// For traces; empty if the letter has none.
     pub(crate) message_id: String,
     /// Set by an operator; empty for the normal route.
@@ -158,6 +160,7 @@ impl Parcel {
             size: letter.size,
             eight_bit: envelope.eight_bit,
             sender: Sender::of(envelope),
+            flow: envelope.flow(),
             message_id: envelope.message_id.clone(),
             next_hop: admission::next_hop(letter, recipients),
             prefetched: None,

@@ -249,6 +249,7 @@ mod tests {
             size: 0,
             eight_bit: false,
             sender: crate::dkim::Sender::Unauthenticated,
+            flow: Default::default(),
             message_id: String::new(),
             next_hop: String::new(),
             prefetched: None,

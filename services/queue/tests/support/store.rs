@@ -144,6 +144,7 @@ impl MemoryStore {
         let _ = self.events.send(DueLetter {
             queue_id: id.to_string(),
             due_ms: 0,
+            ..DueLetter::default()
         });
     }
 
@@ -187,6 +188,7 @@ impl MemoryStore {
         let _ = self.events.send(DueLetter {
             queue_id: id.to_string(),
             due_ms: due.unwrap_or(now),
+            ..DueLetter::default()
         });
     }
 
@@ -365,9 +367,17 @@ impl Store for MemoryStore {
         };
         let page = due.iter().skip(start).take(2);
         let letters = page
-            .map(|(due_ms, id)| DueLetter {
-                queue_id: id.to_string(),
-                due_ms: *due_ms,
+            .map(|(due_ms, id)| {
+                let letter = request.describe.then(|| &state.letters[id].0);
+                let envelope = letter.and_then(|it| it.envelope.as_ref());
+                let flow = envelope.map(Envelope::flow).unwrap_or_default();
+                DueLetter {
+                    queue_id: id.to_string(),
+                    due_ms: *due_ms,
+                    sender: flow.sender,
+                    bulk: flow.bulk,
+                    route_key: letter.map_or(0, Letter::route_key),
+                }
             })
             .collect();
         let next_cursor = match start + 2 < due.len() {

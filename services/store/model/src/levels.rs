@@ -168,6 +168,9 @@ pub const SPLICES: u32 = 10;
 /// The level at which rows have fields for the cause of a cancellation, and for past holders of mail.
 #[doc(hidden)]
 pub const TYPED_MARKERS: u32 = 11;
+/// The level at which an envelope says whether the message is bulk mail.
+#[doc(hidden)]
+pub const BULK_CLASS: u32 = 11;
 /// The level at which well-known keywords always fit into a mailbox, and Trash takes every message.
 #[doc(hidden)]
 pub const EXTRA_KEYWORDS: u32 = 11;

@@ -32,7 +32,11 @@ pub(crate) fn follow(context: &SpoolService, group: Group, epoch: u64) -> Pages<
                 () = pages.closed() => return Ok::<(), End>(()),
             }
             let due = follower.take().due.into_iter();
-            let letters = due.map(|(queue_id, due_ms)| DueLetter { queue_id, due_ms });
+            let letters = due.map(|(queue_id, due_ms)| DueLetter {
+                queue_id,
+                due_ms,
+                ..DueLetter::default()
+            });
             pages
                 .send(FollowEvent {
                     letters: letters.collect(),

@@ -4,6 +4,7 @@
 //! `outbox` shows them to their sender. `greylist`, `rates` and `sending` keep ingress's counts in memory.
 
 mod dispatch;
+mod due;
 mod follow;
 mod greylist;
 pub mod lease;

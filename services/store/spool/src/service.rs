@@ -24,10 +24,9 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::other_shard::alone;
-use super::{SpoolService, follow, letter};
+use super::{SpoolService, due, follow, letter};
 
-/// Letters in one page of due ones, and of those for operators.
-const DUE_PAGE: u32 = 10_000;
+/// Letters in one page for operators.
 const LETTERS_PAGE: u32 = 500;
 /// Octets after which a page of letters for operators ends: each may have many recipients.
 const LETTERS_OCTETS: usize = 1 << 20;
@@ -166,14 +165,23 @@ impl Spool for SpoolService {
         let request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
         let is_leading = self.leads_lease(&group, request.lease_epoch);
+        let first = ListDueRequest {
+            limit: 1,
+            describe: false,
+            ..request.clone()
+        };
+        let look = move |snapshot: &Snapshot<'_>, space| {
+            check_epoch(snapshot, space, first.lease_epoch)?;
+            due::page(snapshot, space, &first)
+        };
         let read = move |snapshot: &Snapshot<'_>, space| {
             check_epoch(snapshot, space, request.lease_epoch)?;
-            due_page(snapshot, space, &request)
+            due::page(snapshot, space, &request)
         };
         // An empty page takes no barrier: `Follow` reports what is applied later, and breaks if the
         // leader has changed.
         if is_leading
-            && let Ok(page) = self.shards.look_small(group.shard(), read.clone()).await
+            && let Ok(page) = self.shards.look_small(group.shard(), look).await
             && page.letters.is_empty()
         {
             return Ok(Response::new(page));
@@ -523,7 +531,8 @@ fn letter_command(
     source: BodySource,
     octets: u64,
 ) -> Result<AcceptCommand, Status> {
-    let envelope = required(envelope, "the envelope")?;
+    let mut envelope = required(envelope, "the envelope")?;
+    envelope.bulk = envelope.bulk && context.shards.level(id.shard()) >= levels::BULK_CLASS;
     let recipients = u32::try_from(envelope.recipients.len()).unwrap_or(u32::MAX);
     let limit = context.config.recipients_limit as usize;
     if recipients == 0 || counted_recipients(&envelope) > limit {
@@ -611,45 +620,6 @@ pub(crate) fn check_epoch(rows: &impl Rows, space: Space, epoch: u64) -> Result<
             Err(Fault::new(FaultKind::LeaseLost, message).into())
         }
     }
-}
-
-fn due_page(
-    rows: &impl Rows,
-    space: Space,
-    request: &ListDueRequest,
-) -> Result<ListDueResponse, Status> {
-    let limit = match request.limit {
-        0 => DUE_PAGE,
-        limit => limit.min(DUE_PAGE),
-    };
-    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-    let mut range = rows::dues(space).from(rows::due_at(space, request.from_ms));
-    if !request.cursor.is_empty() {
-        let (due_ms, id) = rows::parse_due(&request.cursor)
-            .map_err(|_| Status::invalid_argument("the cursor is not valid"))?;
-        range = range.after(rows::due(space, due_ms, &id));
-    }
-    let end = rows::due_at(space, request.until_ms.saturating_add(1));
-    let mut letters = Vec::new();
-    let mut cursor = Bytes::new();
-    let range = range.below(end);
-    let found = rows.visit(Family::Spool, &range, &mut |key, _| {
-        let (due_ms, id) = rows::parse_due(key)?;
-        letters.push(DueLetter {
-            queue_id: id.to_string(),
-            due_ms,
-        });
-        if letters.len() < limit {
-            return Ok(Flow::Continue(()));
-        }
-        cursor = Bytes::copy_from_slice(key);
-        Ok(Flow::Break(()))
-    });
-    found.map_err(broken)?;
-    Ok(ListDueResponse {
-        letters,
-        next_cursor: cursor,
-    })
 }
 
 fn letters_page(
