@@ -12,6 +12,7 @@ mod mailbox_name;
 mod opaque;
 mod queue_id;
 mod reply;
+mod reply_class;
 pub mod sasl;
 #[doc(hidden)]
 pub mod shell;
@@ -28,3 +29,5 @@ pub use mailbox_name::{MailboxName, MailboxNameError, SEPARATOR, SpecialUse};
 pub use opaque::Opaque;
 pub use queue_id::{QueueId, QueueIdError};
 pub use reply::{EnhancedStatus, EnhancedStatusError, Permanence, Reply, StatusClass};
+#[doc(hidden)]
+pub use reply_class::ReplyClass;
