@@ -11,7 +11,7 @@ use postino_client::Channels;
 use postino_config::{GrpcConfig, TlsConfig};
 use postino_net::TlsAcceptor;
 use postino_proto::store::v1::RecipientStatus;
-use support::server::{MailServer, Manners};
+use support::server::{Extra, MailServer, Manners};
 use support::store::{MemoryRouting, MemoryStore};
 use support::{config, settled, start, start_one, start_remote, until};
 
@@ -28,6 +28,13 @@ fn patient() -> postino_queue::QueueConfig {
     config.remote.site_failed_cohorts = 1;
     config.remote.site_initial = 1;
     (config.remote.site_min_pause, config.remote.site_max_pause) = (hour, hour);
+    config
+}
+
+/// The same, and connections stay open between messages.
+fn reusing() -> postino_queue::QueueConfig {
+    let mut config = patient();
+    config.remote.idle = postino_config::Duration::secs(60);
     config
 }
 
@@ -371,6 +378,123 @@ async fn who_is_refused_for_now_goes_to_the_next_host_at_once() {
         assert_eq!(server.received()[0].recipients, ["x@remote.example"]);
         queue.stop().await;
     }
+}
+
+#[tokio::test]
+async fn a_message_leaves_a_full_session_for_a_new_one_at_once() {
+    for refusal in [
+        "451 4.7.653 exceeded the maximum number of messages per connection",
+        "451 4.3.0 no more",
+    ] {
+        let server = MailServer::start(Manners {
+            session_limit: Some((2, refusal)),
+            ..Manners::default()
+        })
+        .await;
+        let (store, queue) = start_remote(reusing(), &[server.address]);
+        for _ in 0..5 {
+            let states = settled(&store, "a@example.org", &["x@remote.example"], LETTER).await;
+            assert_eq!(states[0].attempts, 1, "{refusal}");
+        }
+        assert_eq!(server.received().len(), 5);
+        assert_eq!(server.connections.load(Ordering::SeqCst), 3);
+        queue.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_refused_extra_connection_costs_no_attempt() {
+    for extra in [
+        Extra::Greeting("421 4.7.0 Too many connections"),
+        Extra::Mail("451 4.7.652 exceeded the maximum number of connections"),
+    ] {
+        let server = MailServer::start(Manners {
+            one_connection: Some(extra),
+            ..Manners::default()
+        })
+        .await;
+        let mut config = reusing();
+        config.remote.site_initial = 2;
+        let (store, queue) = start_remote(config, &[server.address]);
+        let to = ["x@remote.example"];
+        settled(&store, "a@example.org", &to, LETTER).await;
+        let held = store.spool("a@example.org", &to, LETTER);
+        until("a connection is busy", || server.received().len() == 2).await;
+        let refused = store.spool("a@example.org", &to, LETTER);
+        until("another one is refused", || {
+            server.refusals.load(Ordering::SeqCst) > 0
+        })
+        .await;
+        server.release();
+        for id in [held, refused] {
+            until("it is settled", || store.is_settled(id)).await;
+            assert_eq!(store.letter_of(id).recipients[0].attempts, 1, "{extra:?}");
+        }
+        assert_eq!(server.received().len(), 3);
+        queue.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_rate_reply_keeps_the_message_from_the_other_hosts() {
+    let refusal = "421 4.7.28 an unusual rate of mail";
+    let first = MailServer::start(Manners {
+        dots: vec![refusal; 100],
+        ..Manners::default()
+    })
+    .await;
+    let second = MailServer::start(Manners::default()).await;
+    let (store, queue) = start_remote(patient(), &[first.address, second.address]);
+    let id = store.spool("a@example.org", &["x@remote.example"], LETTER);
+    let state = || store.letter_of(id).recipients.remove(0);
+    until("it is deferred", || state().last_reply.contains(refusal)).await;
+    assert_eq!(state().status(), RecipientStatus::Pending);
+    assert_eq!(second.connections.load(Ordering::SeqCst), 0);
+    queue.stop().await;
+}
+
+#[tokio::test]
+async fn a_rate_reply_does_not_repeat_a_delivered_recipient() {
+    let refusal = "450 4.7.1 Error: too many recipients from 192.0.2.1";
+    let server = MailServer::start(Manners {
+        recipients: HashMap::from([("y@remote.example", vec![refusal, "250 ok"])]),
+        ..Manners::default()
+    })
+    .await;
+    let mut config = config();
+    let pause = postino_config::Duration::millis(50);
+    (config.remote.site_min_pause, config.remote.site_max_pause) = (pause, pause);
+    let (store, queue) = start_remote(config, &[server.address]);
+    let to = ["x@remote.example", "y@remote.example"];
+    settled(&store, "a@example.org", &to, LETTER).await;
+    let received = server.received().into_iter();
+    let received: Vec<_> = received.map(|letter| letter.recipients).collect();
+    assert_eq!(received, to.map(|address| [address.to_owned()]));
+    queue.stop().await;
+}
+
+#[tokio::test]
+async fn a_limit_on_one_sender_or_recipient_does_not_stop_the_site() {
+    let of_sender = "421 4.7.0 sender rate limited";
+    let of_recipient = "450 4.2.1 the user is receiving mail at a rate that is too high";
+    let server = MailServer::start(Manners {
+        refused_sender: Some(("bob@example.org", of_sender)),
+        recipients: HashMap::from([("busy@remote.example", vec![of_recipient])]),
+        ..Manners::default()
+    })
+    .await;
+    let (store, queue) = start_remote(patient(), &[server.address]);
+    for (sender, to, refusal) in [
+        ("bob@example.org", "x@remote.example", of_sender),
+        ("a@other.example", "busy@remote.example", of_recipient),
+    ] {
+        let id = store.spool(sender, &[to], LETTER);
+        let state = || store.letter_of(id).recipients.remove(0);
+        until("it is deferred", || state().last_reply.contains(refusal)).await;
+    }
+    let states = settled(&store, "a@other.example", &["x@remote.example"], LETTER).await;
+    assert_eq!(states[0].status(), RecipientStatus::Delivered);
+    queue.stop().await;
 }
 
 /// A crash while the next host was asked repeated what the first one had taken.

@@ -10,8 +10,9 @@ use postino_types::{EmailAddress, Reply};
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
-use super::course::{Course, Failure};
+use super::course::{Course, Failure, Verdict};
 use super::opening::NotOpened;
+use super::pushback::Pushback;
 use super::security::{Relay, Security, relay_of};
 use super::session::{Session, SessionError};
 use super::source::Choices;
@@ -24,10 +25,13 @@ use crate::lease::Tenure;
 use crate::outcome::Outcome;
 use crate::proxy::{Fault, Proxy, ProxyError};
 use crate::shaping::Source;
-use crate::sites::Slot;
+use crate::sites::{Retry, Slot};
 
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;
+
+/// How often a message waits for another turn after the site has lowered a limit. Then it is deferred.
+const REPEATS: u32 = 5;
 
 /// A host's address to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +76,26 @@ enum Pass {
     ProxyFailed(Box<Target>, ProxyError),
 }
 
+/// The end of one course through the hosts.
+struct Sent {
+    end: GroupEnd,
+    /// The recipients to retry alone.
+    alone: Vec<(u32, EmailAddress)>,
+    /// Whether the site has lowered a limit and no recipient has a final result. Then all of them may
+    /// wait for another turn, instead of being deferred by `end`.
+    may_repeat: bool,
+}
+
+impl From<GroupEnd> for Sent {
+    fn from(end: GroupEnd) -> Self {
+        Self {
+            end,
+            alone: Vec::new(),
+            may_repeat: false,
+        }
+    }
+}
+
 impl Remote {
     /// Sends a letter from this process. Its recipients go into one transaction, unless a smart host
     /// takes fewer or a lease holder with other settings asks for more of them.
@@ -96,14 +120,26 @@ impl Remote {
         choices.truncate(self.config.addresses);
         let mut end = GroupEnd::results(Vec::new());
         let most = relay.map_or(usize::MAX, |relay| relay.max_recipients);
-        for recipients in parcel.recipients.chunks(most.min(self.config.recipients)) {
+        let mut batches = parcel.recipients.chunks(most.min(self.config.recipients));
+        let (mut batch, mut repeats) = (batches.next(), 0);
+        while let Some(recipients) = batch {
             match self.admit(parcel, &lane, asked).await {
                 Ok(slot) => {
                     let sent = self
                         .send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
                         .await;
-                    end.results.extend(sent.results);
-                    end.postponed = sent.postponed;
+                    if sent.may_repeat && repeats < REPEATS {
+                        repeats += 1;
+                        if end.results.is_empty() {
+                            continue;
+                        }
+                        // The results of earlier batches are settled before the message waits again.
+                        end.postponed = Some(self.soon());
+                        break;
+                    }
+                    end.results.extend(sent.end.results);
+                    end.postponed = sent.end.postponed;
+                    batch = batches.next();
                 }
                 Err(postponed) => end.postponed = Some(postponed),
             }
@@ -125,19 +161,20 @@ impl Remote {
         choices: Choices,
         slot: &Slot<Session>,
         tenure: &Tenure,
-    ) -> GroupEnd {
-        let (mut end, alone) = self
+    ) -> Sent {
+        let mut joint = self
             .send(parcel, recipients, route, choices.clone(), slot, tenure)
             .await;
+        let end = &mut joint.end;
         let mut is_deferred = false;
-        for recipient in alone {
+        for recipient in std::mem::take(&mut joint.alone) {
             // The host may be down, and each further recipient would wait for a timeout.
             if is_deferred || end.postponed.is_some() {
                 end.postponed = Some(self.soon());
                 break;
             }
             let only = [recipient];
-            let (sent, _) =
+            let Sent { end: sent, .. } =
                 Box::pin(self.send(parcel, &only, route, choices.clone(), slot, tenure)).await;
             is_deferred = sent
                 .results
@@ -146,12 +183,12 @@ impl Remote {
             end.results.extend(sent.results);
             end.postponed = sent.postponed;
         }
-        end
+        joint
     }
 
     /// Sends to some of a letter's recipients: first over unused connections, then to each host
     /// that was not asked yet. Postponed: we broke it off ourselves, or some have the letter, which is
-    /// to be settled before another host is asked for the others. Also returns the recipients to retry alone.
+    /// to be settled before another host is asked for the others.
     async fn send(
         &self,
         parcel: &Parcel,
@@ -160,7 +197,7 @@ impl Remote {
         mut choices: Choices,
         slot: &Slot<Session>,
         tenure: &Tenure,
-    ) -> (GroupEnd, Vec<(u32, EmailAddress)>) {
+    ) -> Sent {
         let mut course = Course::new(recipients);
         choices.prefer_working();
         loop {
@@ -170,7 +207,12 @@ impl Remote {
                 .await
             {
                 Pass::Complete => break,
-                Pass::BrokenOff => return (self.broken_off(course, slot), Vec::new()),
+                Pass::BrokenOff => {
+                    if course.site().is_ok() {
+                        slot.learn(Signal::Answered);
+                    }
+                    return self.broken_off(course).into();
+                }
                 Pass::ProxyFailed(target, error) => {
                     let reply = proxy_reply(&target, &error);
                     for left in choices.discard(&target, error.fault) {
@@ -185,16 +227,17 @@ impl Remote {
                 }
             }
         }
-        if course.has_filled() {
-            return (self.broken_off(course, slot), Vec::new());
-        }
-        match course.site() {
-            Ok(()) => slot.learn(Signal::Answered),
-            Err(reply) if course.has_reached_all() => slot.failed(&reply),
-            Err(_) => {}
+        let is_again = matches!(report(&course, slot), Retry::Again);
+        // Final results are settled before the other recipients wait again.
+        if course.has_filled() || (is_again && course.has_results()) {
+            return self.broken_off(course).into();
         }
         let alone = course.take_alone();
-        (GroupEnd::results(course.end()), alone)
+        Sent {
+            may_repeat: is_again && alone.is_empty(),
+            alone,
+            end: GroupEnd::results(course.end()),
+        }
     }
 
     /// Tries the targets that `course` has not tried, until a proxy fails.
@@ -215,18 +258,32 @@ impl Remote {
             let Some(session) = slot.take_idle(usable) else {
                 break;
             };
-            let target = session.target().clone();
+            let (target, messages) = (session.target().clone(), session.messages());
             let part = parcel.part(course);
             let span = deliver_span(&part, &target);
             let transacted = self.transfer(session, &part, tenure).instrument(span);
             match transacted.await {
-                Transacted::Done { verdicts, session } => {
-                    course.answered(&target, verdicts);
+                Transacted::Done {
+                    verdicts,
+                    session,
+                    rate,
+                } => {
+                    answered(course, slot, &target, verdicts, rate);
                     put_back(slot, session);
                 }
                 Transacted::BrokenOff => return Pass::BrokenOff,
-                // The server closed it while nobody used it.
-                Transacted::NotBegun(_) => {}
+                Transacted::NotBegun(failure) => match &failure.pushback {
+                    // The server closed it while nobody used it.
+                    None => {}
+                    Some(pushback) if pushback.is_rate() => course.failed(&target, &failure),
+                    // Only a new connection tells whether the refusal was about this one.
+                    Some(pushback) => {
+                        if pushback.is_session_full() {
+                            slot.session_full(messages.max(1), &pushback.reply);
+                        }
+                        break;
+                    }
+                },
             }
         }
         for target in targets {
@@ -254,8 +311,12 @@ impl Remote {
                 Ok(transacted)
             };
             match tried.instrument(span.clone()).await {
-                Ok(Transacted::Done { verdicts, session }) => {
-                    course.answered(target, verdicts);
+                Ok(Transacted::Done {
+                    verdicts,
+                    session,
+                    rate,
+                }) => {
+                    answered(course, slot, target, verdicts, rate);
                     put_back(slot, session);
                 }
                 Ok(Transacted::BrokenOff) => return Pass::BrokenOff,
@@ -286,15 +347,41 @@ impl Remote {
     }
 
     /// Who needs no other host has a result; for the others it was no attempt.
-    fn broken_off(&self, course: Course, slot: &Slot<Session>) -> GroupEnd {
-        if course.site().is_ok() {
-            slot.learn(Signal::Answered);
-        }
+    fn broken_off(&self, course: Course) -> GroupEnd {
         GroupEnd {
             postponed: Some(self.soon()),
             ..GroupEnd::results(course.break_off())
         }
     }
+}
+
+/// Records a transaction in which the host took part.
+fn answered(
+    course: &mut Course,
+    slot: &Slot<Session>,
+    target: &Target,
+    verdicts: Vec<Verdict>,
+    rate: Option<Pushback>,
+) {
+    course.answered(target, verdicts);
+    course.note_rate(rate);
+    // No transaction follows one that delivered, so this counts once.
+    if course.has_taken() {
+        slot.delivered();
+    }
+}
+
+/// Tells the site how a complete course went.
+fn report(course: &Course, slot: &Slot<Session>) -> Retry {
+    if let Some(pushback) = course.pushback() {
+        return slot.refused(pushback.refusal, &pushback.reply);
+    }
+    match course.site() {
+        Ok(()) => slot.learn(Signal::Answered),
+        Err(reply) if course.has_reached_all() => slot.failed(&reply),
+        Err(_) => {}
+    }
+    Retry::Defer
 }
 
 /// The deferral after a failed connection through a proxy. It names the host only if the proxy tried it.
@@ -349,8 +436,12 @@ fn is_reachable(address: SocketAddr) -> bool {
 
 /// Keeps a connection for the next letter, or ends it.
 fn put_back(slot: &Slot<Session>, session: Option<Box<Session>>) {
+    let has_room = |session: &Session| {
+        let limit = slot.messages_per_connection();
+        limit.is_none_or(|most| session.messages() < most)
+    };
     match session {
-        Some(session) if session.may_be_kept() => slot.keep(*session),
+        Some(session) if session.may_be_kept() && has_room(&session) => slot.keep(*session),
         Some(session) => drop(postino_task::spawn(session.quit())),
         None => {}
     }

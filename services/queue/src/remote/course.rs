@@ -4,11 +4,14 @@
 //! RFC 5321 section 5.1: a client tries the hosts of the plan in order until an attempt succeeds. That
 //! holds for each recipient by itself: whom one host took or refused for good needs no other host;
 //! all others go on to the next one, and only when there is none left does the last word count.
+//! A rate limit is the exception: the hosts of a site share it, so no other one is tried.
 
 use postino_types::{EmailAddress, EnhancedStatus, Reply};
 
 use super::attempt::Target;
+use super::pushback::Pushback;
 use crate::outcome::{Attempted, Outcome};
+use crate::sites::Refusal;
 
 /// What a host's transaction means for one recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,13 +31,26 @@ pub(super) struct Failure {
     pub(super) reply: Reply,
     /// The host, if the reply is its own; else empty.
     pub(super) remote: String,
+    /// Set if a limit of the site may be the cause.
+    pub(super) pushback: Option<Pushback>,
 }
 
 impl Failure {
     /// What we know of a host that said nothing of use.
     pub(super) fn ours(reply: Reply) -> Self {
-        let remote = String::new();
-        Self { reply, remote }
+        Self {
+            reply,
+            remote: String::new(),
+            pushback: None,
+        }
+    }
+
+    /// The host's own refusal.
+    pub(super) fn theirs(reply: Reply, target: &Target) -> Self {
+        Self {
+            remote: target.host.clone(),
+            ..Self::ours(reply)
+        }
     }
 }
 
@@ -47,7 +63,9 @@ pub(super) struct Course {
     alone: Vec<(u32, EmailAddress)>,
     tried: Vec<Target>,
     took_part: bool,
-    last_failure: Option<Reply>,
+    failures: Vec<Failure>,
+    /// The rate reply that ended the course.
+    rate: Option<Pushback>,
     /// Whether a host was left out because its proxies failed.
     has_skipped: bool,
 }
@@ -74,7 +92,8 @@ impl Course {
             alone: Vec::new(),
             tried: Vec::new(),
             took_part: false,
-            last_failure: None,
+            failures: Vec::new(),
+            rate: None,
             has_skipped: false,
         }
     }
@@ -85,9 +104,14 @@ impl Course {
         self.open.iter().map(recipient).collect()
     }
 
-    /// Whether nobody is left who needs a host.
+    /// Whether no further host is tried: no recipient needs one, or the site has limited the rate.
     pub(super) fn is_over(&self) -> bool {
-        self.open.is_empty()
+        self.open.is_empty() || self.rate.is_some()
+    }
+
+    /// Whether a recipient has its final result.
+    pub(super) fn has_results(&self) -> bool {
+        !self.ended.is_empty()
     }
 
     /// Whether a host has taken the letter for somebody.
@@ -126,6 +150,31 @@ impl Course {
         }
     }
 
+    /// Ends the course if a host's refusal is a rate limit.
+    pub(super) fn note_rate(&mut self, pushback: Option<Pushback>) {
+        if let Some(rate) = pushback.filter(Pushback::is_rate) {
+            self.rate = Some(rate);
+        }
+    }
+
+    /// The refusal to report to the site: a rate, or else why no host took part.
+    pub(super) fn pushback(&self) -> Option<&Pushback> {
+        if self.rate.is_some() || self.took_part {
+            return self.rate.as_ref();
+        }
+        let mut pushbacks = self.failures.iter().filter_map(|it| it.pushback.as_ref());
+        if let Some(sender) = pushbacks.find(|it| it.refusal == Refusal::Sender) {
+            return Some(sender);
+        }
+        // Fewer connections do not mend a failure of TLS, of a login or of a proxy.
+        if self.failures.iter().any(|it| it.pushback.is_none()) {
+            return None;
+        }
+        // A host's own reply says more than a failed connection to another one.
+        let failure = self.failures.iter().max_by_key(|it| !it.remote.is_empty());
+        failure?.pushback.as_ref()
+    }
+
     /// Takes the recipients that each need a transaction of their own.
     pub(super) fn take_alone(&mut self) -> Vec<(u32, EmailAddress)> {
         std::mem::take(&mut self.alone)
@@ -141,7 +190,8 @@ impl Course {
             };
             recipient.note(attempted);
         }
-        self.last_failure = Some(failure.reply.clone());
+        self.note_rate(failure.pushback.clone());
+        self.failures.push(failure.clone());
     }
 
     /// No proxy led to a host, so nothing is known about it.
@@ -157,9 +207,9 @@ impl Course {
 
     /// Whether a host took part, whatever it said of the letter; else why the last one did not.
     pub(super) fn site(&self) -> Result<(), Reply> {
-        match (self.took_part, &self.last_failure) {
+        match (self.took_part, self.failures.last()) {
             (true, _) => Ok(()),
-            (false, Some(reply)) => Err(reply.clone()),
+            (false, Some(failure)) => Err(failure.reply.clone()),
             (false, None) => Err(no_address()),
         }
     }
@@ -286,10 +336,7 @@ mod tests {
             for (number, host) in (1..).zip(hosts) {
                 match host {
                     Fails(code) => {
-                        let failure = Failure {
-                            reply: Reply::plain(code, "x"),
-                            remote: format!("mx{number}"),
-                        };
+                        let failure = Failure::theirs(Reply::plain(code, "x"), &target(number));
                         course.failed(&target(number), &failure);
                     }
                     Says(code) => {
@@ -315,6 +362,30 @@ mod tests {
         course.answered(&target(2), vec![taken, open(2)]);
         assert!(course.has_taken());
         assert_eq!(told(course.break_off()), ["0 550 x mx1", "1 250 x mx2"]);
+    }
+
+    #[test]
+    fn the_site_learns_of_a_rate_or_of_why_no_host_took_part() {
+        use Refusal::{Connection, Sender};
+        let rate = Refusal::Rate { data_sent: false };
+        for (refusals, expected) in [
+            (vec![Some(Connection), Some(Connection)], Some(Connection)),
+            (vec![None, Some(Connection)], None),
+            (vec![Some(Sender), Some(Connection), None], Some(Sender)),
+            (vec![Some(Sender), Some(rate)], Some(rate)),
+        ] {
+            let mut course = course(1);
+            for (number, refusal) in (1..).zip(refusals) {
+                let reply = Reply::plain(421, "x");
+                let mut failure = Failure::ours(reply.clone());
+                failure.pushback = refusal.map(|refusal| Pushback { refusal, reply });
+                course.failed(&target(number), &failure);
+            }
+            assert_eq!(course.pushback().map(|it| it.refusal), expected);
+            assert_eq!(course.is_over(), expected == Some(rate));
+            course.answered(&target(9), vec![Verdict::Open(said(0, 450, 9))]);
+            assert_eq!(course.pushback().is_some(), expected == Some(rate));
+        }
     }
 
     #[test]

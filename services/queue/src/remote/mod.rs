@@ -9,6 +9,7 @@ mod opening;
 mod options;
 mod peer;
 mod prefetched;
+mod pushback;
 mod security;
 mod session;
 mod signing;

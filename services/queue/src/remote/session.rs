@@ -19,10 +19,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::attempt::Target;
 use super::course::Failure;
+use super::pushback::Pushback;
 use super::security::Security;
 use super::source;
 use crate::config::{RemoteConfig, Starttls};
-use crate::proxy::ProxyError;
+use crate::proxy::{Fault, ProxyError};
 use crate::run::QueueError;
 
 /// Settings of connections; clones share them.
@@ -134,8 +135,25 @@ impl SessionError {
         }
     }
 
+    /// Whether the address took no connection, or dropped it or fell silent before a session began.
+    pub(super) fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Connect(_) | Self::Failed(SessionFailure::Lost(_)) => true,
+            Self::Proxy(error) => error.fault == Fault::Silent,
+            Self::Tls(..) | Self::Failed(_) => false,
+        }
+    }
+
     /// What is said of the letter's recipients, and by whom.
     pub(super) fn failure(self, target: &Target) -> Failure {
+        let failure = self.describe(target);
+        Failure {
+            pushback: Pushback::of_opening(&self, &failure.reply),
+            ..failure
+        }
+    }
+
+    fn describe(&self, target: &Target) -> Failure {
         let temporary = |subject, detail, why: String| {
             let text = format!("{target}: {}", target.security.explain(&why));
             let status = EnhancedStatus::temporary(subject, detail);
@@ -145,7 +163,7 @@ impl SessionError {
             Self::Connect(why) | Self::Proxy(ProxyError { why, .. }) => {
                 temporary(4, 1, format!("cannot connect: {why}"))
             }
-            Self::Tls(why, _) => temporary(7, 5, why),
+            Self::Tls(why, _) => temporary(7, 5, why.clone()),
             Self::Failed(SessionFailure::Refused {
                 stage: Stage::Auth,
                 reply,
@@ -169,10 +187,7 @@ impl SessionError {
                 Some(Permanence::Permanent) => {
                     temporary(4, 0, format!("the server refused the session: {reply}"))
                 }
-                Some(Permanence::Temporary) => Failure {
-                    reply,
-                    remote: target.host.clone(),
-                },
+                Some(Permanence::Temporary) => Failure::theirs(reply.clone(), target),
                 None => temporary(5, 0, format!("unexpected reply: {reply}")),
             },
             Self::Failed(failure @ SessionFailure::Lost(_)) => temporary(4, 2, failure.to_string()),
@@ -314,6 +329,11 @@ impl Session {
         limits.into_iter().flatten().all(|most| self.letters < most)
             && self.letters < config.connection_letters
             && self.opened.elapsed() < config.connection_age.get()
+    }
+
+    /// How many transactions it has begun.
+    pub(super) fn messages(&self) -> u32 {
+        self.letters
     }
 
     /// The extensions of the server.

@@ -12,6 +12,7 @@ use tracing::Span;
 use super::attempt::Target;
 use super::conversion::Content;
 use super::course::{Failure, Verdict};
+use super::pushback::Pushback;
 use super::session::{Session, Step};
 use super::signing::NotSigned;
 use super::tls_demand::demands_tls;
@@ -31,6 +32,8 @@ pub(super) enum Transacted {
         verdicts: Vec<Verdict>,
         /// Ready for another letter.
         session: Option<Box<Session>>,
+        /// Set if a recipient was refused with a rate reply.
+        rate: Option<Pushback>,
     },
     /// The server certainly took nothing and would not go on: another host may.
     NotBegun(Failure),
@@ -150,9 +153,26 @@ impl Remote {
 
     async fn conclude(&self, mut session: Session, parcel: &Parcel, report: &Report) -> Transacted {
         let target = session.target();
+        let limit = self.config.quit_timeout.get();
+        let pushback = Pushback::of_transaction(report, &parcel.reverse_path);
         if let Some(failure) = not_begun(report, target) {
-            return Transacted::NotBegun(failure);
+            return Transacted::NotBegun(Failure {
+                pushback,
+                ..failure
+            });
         }
+        let rate = match pushback {
+            Some(pushback) if !pushback.is_rate() => {
+                let mut failure = Failure::theirs(pushback.reply.clone(), target);
+                failure.pushback = Some(pushback);
+                // Awaited, so that the server does not count this connection beside the next one.
+                if let Ok(Step::Ready) = timeout(limit, session.step()).await {
+                    Box::pin(session.quit()).await;
+                }
+                return Transacted::NotBegun(failure);
+            }
+            rate => rate,
+        };
         let lacks_tls = session.lacks_tls();
         let refused = report
             .recipients
@@ -182,15 +202,19 @@ impl Remote {
             return Transacted::Done {
                 verdicts,
                 session: None,
+                rate,
             };
         }
         // After a refusal the server's transaction is reset first.
-        let limit = self.config.quit_timeout.get();
         let session = match timeout(limit, session.step()).await {
             Ok(Step::Ready) => Some(Box::new(session)),
             _ => None,
         };
-        Transacted::Done { verdicts, session }
+        Transacted::Done {
+            verdicts,
+            session,
+            rate,
+        }
     }
 }
 
@@ -284,6 +308,7 @@ fn damaged(parcel: &Parcel, why: &str) -> Transacted {
     Transacted::Done {
         verdicts: results.map(Verdict::Final).collect(),
         session: None,
+        rate: None,
     }
 }
 
@@ -293,10 +318,7 @@ fn not_begun(report: &Report, target: &Target) -> Option<Failure> {
     let ended = |told: &RecipientReport| match &told.outcome {
         Told::Lost(why) => Some(Failure::ours(lost(target, why))),
         Told::Refused(reply) if reply.code() == 421 && told.stage != Stage::EndOfData => {
-            Some(Failure {
-                reply: reply.clone(),
-                remote: target.host.clone(),
-            })
+            Some(Failure::theirs(reply.clone(), target))
         }
         Told::Delivered(_) | Told::Refused(_) | Told::Unknown(_) => None,
     };

@@ -6,6 +6,7 @@ use postino_types::{EnhancedStatus, Reply};
 
 use super::course::{Failure, Verdict};
 use super::options::{PASSED_ON, lacks_tls};
+use super::pushback::Pushback;
 use super::security::Security;
 use super::session::Session;
 use super::transaction::Transacted;
@@ -31,6 +32,7 @@ impl Remote {
         let most = offered.max_recipients.map_or(usize::MAX, |it| it as usize);
         let has_dsn = offered.dsn;
         let (mut verdicts, mut session) = (Vec::new(), Some(Box::new(session)));
+        let mut rate: Option<Pushback> = None;
         for recipients in parcel.recipients.chunks(most) {
             let Some(ready) = session.take_if(|it| verdicts.is_empty() || it.may_be_kept()) else {
                 break;
@@ -43,12 +45,20 @@ impl Remote {
                 Transacted::Done {
                     verdicts: more,
                     session: next,
+                    rate: refused,
                 } => {
                     verdicts.extend(more);
-                    session = next;
+                    (session, rate) = (next, refused);
+                    if rate.is_some() {
+                        break;
+                    }
                 }
                 end if verdicts.is_empty() => return end,
-                Transacted::NotBegun(_) | Transacted::BrokenOff => break,
+                Transacted::NotBegun(failure) => {
+                    rate = failure.pushback.filter(Pushback::is_rate);
+                    break;
+                }
+                Transacted::BrokenOff => break,
             }
         }
         for verdict in &mut verdicts {
@@ -61,8 +71,13 @@ impl Remote {
             }
         }
         let unsent = parcel.recipients.iter().skip(verdicts.len());
-        verdicts.extend(unsent.map(|(index, _)| Verdict::Open(Attempted::ours(*index, &full()))));
-        Transacted::Done { verdicts, session }
+        let reply = rate.as_ref().map_or_else(full, |rate| rate.reply.clone());
+        verdicts.extend(unsent.map(|(index, _)| Verdict::Open(Attempted::ours(*index, &reply))));
+        Transacted::Done {
+            verdicts,
+            session,
+            rate,
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use postino_net::{Connection, TlsAcceptor};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufStream};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 
 /// How the server behaves.
 #[derive(Debug, Clone, Default)]
@@ -29,6 +30,19 @@ pub(crate) struct Manners {
     pub(crate) tls: Option<TlsAcceptor>,
     /// Greets octet by octet, and never comes to an end.
     pub(crate) drips: bool,
+    /// The reply to `MAIL` after so many messages on a connection.
+    pub(crate) session_limit: Option<(usize, &'static str)>,
+    /// The reply to `MAIL` with this sender.
+    pub(crate) refused_sender: Option<(&'static str, &'static str)>,
+    /// Refuses connections beside the first one while its second message waits for [`MailServer::release`].
+    pub(crate) one_connection: Option<Extra>,
+}
+
+/// How the server refuses an extra connection.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Extra {
+    Greeting(&'static str),
+    Mail(&'static str),
 }
 
 /// A letter that the server took or refused at its end.
@@ -43,6 +57,10 @@ pub(crate) struct Received {
 pub(crate) struct MailServer {
     pub(crate) address: SocketAddr,
     pub(crate) connections: AtomicUsize,
+    /// Refusals of extra connections.
+    pub(crate) refusals: AtomicUsize,
+    /// Whether a message waits for [`release`](Self::release).
+    held: watch::Sender<bool>,
     manners: Manners,
     turns: Mutex<HashMap<String, usize>>,
     received: Mutex<Vec<Received>>,
@@ -59,6 +77,8 @@ impl MailServer {
         let server = Arc::new(Self {
             address: listener.local_addr().expect("address"),
             connections: AtomicUsize::new(0),
+            refusals: AtomicUsize::new(0),
+            held: watch::Sender::new(false),
             manners,
             turns: Mutex::default(),
             received: Mutex::default(),
@@ -79,6 +99,11 @@ impl MailServer {
         self.received.lock().expect("lock").clone()
     }
 
+    /// Answers the final dot that [`Manners::one_connection`] holds back.
+    pub(crate) fn release(&self) {
+        self.held.send_replace(false);
+    }
+
     fn turn(&self, of: &str) -> usize {
         let mut turns = self.turns.lock().expect("lock");
         let turn = turns.entry(of.to_owned()).or_default();
@@ -91,6 +116,12 @@ impl MailServer {
             return drip(stream).await;
         }
         let mut stream = BufStream::new(stream);
+        let extra = self.manners.one_connection.filter(|_| *self.held.borrow());
+        if let Some(Extra::Greeting(refusal)) = extra {
+            self.refusals.fetch_add(1, Ordering::SeqCst);
+            return reply(&mut stream, refusal).await;
+        }
+        let mut messages = 0;
         reply(&mut stream, self.manners.greeting.unwrap_or("220 test")).await?;
         let (mut mail, mut recipients) = (String::new(), Vec::new());
         let mut line = String::new();
@@ -115,7 +146,20 @@ impl MailServer {
                 }
                 "MAIL" => {
                     (mail, recipients) = (command, Vec::new());
-                    reply(&mut stream, self.manners.mail.unwrap_or("250 2.1.0 ok")).await?;
+                    let answer = match (
+                        extra,
+                        self.manners.session_limit,
+                        self.manners.refused_sender,
+                    ) {
+                        (Some(Extra::Mail(refusal)), _, _) => {
+                            self.refusals.fetch_add(1, Ordering::SeqCst);
+                            refusal
+                        }
+                        (_, Some((most, refusal)), _) if messages >= most => refusal,
+                        (_, _, Some((sender, refusal))) if mail.contains(sender) => refusal,
+                        _ => self.manners.mail.unwrap_or("250 2.1.0 ok"),
+                    };
+                    reply(&mut stream, answer).await?;
                 }
                 "RCPT" => {
                     let address = command.split(['<', '>']).nth(1).unwrap_or("").to_owned();
@@ -137,12 +181,20 @@ impl MailServer {
                     reply(&mut stream, "354 go").await?;
                     let body = body(&mut stream).await?;
                     let (mail, recipients) = (mail.clone(), std::mem::take(&mut recipients));
+                    messages += 1;
+                    // The second message: by then the client knows that this connection works.
+                    let turn = self.turn("the dot");
+                    if turn == 1 && self.manners.one_connection.is_some() {
+                        self.held.send_replace(true);
+                    }
                     self.received.lock().expect("lock").push(Received {
                         mail,
                         recipients,
                         body,
                     });
-                    match self.manners.dots.get(self.turn("the dot")) {
+                    let mut held = self.held.subscribe();
+                    let _ = held.wait_for(|is_held| !is_held).await;
+                    match self.manners.dots.get(turn) {
                         Some(&"") => return Ok(()),
                         Some(answer) => reply(&mut stream, answer).await?,
                         None => reply(&mut stream, "250 2.0.0 taken").await?,
