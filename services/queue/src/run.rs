@@ -125,6 +125,7 @@ impl DeliveryQueue {
             peers: view.subscribe(),
             queue: QueueClient::new(clients.channels.clone()),
             session: SessionSettings::new(&config.remote, &hostname, tls)?,
+            unreachable: crate::remote::Unreachable::default(),
             config: config.remote.clone(),
             terms: config.terms(),
             retry,

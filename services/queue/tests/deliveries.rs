@@ -339,6 +339,33 @@ async fn the_next_host_is_tried_and_connections_are_used_again() {
 }
 
 #[tokio::test]
+async fn an_address_that_failed_is_tried_last() {
+    let failing = MailServer::start(Manners {
+        hangs_up: true,
+        ..Manners::default()
+    })
+    .await;
+    let server = MailServer::start(Manners {
+        recipients: HashMap::from([("y@remote.example", vec!["450 4.2.0 greylisted"])]),
+        ..Manners::default()
+    })
+    .await;
+    let mut config = patient();
+    config.remote.connection_letters = 1;
+    let (store, queue) = start_remote(config, &[failing.address, server.address]);
+    for _ in 0..3 {
+        settled(&store, "a@example.org", &["x@remote.example"], LETTER).await;
+    }
+    assert_eq!(failing.connections.load(Ordering::SeqCst), 1);
+    let id = store.spool("a@example.org", &["y@remote.example"], LETTER);
+    let state = || store.letter_of(id).recipients.remove(0);
+    until("it was tried", || state().attempts == 1).await;
+    assert_eq!(failing.connections.load(Ordering::SeqCst), 2);
+    assert_eq!(state().last_reply, "450 4.2.0 greylisted");
+    queue.stop().await;
+}
+
+#[tokio::test]
 async fn who_is_refused_for_now_goes_to_the_next_host_at_once() {
     for grumpy in [
         Manners {

@@ -199,7 +199,7 @@ impl Remote {
         tenure: &Tenure,
     ) -> Sent {
         let mut course = Course::new(recipients);
-        choices.prefer_working();
+        choices.prefer_working(&self.unreachable);
         loop {
             let targets = choices.targets();
             match self
@@ -268,6 +268,8 @@ impl Remote {
                     session,
                     rate,
                 } => {
+                    // An address that drops only extra connections keeps its place.
+                    self.unreachable.answered(target.address);
                     answered(course, slot, &target, verdicts, rate);
                     put_back(slot, session);
                 }

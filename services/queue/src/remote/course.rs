@@ -183,7 +183,14 @@ impl Course {
     /// A host does not take part.
     pub(super) fn failed(&mut self, target: &Target, failure: &Failure) {
         self.tried.push(target.clone());
+        // An unreachable address is tried last, and must not hide why a working host deferred.
+        let refusal = failure.pushback.as_ref().map(|it| it.refusal);
+        let is_silent = refusal == Some(Refusal::Connection) && failure.remote.is_empty();
         for recipient in &mut self.open {
+            let last = recipient.last.as_ref();
+            if is_silent && last.is_some_and(|it| it.outcome == Outcome::Temporary) {
+                continue;
+            }
             let attempted = Attempted {
                 remote: failure.remote.clone(),
                 ..Attempted::ours(recipient.index, &failure.reply)

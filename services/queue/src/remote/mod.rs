@@ -18,6 +18,7 @@ mod tls_counts;
 mod tls_demand;
 mod transaction;
 mod transfer;
+mod unreachable;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub(crate) use prefetched::Prefetched;
 pub(crate) use security::{check_passwords, read_password};
 pub(crate) use session::{Session, SessionSettings};
 pub(crate) use tls_counts::TlsCounts;
+pub(crate) use unreachable::Unreachable;
 
 use self::course::Course;
 use self::options::SenderOptions;
@@ -79,6 +81,8 @@ pub(crate) struct Remote {
     pub(crate) config: RemoteConfig,
     /// Settings of connections.
     pub(crate) session: SessionSettings,
+    /// Addresses that are tried last.
+    pub(crate) unreachable: Unreachable,
     /// How long leases hold.
     pub(crate) terms: Terms,
     /// Wait after a failure inside the cluster.

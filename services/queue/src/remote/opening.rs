@@ -2,6 +2,7 @@
 
 use postino_proto::routing::v1::Route;
 use postino_smtp::client::{SessionFailure, Stage};
+use tokio::time::Instant;
 
 use super::attempt::Target;
 use super::course::Failure;
@@ -35,6 +36,13 @@ impl Remote {
         };
         let opened = Session::open(target, tls, &self.session).await;
         self.metrics.connected(&opened);
+        match &opened {
+            Ok(_) => self.unreachable.answered(target.address),
+            Err(error) if error.is_unreachable() => {
+                self.unreachable.failed(target.address, Instant::now());
+            }
+            Err(_) => {}
+        }
         if let Err(SessionError::Proxy(error)) = opened {
             return Err(NotOpened::Proxy(error));
         }

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::attempt::Target;
 use super::session::SessionError;
+use super::unreachable::Unreachable;
 use crate::proxy::{Fault, Proxy, ProxyError};
 use crate::shaping::{Pool, Source};
 
@@ -61,8 +62,13 @@ impl Choices {
         self.0.truncate(addresses);
     }
 
-    /// Moves proxies that were recently down to the end.
-    pub(super) fn prefer_working(&mut self) {
+    /// Moves addresses and proxies that recently failed to the end.
+    pub(super) fn prefer_working(&mut self, unreachable: &Unreachable) {
+        let now = Instant::now();
+        self.0.sort_by_cached_key(|targets| {
+            let first = targets.first();
+            first.is_some_and(|target| unreachable.is_avoided(target.address, now))
+        });
         for targets in &mut self.0 {
             targets.sort_by_cached_key(|target| target.proxy().is_some_and(Proxy::is_avoided));
         }

@@ -30,6 +30,8 @@ pub(crate) struct Manners {
     pub(crate) tls: Option<TlsAcceptor>,
     /// Greets octet by octet, and never comes to an end.
     pub(crate) drips: bool,
+    /// Closes each connection without a greeting.
+    pub(crate) hangs_up: bool,
     /// The reply to `MAIL` after so many messages on a connection.
     pub(crate) session_limit: Option<(usize, &'static str)>,
     /// The reply to `MAIL` with this sender.
@@ -112,6 +114,9 @@ impl MailServer {
     }
 
     async fn session(&self, stream: TcpStream) -> std::io::Result<()> {
+        if self.manners.hangs_up {
+            return Ok(());
+        }
         if self.manners.drips {
             return drip(stream).await;
         }
