@@ -592,6 +592,17 @@ tests:
         alertname: PostinoDkimSigningFails
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: the webhook's endpoint is down for 40 minutes
+    interval: 1m
+    input_series:
+      - {series: 'postino_queue_webhook_lag_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "0+60x40 0x10"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: PostinoWebhookBehind}
+      - eval_time: 25m
+        alertname: PostinoWebhookBehind
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 45m, alertname: PostinoWebhookBehind}
+
   - name: filters and DNS lookups fail, and an account is over its limit
     interval: 1m
     input_series:

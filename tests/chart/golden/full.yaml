@@ -5269,6 +5269,14 @@ spec:
             summary: 'the SOCKS proxy {{ $labels.proxy }} is down or rejects the login'
             description: 'Mail leaves through the other proxies of its pool, or is deferred. The log of the queue pods has the cause.'
             runbook_url: 'deploy/runbooks/PostinoSocksProxyDown.md'
+        - alert: PostinoWebhookBehind
+          expr: max by (namespace) (postino_queue_webhook_lag_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 900
+          for: 5m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the webhook is more than 15 minutes behind'
+            description: 'Its endpoint fails or is too slow. Mail is not affected. The log of the queue pods has the cause.'
+            runbook_url: 'deploy/runbooks/PostinoWebhookBehind.md'
         - alert: PostinoTlsPolicyFails
           expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 5
           for: 30m

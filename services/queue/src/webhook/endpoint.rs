@@ -7,13 +7,18 @@ use aws_lc_rs::hmac;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
-use http::{Request, Uri};
+use http::{Request, StatusCode, Uri};
 use postino_config::SecretRef;
 use postino_net::http_client::{self, Body};
 use postino_net::{ClientTls, Connection, Verification};
 use tokio::net::TcpStream;
 
 pub(super) type SendError = Box<dyn Error + Send + Sync>;
+
+/// The endpoint has rejected a body for its size.
+#[derive(Debug, thiserror::Error)]
+#[error("HTTP status 413 Payload Too Large")]
+pub(super) struct TooLarge;
 
 /// An `http` or `https` URL without credentials.
 #[derive(Debug, PartialEq, Eq)]
@@ -91,6 +96,7 @@ impl Endpoint {
         let status = http_client::send(connection, request, None).await?.status();
         match status.is_success() {
             true => Ok(()),
+            false if status == StatusCode::PAYLOAD_TOO_LARGE => Err(TooLarge.into()),
             false => Err(format!("HTTP status {status}").into()),
         }
     }

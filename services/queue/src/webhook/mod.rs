@@ -3,26 +3,28 @@
 //! It reads from the store, so it shares nothing with deliveries. A shared record has the cursor, and
 //! is the lock: a process sends only after it has written a new version with a hold.
 
+mod batch;
 mod endpoint;
 
 use std::time::Duration;
 
-use postino_client::{CallError, EventJson, StoreClient};
+use postino_client::{CallError, StoreClient};
 use postino_config::outbound::OutboundConfig;
 use postino_net::{ClientTls, Shutdown};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
     EventPage, PutRecordRequest, ReadEventsRequest, RecordKind, WebhookProgress,
 };
-use postino_telemetry::metric::{Counter, Family, Labels};
+use postino_telemetry::metric::{Counter, Family, Gauge, Labels};
 use postino_telemetry::{Registry, Role, role};
 use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::config::WebhookConfig;
 use crate::run::QueueError;
+use batch::Batch;
 pub(crate) use endpoint::Url;
-use endpoint::{Endpoint, SendError};
+use endpoint::{Endpoint, SendError, TooLarge};
 
 const KEY: &str = "progress";
 /// How often the history is checked for new events.
@@ -45,7 +47,11 @@ pub struct Webhook {
     endpoint: Endpoint,
     events: Vec<String>,
     requests: Family<Labels<1>, Counter>,
+    skipped: Counter,
+    lag: Gauge,
     started_ms: u64,
+    /// The unsent part of the last page, and the cursor that it follows.
+    rest: Option<(u64, EventPage)>,
     /// The latest version of the record, and when this process first saw it.
     seen: (u64, Instant),
 }
@@ -67,11 +73,21 @@ impl Webhook {
         registry: &Registry,
     ) -> Result<Option<Self>, QueueError> {
         config.check()?;
+        let help = "Age of the oldest event that waits for the webhook's endpoint";
+        let lag = registry.register(Role::Queue, "webhook_lag_seconds", help, Gauge::default());
         let Some(url) = Url::parse(&config.url) else {
             return Ok(None);
         };
         let help = "Requests to the webhook's endpoint, by outcome";
         let requests = registry.register(Role::Queue, "webhook_requests", help, Family::default());
+        let help =
+            "Events that the webhook skipped because its endpoint rejected them as too large";
+        let skipped = registry.register(
+            Role::Queue,
+            "webhook_events_skipped",
+            help,
+            Counter::default(),
+        );
         Ok(Some(Self {
             store,
             endpoint: Endpoint {
@@ -81,7 +97,10 @@ impl Webhook {
             },
             events: config.events.clone(),
             requests,
+            skipped,
+            lag,
             started_ms: postino_clock::now_ms(),
+            rest: None,
             seen: (0, Instant::now()),
         }))
     }
@@ -131,6 +150,12 @@ impl Webhook {
         }
         let progress = WebhookProgress::decode(record.value);
         let progress = progress.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        let lag_ms = match progress.oldest_ms {
+            0 => 0,
+            oldest_ms => postino_clock::now_ms().saturating_sub(oldest_ms),
+        };
+        self.lag
+            .set(i64::try_from(lag_ms / 1000).unwrap_or(i64::MAX));
         if self.seen.1.elapsed() < Duration::from_millis(progress.hold_ms) {
             return Ok(None);
         }
@@ -138,7 +163,10 @@ impl Webhook {
             after: Some(progress.cursor),
             since_ms: progress.since_ms,
         };
-        let page = self.store.read_events(request).await?;
+        let page = match self.rest.take() {
+            Some((after, page)) if after == progress.cursor => page,
+            _ => self.read(request).await?,
+        };
         if page.cursor == progress.cursor {
             return Ok(None);
         }
@@ -156,41 +184,73 @@ impl Webhook {
         }))
     }
 
-    /// Sends a page and records the outcome. True if the next page is ready.
+    /// The next page of the history, with only the events that the endpoint wants.
+    async fn read(&self, request: ReadEventsRequest) -> Result<EventPage, CallError> {
+        let mut page = self.store.read_events(request).await?;
+        let is_wanted = |name| self.events.is_empty() || self.events.iter().any(|it| it == name);
+        page.events.retain(|event| is_wanted(event.kind().name()));
+        Ok(page)
+    }
+
+    /// Sends the first batch of a page and records the outcome. True if the next batch is ready.
     async fn send(&mut self, claim: Claim, shutdown: &Shutdown) -> bool {
-        let mut progress = WebhookProgress {
-            hold_ms: 0,
-            ..claim.progress
-        };
-        let sent = shutdown.until_begun(self.post(&claim)).await;
-        match &sent {
-            Some(Ok(())) => (progress.cursor, progress.failures) = (claim.page.cursor, 0),
+        let batch = Batch::of(&claim.page, &claim.progress);
+        let sent = shutdown.until_begun(self.deliver(&batch, &claim)).await;
+        let (mut page, mut progress) = (claim.page, claim.progress);
+        progress.hold_ms = 0;
+        let is_ready = match sent {
+            Some(Ok(())) => {
+                batch.acknowledge(&mut page, &mut progress);
+                let (has_rest, more) = (!page.events.is_empty(), page.more);
+                self.rest = has_rest.then_some((progress.cursor, page));
+                has_rest || more
+            }
+            Some(Err(error)) if error.is::<TooLarge>() && batch.events > 1 => {
+                batch.fail(&page, &mut progress);
+                true
+            }
             Some(Err(error)) => {
+                batch.fail(&page, &mut progress);
                 progress.failures = progress.failures.saturating_add(1);
                 progress.hold_ms = backoff_ms(progress.failures);
                 let retry_in_s = progress.hold_ms / 1000;
                 tracing::warn!(%error, retry_in_s, "the webhook request failed");
+                false
             }
-            None => {}
-        }
-        // If this fails, the hold runs out and the page is sent again.
+            None => false,
+        };
+        // If this fails, the hold runs out and the batch is sent again.
         let written = timeout(2 * POLL, self.write(progress, claim.version)).await;
         if let Ok(Ok(Some(version))) = written {
             self.seen = (version, Instant::now());
         }
-        claim.page.more && matches!(sent, Some(Ok(())))
+        is_ready
     }
 
-    async fn post(&self, claim: &Claim) -> Result<(), SendError> {
-        let is_wanted = |name| self.events.is_empty() || self.events.iter().any(|it| it == name);
-        let events = claim.page.events.iter();
-        let events = events.filter(|event| is_wanted(event.kind().name()));
-        let events: Vec<EventJson<'_>> = events.map(EventJson::from).collect();
-        if events.is_empty() && !claim.page.gap {
+    /// Posts a batch. A single event that is too large is skipped, but only if the endpoint acknowledges the
+    /// gap: an endpoint that rejects every request loses nothing.
+    async fn deliver(&self, batch: &Batch, claim: &Claim) -> Result<(), SendError> {
+        if batch.events == 0 && !claim.page.gap {
             return Ok(());
         }
-        let body = serde_json::json!({ "events": events, "gap": claim.page.gap });
-        let sent = timeout_at(claim.deadline, self.endpoint.post(body.to_string())).await;
+        let sent = self.post(batch.body.clone(), claim.deadline).await;
+        if batch.events != 1 || !sent.as_ref().is_err_and(|error| error.is::<TooLarge>()) {
+            return sent;
+        }
+        self.post(Batch::gap(), claim.deadline).await?;
+        self.skipped.inc();
+        let cursor = claim.page.events.first().map(|event| event.cursor);
+        let bytes = batch.body.len();
+        tracing::warn!(
+            cursor,
+            bytes,
+            "the webhook skipped an event that its endpoint rejects as too large"
+        );
+        Ok(())
+    }
+
+    async fn post(&self, body: String, deadline: Instant) -> Result<(), SendError> {
+        let sent = timeout_at(deadline, self.endpoint.post(body)).await;
         let sent = sent.unwrap_or_else(|_| Err("timeout".into()));
         let outcome = if sent.is_ok() { "sent" } else { "failed" };
         self.requests.get_or_create(&[("outcome", outcome)]).inc();

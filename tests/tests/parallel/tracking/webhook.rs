@@ -1,6 +1,6 @@
 //! The webhook, from a cluster with two queue processes and mutual TLS.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use anyhow::{Context, Result};
 use aws_lc_rs::hmac;
@@ -95,11 +95,33 @@ async fn events_are_signed_retried_and_sent_by_one_process() -> Result<()> {
     cluster.stop("queue-2").await?;
     refuse(cluster.smtp()?, "nobody@example.org").await?;
     cluster.start("queue-2").await?;
-    let (_stream, events) = request(&listener).await?;
+    let (stream, events) = request(&listener).await?;
+    answer(stream, 503).await?;
     assert_eq!(values(&events, "event"), ["refused"]);
     let found = cluster
         .command(&["trace", "--to", "nobody@example.org"])
         .await?;
     assert!(found.success()?.contains("refused at rcpt"));
+
+    // Events gather while the endpoint fails. Then it takes one at a time, and never the large one.
+    send(cluster.smtp()?, "large@id.test", ALICE).await?;
+    send(cluster.smtp()?, "small@id.test", ALICE).await?;
+    let (mut has_gathered, mut taken) = (false, BTreeSet::new());
+    while taken.len() < 3 {
+        let (stream, events) = request(&listener).await?;
+        let ids = values(&events, "message_id");
+        has_gathered |= ids.len() > 1;
+        if !has_gathered {
+            answer(stream, 503).await?;
+        } else if ids.len() > 1 || ids == ["<large@id.test>"] {
+            answer(stream, 413).await?;
+        } else {
+            answer(stream, 204).await?;
+            taken.insert(values(&events, "event").concat() + &ids.concat());
+        }
+    }
+    // The request without events stands for the large one.
+    let expected = ["", "accepted<small@id.test>", "refused"];
+    assert_eq!(Vec::from_iter(taken), expected);
     Ok(())
 }
