@@ -182,7 +182,8 @@ fn every_command_that_is_named_is_one() -> Result<()> {
         ("postino --helps", Some("--helps")),
         ("postino cluster drain NODE --undo", None),
         ("postino cluster states", Some("states")),
-        ("postino queue retry --all", Some("all")),
+        ("postino queue retry --all", None),
+        ("postino queue show --all", Some("all")),
     ] {
         assert_eq!(unknown_part(text).as_deref(), unknown, "{text}");
     }

@@ -7,7 +7,7 @@
 //! | pending | delivered | delivered | `Spool/Settle` |
 //! | pending | failed for now | pending, due later, one attempt more | `Spool/Settle` |
 //! | pending | failed for good, or expired | bounced, with its notification | `Spool/Settle` |
-//! | pending | an operator asks | pending, due at once | `Spool/RetryNow` |
+//! | pending | an operator asks | pending, due at once | `Spool/RetryNow`, `QueueControl/RetryMessages` |
 //! | pending | an operator wants it returned | pending, due at once, and fails then without an attempt | `Admin/RemoveLetters` |
 //! | pending | an operator removes it | removed; nobody is told | `Admin/RemoveLetters` |
 //! | pending | an operator holds it | pending and held: never due | `QueueControl/HoldMessages` |

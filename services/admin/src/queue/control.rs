@@ -1,4 +1,4 @@
-//! `postino queue hold`, `release`, `reroute`, `suspend` and `resume`.
+//! `postino queue hold`, `release`, `reroute`, `retry` with a selection, `suspend` and `resume`.
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -20,6 +20,7 @@ const SUSPENSIONS: &str = "postino queue stats lists the suspensions";
 pub struct Selection {
     /// The messages with these ids.
     #[arg(
+        id = "queue_id",
         value_name = "QUEUE_ID",
         value_parser = NonEmptyStringValueParser::new(),
         conflicts_with_all = ["sender", "domain", "older_than", "reply", "all"]
@@ -33,6 +34,23 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// One message, or no selection.
+    pub(crate) fn of(queue_id: Option<String>) -> Self {
+        Self {
+            queue_ids: queue_id.into_iter().collect(),
+            conditions: Conditions::default(),
+            all: false,
+        }
+    }
+
+    /// The id for `RetryQueue`, which takes one message or, with an empty id, all. `None` for other selections.
+    pub(super) fn one_or_all(&self) -> Option<String> {
+        match self.queue_ids.as_slice() {
+            [queue_id] => Some(queue_id.clone()),
+            _ => (self.all || self.is_empty()).then(String::new),
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.queue_ids.is_empty() && !self.all && self.conditions.filter() == QueueFilter::default()
     }
@@ -72,6 +90,7 @@ impl Scope {
 pub(super) enum Control {
     Hold,
     Release,
+    Retry,
     /// To this next hop, or back to the normal route.
     Reroute(Option<String>),
 }
@@ -85,6 +104,7 @@ impl Control {
         match self {
             Self::Hold => admin.hold_messages(request).await,
             Self::Release => admin.release_messages(request).await,
+            Self::Retry => admin.retry_messages(request).await,
             Self::Reroute(next_hop) => {
                 request.next_hop = next_hop.clone().unwrap_or_default();
                 admin.reroute_messages(request).await
@@ -96,6 +116,7 @@ impl Control {
         match self {
             Self::Hold => "held",
             Self::Release => "released",
+            Self::Retry => "retrying",
             Self::Reroute(_) => "rerouted",
         }
     }
@@ -105,6 +126,9 @@ impl Control {
 struct Changed {
     messages: usize,
     recipients: u64,
+    /// The key that `queue retry` has for `messages` in its other forms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    letters: Option<usize>,
 }
 
 impl Changed {
@@ -166,7 +190,17 @@ pub(super) async fn apply(
             };
             control.call(admin, request).await
         };
-        changed.add_pages(call).await?;
+        match changed.add_pages(call).await {
+            Err(error) if matches!(control, Control::Retry) && error.is_unknown_method() => {
+                let why =
+                    "this store cannot retry a selection: upgrade it, or give one queue id or none";
+                return Err(AdminError::Input(why.to_owned()));
+            }
+            done => done?,
+        }
+    }
+    if matches!(control, Control::Retry) {
+        changed.letters = Some(changed.messages);
     }
     changed.print(control.verb(), json);
     Ok(())

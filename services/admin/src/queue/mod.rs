@@ -41,11 +41,8 @@ pub enum Action {
     Stats(Conditions),
     /// Show one message with the state of each recipient.
     Show { queue_id: String },
-    /// Retry one message, or all messages, now.
-    Retry {
-        #[arg(value_parser = NonEmptyStringValueParser::new())]
-        queue_id: Option<String>,
-    },
+    /// Retry the selected messages now. Without a selection: all messages.
+    Retry(Selection),
     /// Remove messages from the queue without notifying anyone: by queue id, sender or domain. A
     /// message that is being sent may still arrive.
     Remove {
@@ -210,10 +207,10 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
                 &"to end a hold from \"queue hold\", give a selection: queue ids, --sender, --domain or --all",
             );
         }
-        Action::Retry { queue_id } => {
-            let queue_id = queue_id.unwrap_or_default();
-            retry(&admin, queue_id, target).await?;
-        }
+        Action::Retry(selection) => match selection.one_or_all() {
+            Some(queue_id) => retry(&admin, queue_id, target).await?,
+            None => control::apply(&admin, Control::Retry, selection, target.json).await?,
+        },
     }
     Ok(())
 }

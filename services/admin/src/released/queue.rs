@@ -78,7 +78,7 @@ impl From<QueueAction> for Action {
             QueueAction::List(arguments) => Self::List(arguments),
             QueueAction::Stats(arguments) => Self::Stats(arguments),
             QueueAction::Show { queue_id } => Self::Show { queue_id },
-            QueueAction::Retry { queue_id } => Self::Retry { queue_id },
+            QueueAction::Retry { queue_id } => Self::Retry(Selection::of(queue_id)),
             QueueAction::Remove {
                 queue_ids,
                 filter,

@@ -80,6 +80,8 @@ fn a_released_line_converts_into_the_same_action() {
     assert_converts::<queue::QueueAction, queue::Action>(&[
         "remove --domain a.test --bounce",
         "release --all",
+        "retry",
+        "retry A",
         "reroute A --to b.test:25",
     ]);
     assert_converts::<sieve::SieveAction, sieve::Action>(&[

@@ -20,7 +20,7 @@
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::{
-    Credential, DeliverTarget, DocumentKind, DocumentWrite, ImportRowsCommand,
+    ControlAction, Credential, DeliverTarget, DocumentKind, DocumentWrite, ImportRowsCommand,
 };
 use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
@@ -78,6 +78,9 @@ pub const DOOM_PROGRESS: u32 = 6;
 const REMOVED_LETTERS: u32 = 7;
 /// The level at which operators can hold, reroute and suspend messages.
 const QUEUE_CONTROL: u32 = 8;
+/// The level at which operators can retry some recipients of a message.
+#[doc(hidden)]
+pub const SELECTED_RETRIES: u32 = 11;
 /// The level that brings snoozed emails and push subscriptions.
 pub const SNOOZE_AND_PUSH: u32 = 9;
 /// The level that brings reminders by Web Push.
@@ -406,6 +409,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::Accept(accept) if accept.release_ms > 0 => SCHEDULES,
         Kind::EndSchedule(_) => SCHEDULES,
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
+        Kind::ControlRecipients(it) if it.action() == ControlAction::Retry => SELECTED_RETRIES,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::RemoveGroup(_) | Kind::RestoreGroup(_) => SOURCE_GROUPS,
         Kind::PutGroup(put) if put.senders_from_source => SOURCE_GROUPS,

@@ -132,6 +132,28 @@ async fn only_the_selected_recipients_are_rerouted() -> Result<()> {
 }
 
 #[tokio::test]
+async fn only_the_selected_recipients_are_retried() -> Result<()> {
+    let hop = NextHop::start(Mode::Defer).await?;
+    let postino = start(&hop).await?;
+    let id = submit(&postino, &["x@a.test", "y@b.test"]).await?;
+    tried(&postino, &id, "x@a.test", 1).await?;
+    let other = tried(&postino, &id, "y@b.test", 1).await?;
+    hop.set(Mode::Accept);
+    let none = queue(&postino, "retry --domain c.test").await?;
+    assert_eq!(none["letters"], 0);
+    let one = queue(&postino, "retry --domain a.test").await?;
+    assert_eq!(one, json!({ "letters": 1, "messages": 1, "recipients": 1 }));
+    let state = tried(&postino, &id, "x@a.test", 2).await?;
+    assert_eq!(state["status"], "delivered");
+    let state = tried(&postino, &id, "y@b.test", 1).await?;
+    assert_eq!(state["next_attempt_ms"], other["next_attempt_ms"]);
+    assert_eq!(queue(&postino, "retry").await?["letters"], 1);
+    postino.until_queue_is_empty(seconds(30)).await?;
+    assert_eq!(hop.accepted(), 2);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
     let hop = NextHop::start(Mode::Accept).await?;
     let mut postino = start(&hop).await?;

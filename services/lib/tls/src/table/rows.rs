@@ -187,6 +187,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.QueueControl/HoldMessages", &[ADMIN]),
     ("/postino.admin.v1.QueueControl/ReleaseMessages", &[ADMIN]),
     ("/postino.admin.v1.QueueControl/RerouteMessages", &[ADMIN]),
+    ("/postino.admin.v1.QueueControl/RetryMessages", &[ADMIN]),
     ("/postino.admin.v1.QueueControl/SuspendDelivery", &[ADMIN]),
     ("/postino.admin.v1.QueueControl/ResumeDelivery", &[ADMIN]),
     ("/postino.admin.v1.RemovedAccounts/ListRemovedAccounts", &[ADMIN, STORE]),

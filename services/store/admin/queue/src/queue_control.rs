@@ -1,4 +1,4 @@
-//! `QueueControl`: operators hold, release, reroute, suspend and resume messages, one page per call.
+//! `QueueControl`: operators hold, release, reroute, retry, suspend and resume messages, one page per call.
 
 use std::net::SocketAddr;
 
@@ -21,6 +21,7 @@ use postino_store_request::convert;
 use postino_store_request::pages::Pages;
 use postino_store_spool::letter_filter::LetterFilter;
 use postino_store_spool::suspensions::is_remote;
+use postino_store_state::levels;
 use postino_types::{Domain, ShardId};
 use tonic::{Code, Request, Response, Status};
 
@@ -111,6 +112,13 @@ impl Control<'_> {
         // A local delivery is refused after `store.filed_ttl`, which a hold could outlast.
         if matches!(self.action, ControlAction::Reroute | ControlAction::Hold) {
             recipients.retain(|recipient| is_remote(letter, *recipient));
+        }
+        if self.action == ControlAction::Retry {
+            // The shard records a suspension only once the recipient is due.
+            for state in letter.recipients.iter().filter(|state| state.suspended) {
+                recipients.retain(|recipient| *recipient != state.recipient);
+            }
+            recipients.retain(|recipient| !(letter.remote_held && is_remote(letter, *recipient)));
         }
         (!recipients.is_empty()).then(|| RemovedLetter {
             queue_id: letter.queue_id.clone(),
@@ -277,6 +285,18 @@ impl QueueControl for QueueControlAdmin {
         request: Request<ControlMessagesRequest>,
     ) -> Result<Response<ControlMessagesResponse>, Status> {
         control(self, ControlAction::Reroute, request.into_inner()).await
+    }
+
+    async fn retry_messages(
+        &self,
+        request: Request<ControlMessagesRequest>,
+    ) -> Result<Response<ControlMessagesResponse>, Status> {
+        // A shard's leader of an older release would ignore the action, and report success.
+        if self.shards.level(ShardId::CONTROL) < levels::SELECTED_RETRIES {
+            let why = "retrying a selection needs all stores upgraded; see postino upgrade check";
+            return Err(Status::failed_precondition(why));
+        }
+        control(self, ControlAction::Retry, request.into_inner()).await
     }
 
     async fn suspend_delivery(

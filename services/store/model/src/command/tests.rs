@@ -171,6 +171,13 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01b2090f0a060a017112010110031a01682004",
         ),
         (
+            Kind::ControlRecipients(proto::ControlRecipientsCommand {
+                action: proto::ControlAction::Retry.into(),
+                ..proto::ControlRecipientsCommand::default()
+            }),
+            "01b209021006",
+        ),
+        (
             Kind::SetSuspension(proto::SetSuspensionCommand {
                 sender: "s".into(),
                 domain: "d".into(),

@@ -1,4 +1,4 @@
-//! Holds, suspensions and rerouting. None of them needs the lease.
+//! Holds, suspensions, rerouting and retries of selected recipients. None of them needs the lease.
 //!
 //! A held or suspended recipient is *paused*: it stays pending and is due at [`NEVER_MS`], so the queue
 //! never loads it. Only the commands here, a removal, or a final outcome of an attempt end a pause.
@@ -96,6 +96,8 @@ fn change(state: &mut RecipientState, command: &ControlRecipientsCommand, now_ms
         ControlAction::Reroute if state.next_hop != command.next_hop => {
             state.next_hop.clone_from(&command.next_hop);
         }
+        // Also if it is due: the queue is told, and tries a site that it has paused.
+        ControlAction::Retry if !was_paused && !state.scheduled => {}
         _ => return false,
     }
     match (was_paused, is_paused(state)) {

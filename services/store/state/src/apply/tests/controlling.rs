@@ -73,6 +73,23 @@ fn only_a_release_ends_a_hold() {
 }
 
 #[test]
+fn a_selected_retry_leaves_other_recipients_and_holds_alone() {
+    let mut bench = queued();
+    let early = command(ControlAction::Retry, &[]);
+    assert_eq!(bench.refused(early), RefusalKind::FailedPrecondition);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 11 }));
+    let later = START_MS + 60_000;
+    let outcomes = [(0, deferred(later)), (1, deferred(later))];
+    bench.done(Kind::Settle(settle(1, 1, &outcomes)));
+    assert_eq!(changed(&mut bench, ControlAction::Retry, &[1]), 1);
+    assert_eq!(due(&bench), [START_MS]);
+    assert_eq!(states(&bench, 1)[0].next_attempt_ms, later);
+    changed(&mut bench, ControlAction::Hold, &[]);
+    assert_eq!(changed(&mut bench, ControlAction::Retry, &[]), 0);
+    assert_eq!(due(&bench), [NEVER_MS]);
+}
+
+#[test]
 fn a_held_message_can_be_bounced() {
     let mut bench = queued();
     changed(&mut bench, ControlAction::Hold, &[]);
