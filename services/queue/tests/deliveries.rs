@@ -473,9 +473,8 @@ async fn a_rate_reply_keeps_the_message_from_the_other_hosts() {
     let second = MailServer::start(Manners::default()).await;
     let (store, queue) = start_remote(patient(), &[first.address, second.address]);
     let id = store.spool("a@example.org", &["x@remote.example"], LETTER);
-    let state = || store.letter_of(id).recipients.remove(0);
-    until("it is deferred", || state().last_reply.contains(refusal)).await;
-    assert_eq!(state().status(), RecipientStatus::Pending);
+    until("it has another turn", || first.received().len() >= 2).await;
+    assert!(!store.is_settled(id));
     assert_eq!(second.connections.load(Ordering::SeqCst), 0);
     queue.stop().await;
 }
@@ -488,10 +487,7 @@ async fn a_rate_reply_does_not_repeat_a_delivered_recipient() {
         ..Manners::default()
     })
     .await;
-    let mut config = config();
-    let pause = postino_config::Duration::millis(50);
-    (config.remote.site_min_pause, config.remote.site_max_pause) = (pause, pause);
-    let (store, queue) = start_remote(config, &[server.address]);
+    let (store, queue) = start_remote(config(), &[server.address]);
     let to = ["x@remote.example", "y@remote.example"];
     settled(&store, "a@example.org", &to, LETTER).await;
     let received = server.received().into_iter();
