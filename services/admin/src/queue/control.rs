@@ -20,6 +20,7 @@ const SUSPENSIONS: &str = "postino queue stats lists the suspensions";
 pub struct Selection {
     /// The messages with these ids.
     #[arg(
+        // The released `queue retry` has this id for its argument.
         id = "queue_id",
         value_name = "QUEUE_ID",
         value_parser = NonEmptyStringValueParser::new(),
