@@ -46,7 +46,7 @@ pub struct QueueConfig {
     /// above 2 s.
     pub announce_ttl: Duration,
 
-    /// Time for running deliveries to finish when a shard passes to another process.
+    /// Time for running deliveries to finish when a shard passes to another process, or the process stops.
     pub handover: Duration,
 
     /// Messages that are due within this time are kept in memory.

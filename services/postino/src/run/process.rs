@@ -131,7 +131,7 @@ impl Process {
         // From here on, calls to the other roles also name the cluster of these stores.
         let channels = store.channels().clone();
         let routing = RoutingClient::new(config.routing_client.clone(), channels.clone());
-        let tiers = Tiers::new(config.net.drain.get());
+        let tiers = Tiers::new(config.net.drain.get(), config.queue.handover.get());
         let registry = Registry::new();
         telemetry.register(&registry);
         channels.register(&registry);

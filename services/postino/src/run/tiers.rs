@@ -7,6 +7,9 @@ use anyhow::Result;
 use postino_net::Shutdown;
 use tokio::task::JoinSet;
 
+/// Time for the queue to record its last outcomes and release its leases.
+const RELEASE: Duration = Duration::from_secs(2);
+
 /// Tasks that stop together.
 struct Tier {
     name: &'static str,
@@ -56,8 +59,14 @@ pub(crate) struct Tiers {
 
 impl Tiers {
     /// Nothing runs yet. `drain` is the time that each tier gets; a second signal cuts it short.
-    pub(crate) fn new(drain: Duration) -> Self {
-        let tiers = ["front", "queue", "leads", "base"].map(|name| Tier::new(name, drain));
+    /// The queue gets at least `handover`, since it would repeat a message whose reply it misses.
+    pub(crate) fn new(drain: Duration, handover: Duration) -> Self {
+        let tiers = [
+            Tier::new("front", drain),
+            Tier::new("queue", drain.max(handover.saturating_add(RELEASE))),
+            Tier::new("leads", drain),
+            Tier::new("base", drain),
+        ];
         Self {
             stop: Shutdown::new(drain),
             tiers,
