@@ -65,6 +65,9 @@ impl Terms {
 pub struct Tenure {
     deadline: Arc<Mutex<Instant>>,
     lost: CancellationToken,
+    leaving: CancellationToken,
+    /// Set if a final dot needs the lease holder's acknowledgement, which cancels it.
+    acknowledgement: Option<CancellationToken>,
     activity: Activity,
 }
 
@@ -74,7 +77,49 @@ impl Tenure {
         Self {
             deadline: Arc::new(Mutex::new(deadline)),
             lost,
+            leaving: CancellationToken::new(),
+            acknowledgement: None,
             activity: Activity::default(),
+        }
+    }
+
+    /// The same tenure, which also [leaves](Self::leaving) when `stopping` is cancelled.
+    pub(crate) fn leaving_with(self, stopping: &CancellationToken) -> Self {
+        let leaving = stopping.child_token();
+        Self { leaving, ..self }
+    }
+
+    /// Cancelled when the shard is being given back or the process stops. Remote attempts that have not sent
+    /// their final dot then end as postponed.
+    pub(crate) fn leaving(&self) -> &CancellationToken {
+        &self.leaving
+    }
+
+    /// The same tenure, under which final dots wait for [`acknowledge`](Self::acknowledge).
+    pub(crate) fn unacknowledged(self) -> Self {
+        Self {
+            acknowledgement: Some(CancellationToken::new()),
+            ..self
+        }
+    }
+
+    /// The lease holder knows that the attempt has started.
+    pub(crate) fn acknowledge(&self) {
+        if let Some(acknowledgement) = &self.acknowledgement {
+            acknowledgement.cancel();
+        }
+    }
+
+    /// Waits for the acknowledgement, if one is needed. False if the tenure leaves or ends first.
+    pub(crate) async fn is_acknowledged(&self) -> bool {
+        let Some(acknowledgement) = &self.acknowledgement else {
+            return true;
+        };
+        tokio::select! {
+            biased;
+            () = acknowledgement.cancelled() => true,
+            () = self.leaving.cancelled() => false,
+            () = tokio::time::sleep_until(self.deadline()) => false,
         }
     }
 
@@ -180,6 +225,22 @@ mod tests {
         assert!(first.holds(asked + Duration::from_secs(12)));
         second.lose();
         assert!(!first.holds(asked));
+    }
+
+    #[tokio::test]
+    async fn a_final_dot_for_a_peer_waits_for_the_acknowledgement() {
+        use futures::FutureExt;
+        let (stopping, hour) = (CancellationToken::new(), Duration::from_secs(3600));
+        let new = || tenure(Instant::now() + hour).leaving_with(&stopping);
+        let may_send = |tenure: &Tenure| tenure.is_acknowledged().now_or_never();
+        assert_eq!(may_send(&new()), Some(true));
+        let (first, second) = (new().unacknowledged(), new().unacknowledged());
+        assert_eq!(may_send(&first), None);
+        first.acknowledge();
+        first.leaving().cancel();
+        assert_eq!((may_send(&first), may_send(&second)), (Some(true), None));
+        stopping.cancel();
+        assert_eq!(may_send(&second), Some(false));
     }
 
     #[test]

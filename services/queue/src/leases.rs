@@ -89,8 +89,8 @@ impl Leases {
                 }
                 continue;
             }
-            match self.acquire(shard).await {
-                Ok(lease) => self.hold(lease, &mut peers, &draining).await,
+            match self.acquire(shard, &draining).await {
+                Ok(lease) => self.hold(lease, &mut peers).await,
                 Err(wait) => tokio::select! {
                     () = sleep(wait) => {}
                     () = draining.cancelled() => {}
@@ -100,7 +100,7 @@ impl Leases {
     }
 
     /// The lease, or how long to wait before asking again.
-    async fn acquire(&self, shard: u32) -> Result<Lease, Duration> {
+    async fn acquire(&self, shard: u32, draining: &CancellationToken) -> Result<Lease, Duration> {
         let asked = Instant::now();
         let ttl_ms = crate::schedule::millis(self.terms.ttl);
         let request = AcquireLeaseRequest {
@@ -115,7 +115,8 @@ impl Leases {
                     shard: ShardId::new(shard),
                     epoch: LeaseEpoch::new(granted.lease_epoch),
                     holder: Arc::clone(&self.holder),
-                    tenure: Tenure::until(self.terms.deadline(asked), CancellationToken::new()),
+                    tenure: Tenure::until(self.terms.deadline(asked), CancellationToken::new())
+                        .leaving_with(draining),
                 })
             }
             Ok(held) => {
@@ -131,13 +132,8 @@ impl Leases {
     }
 
     /// Works a shard while the lease lasts and is wanted; then gives it back.
-    async fn hold(
-        &self,
-        lease: Lease,
-        peers: &mut watch::Receiver<Peers>,
-        draining: &CancellationToken,
-    ) {
-        let leave = draining.child_token();
+    async fn hold(&self, lease: Lease, peers: &mut watch::Receiver<Peers>) {
+        let leave = lease.tenure.leaving().clone();
         let work = (self.work)(lease.clone(), leave.clone());
         let mut work = tokio::spawn(postino_telemetry::in_current_role(work));
         let shard = lease.shard.get();

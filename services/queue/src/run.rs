@@ -13,6 +13,7 @@ use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::backlog::Backlog;
@@ -25,7 +26,9 @@ use crate::notify::Notifier;
 use crate::options::QueueOptions;
 use crate::peers::{Identity, Peers, announce, leave};
 use crate::ports::{Routing, Store};
-use crate::remote::{OldRouting, Remote, SessionSettings, check_passwords};
+use crate::remote::{
+    KEEP_SITES, OldPeers, OldRouting, PeerAttempts, Remote, SessionSettings, check_passwords,
+};
 use crate::reports::Reporter;
 use crate::service::QueueService;
 use crate::settle::SettleSettings;
@@ -74,6 +77,9 @@ pub struct DeliveryQueue {
 
 /// How long a process that stops tries to tell its peers.
 const FAREWELL: Duration = Duration::from_secs(1);
+
+/// Time to record a reply that arrives at the end of `queue.handover`.
+const SETTLING: Duration = Duration::from_secs(1);
 
 impl DeliveryQueue {
     /// Puts the queue together. Fails if a setting is invalid, or a CA file cannot be read.
@@ -124,6 +130,8 @@ impl DeliveryQueue {
             shaping: Shaping::new(&section)?,
             peers: view.subscribe(),
             queue: QueueClient::new(clients.channels.clone()),
+            old_peers: OldPeers::default(),
+            for_peers: PeerAttempts::default(),
             session: SessionSettings::new(&config.remote, &hostname, tls)?,
             unreachable: crate::remote::Unreachable::default(),
             config: config.remote.clone(),
@@ -204,7 +212,7 @@ impl DeliveryQueue {
     }
 
     async fn run_for_role(self, shutdown: Shutdown) {
-        let draining = CancellationToken::new();
+        let draining = self.remote.for_peers.stopping.clone();
         let leases = self.leases();
         let announcing = announce(
             Arc::clone(&self.clients.store),
@@ -224,14 +232,25 @@ impl DeliveryQueue {
         shutdown.begun().await;
         tracing::info!("the queue stops");
         draining.cancel();
-        if shutdown.drain(working).await.is_none() {
-            tracing::warn!("running attempts were aborted and will be retried");
-            abort.abort();
-        }
-        announcing.abort();
-        let farewell = leave(&*self.clients.store, &self.identity);
-        // Its only loss is that peers learn it later, so it is not waited for long.
-        let _ = tokio::time::timeout(FAREWELL, farewell).await;
+        let finished = CancellationToken::new();
+        let finishing = async {
+            let attempts = futures::future::join(working, self.remote.for_peers.ended());
+            if shutdown.drain(attempts).await.is_none() {
+                tracing::warn!("running attempts were aborted and will be retried");
+                abort.abort();
+            }
+            finished.cancel();
+        };
+        let leaving = async {
+            // A slow reply must not keep the peers from the other shards and sites.
+            let _ = timeout(KEEP_SITES, finished.cancelled()).await;
+            let _ = self.remote.close_all().now_or_never();
+            announcing.abort();
+            let farewell = leave(&*self.clients.store, &self.identity);
+            // Its only loss is that peers learn it later, so it is not waited for long.
+            let _ = timeout(FAREWELL, farewell).await;
+        };
+        tokio::join!(finishing, leaving);
         // Polite, and not waited for: an answer to QUIT is worth nothing.
         let _ = self.remote.close_all().now_or_never();
     }
@@ -271,7 +290,7 @@ impl DeliveryQueue {
             horizon: config.horizon.get(),
             page: config.page,
             waiting: config.waiting_letters,
-            handover: config.handover.get(),
+            handover: config.handover.get().saturating_add(SETTLING),
             retry: config.internal_retry.get(),
             settle: SettleSettings {
                 letters: config.settle_letters,

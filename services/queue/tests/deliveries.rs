@@ -11,7 +11,7 @@ use postino_client::Channels;
 use postino_config::{GrpcConfig, TlsConfig};
 use postino_net::TlsAcceptor;
 use postino_proto::store::v1::RecipientStatus;
-use support::server::{Extra, MailServer, Manners};
+use support::server::{Extra, MailServer, Manners, NO_REPLY};
 use support::store::{MemoryRouting, MemoryStore};
 use support::{config, settled, start, start_one, start_remote, until};
 
@@ -1047,14 +1047,14 @@ async fn a_holder_that_lost_its_lease_records_nothing() {
 #[tokio::test]
 async fn local_delivery_goes_on_while_a_handover_waits_for_a_slow_server() {
     let slow = MailServer::start(Manners {
-        drips: true,
+        dots: vec![NO_REPLY],
         ..Manners::default()
     })
     .await;
     let (store, queue) = start_remote(config(), &[slow.address]);
     let connections = || slow.connections.load(Ordering::SeqCst);
     store.spool("a@example.org", &["x@remote.example"], LETTER);
-    until("the attempt has begun", || connections() == 1).await;
+    until("the final dot is sent", || slow.received().len() == 1).await;
     queue.shutdown.begin();
     // The second message certainly arrives after the handover has begun.
     settled(&store, "a@example.org", &["7:x@example.org"], LETTER).await;
@@ -1064,6 +1064,27 @@ async fn local_delivery_goes_on_while_a_handover_waits_for_a_slow_server() {
     until("the local recipient has the message", is_delivered).await;
     assert_eq!(connections(), 1);
     queue.shutdown.abort();
+}
+
+#[tokio::test]
+async fn a_stopping_queue_postpones_attempts_that_have_sent_nothing() {
+    let slow = MailServer::start(Manners {
+        drips: true,
+        ..Manners::default()
+    })
+    .await;
+    let (store, queue) = start_remote(patient(), &[slow.address]);
+    // One waits for the greeting, and the other for a connection.
+    let ids = [(); 2].map(|()| store.spool("a@example.org", &["x@remote.example"], LETTER));
+    let connections = || slow.connections.load(Ordering::SeqCst);
+    until("an attempt has begun", || connections() == 1).await;
+    queue.stop().await;
+    assert_eq!(store.lease_holder(), None, "the drain was aborted");
+    assert_eq!(connections(), 1);
+    for id in ids {
+        let states = store.letter_of(id).recipients;
+        assert!(states.iter().all(|state| state.attempts == 0));
+    }
 }
 
 #[tokio::test]

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use futures::Stream;
+use postino_proto::queue::v1::acknowledged_queue_client::AcknowledgedQueueClient;
 use postino_proto::queue::v1::queue_client::QueueClient as Stub;
 use postino_proto::queue::v1::secured_queue_client::SecuredQueueClient;
-use postino_proto::queue::v1::{AttemptResponse, AttemptStep};
+use postino_proto::queue::v1::{AttemptProgress, AttemptResponse, AttemptStep};
 use postino_telemetry::Role;
 use tokio::time::timeout;
-use tonic::{Response, Status};
+use tonic::{Response, Status, Streaming};
 
 use crate::retry::{Verdict, judge};
 use crate::{CallError, Channel, Channels};
@@ -59,6 +60,26 @@ impl QueueClient {
         answer(stub.attempt(steps), limit).await
     }
 
+    /// Begins an attempt whose final dot waits for an acknowledgement in `steps`. A pod of 0.3.0 or earlier
+    /// refuses the call.
+    #[doc(hidden)]
+    pub async fn attempt_acknowledged<S>(
+        &self,
+        endpoint: &str,
+        steps: S,
+    ) -> Result<Streaming<AttemptProgress>, CallError>
+    where
+        S: Stream<Item = AttemptStep> + Send + 'static,
+    {
+        let channel = self.channel(endpoint).await?;
+        let max = self.channels.max_message();
+        let mut stub = AcknowledgedQueueClient::new(channel).max_decoding_message_size(max);
+        match stub.attempt(steps).await {
+            Ok(response) => Ok(response.into_inner()),
+            Err(status) => Err(failure(&status)),
+        }
+    }
+
     /// Fails if the pod does not answer: the caller then makes the attempt itself.
     async fn channel(&self, endpoint: &str) -> Result<Channel, CallError> {
         if !self.channels.answers(endpoint, Role::Queue).await {
@@ -75,13 +96,17 @@ async fn answer(
 ) -> Result<AttemptResponse, CallError> {
     match timeout(limit, call).await {
         Ok(Ok(answer)) => Ok(Response::into_inner(answer)),
-        Ok(Err(status)) => Err(match judge(&status) {
-            Verdict::Final(error) => error,
-            Verdict::Busy(fault) | Verdict::Moving(fault) => fault.into(),
-            Verdict::NodeDown(text) => CallError::Unavailable(text),
-            Verdict::Elsewhere(_) => CallError::Unavailable("the pod declined".to_owned()),
-            Verdict::Lost(text) => CallError::Unknown(text),
-        }),
+        Ok(Err(status)) => Err(failure(&status)),
         Err(_) => Err(CallError::Unknown("no answer in time".to_owned())),
+    }
+}
+
+fn failure(status: &Status) -> CallError {
+    match judge(status) {
+        Verdict::Final(error) => error,
+        Verdict::Busy(fault) | Verdict::Moving(fault) => fault.into(),
+        Verdict::NodeDown(text) => CallError::Unavailable(text),
+        Verdict::Elsewhere(_) => CallError::Unavailable("the pod declined".to_owned()),
+        Verdict::Lost(text) => CallError::Unknown(text),
     }
 }

@@ -27,6 +27,11 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             .service()
             .secured_server(process.channels.max_message()),
     );
+    grpc.add(
+        queue
+            .service()
+            .acknowledged_server(process.channels.max_message()),
+    );
     if !process.config.outbound.smart_hosts.is_empty() {
         let publishing = postino_queue::publish_smart_hosts(
             process.config.outbound.clone(),

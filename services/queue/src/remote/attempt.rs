@@ -123,7 +123,7 @@ impl Remote {
         let mut batches = parcel.recipients.chunks(most.min(self.config.recipients));
         let (mut batch, mut repeats) = (batches.next(), 0);
         while let Some(recipients) = batch {
-            match self.admit(parcel, &lane, asked).await {
+            match self.await_turn(parcel, &lane, asked, tenure).await {
                 Ok(slot) => {
                     let sent = self
                         .send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
@@ -301,7 +301,11 @@ impl Remote {
             let part = parcel.part(course);
             let span = deliver_span(&part, target);
             let tried = async {
-                let session = match self.open(parcel, route, target).await {
+                let opening = Box::pin(self.open(parcel, route, target));
+                let Some(opened) = tenure.leaving().run_until_cancelled(opening).await else {
+                    return Ok(Transacted::BrokenOff);
+                };
+                let session = match opened {
                     Ok(session) => session,
                     Err(NotOpened::Host(failure)) => return Ok(Transacted::NotBegun(failure)),
                     Err(NotOpened::Proxy(error)) => return Err(error),

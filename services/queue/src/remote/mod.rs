@@ -5,15 +5,19 @@ mod attempt;
 mod conversion;
 mod course;
 mod folding;
+mod for_peer;
+mod handover;
 mod opening;
 mod options;
 mod peer;
+mod peer_response;
 mod prefetched;
 mod pushback;
 mod security;
 mod session;
 mod signing;
 mod source;
+mod started;
 mod tls_counts;
 mod tls_demand;
 mod transaction;
@@ -32,10 +36,14 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Span;
 
+pub(crate) use for_peer::PeerAttempts;
+pub(crate) use handover::KEEP_SITES;
 pub(crate) use options::PASSED_ON;
+pub(crate) use peer::OldPeers;
 pub(crate) use prefetched::Prefetched;
 pub(crate) use security::{check_passwords, read_password};
 pub(crate) use session::{Session, SessionSettings};
+pub(crate) use started::Started;
 pub(crate) use tls_counts::TlsCounts;
 pub(crate) use unreachable::Unreachable;
 
@@ -77,6 +85,10 @@ pub(crate) struct Remote {
     pub(crate) peers: watch::Receiver<Peers>,
     /// Calls to them.
     pub(crate) queue: QueueClient,
+    /// Those that do not know the acknowledged call.
+    pub(crate) old_peers: OldPeers,
+    /// The attempts that this process makes for them.
+    pub(crate) for_peers: PeerAttempts,
     /// Settings.
     pub(crate) config: RemoteConfig,
     /// Settings of connections.
@@ -127,6 +139,7 @@ pub(crate) struct Parcel {
     /// The fields for the old server of a split domain; empty for any other.
     split_fields: String,
     options: Arc<SenderOptions>,
+    pub(crate) started: Started,
 }
 
 impl Parcel {
@@ -172,6 +185,7 @@ impl Parcel {
             redirect_fields: envelope.redirect_fields(),
             split_fields: envelope.split_fields(recipients, &id.to_string()),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
+            started: Started::default(),
         })
     }
 
@@ -215,7 +229,10 @@ impl Remote {
                 return GroupEnd::results(recipients.iter().map(result).collect());
             }
         };
-        let route = match self.plan(&parcel, domain, self.old_routing).await {
+        let route = match self
+            .plan_unless_leaving(&parcel, domain, self.old_routing, tenure)
+            .await
+        {
             Ok(route) => route,
             Err(end) => return end,
         };

@@ -13,6 +13,7 @@ use super::attempt::Target;
 use super::conversion::Content;
 use super::course::{Failure, Verdict};
 use super::pushback::Pushback;
+use super::handover::transfer_expired;
 use super::session::{Session, Step};
 use super::signing::NotSigned;
 use super::tls_demand::demands_tls;
@@ -83,14 +84,25 @@ impl Remote {
         };
         let options = parcel.options.for_client(&parcel.recipients);
         session.begin(letter(parcel, &content), options);
+        // After the content the server may have the message, so its reply is awaited in any case.
+        let mut is_sent = false;
         loop {
-            match session.step().await {
+            let step = tokio::select! {
+                biased;
+                () = tenure.leaving().cancelled(), if !is_sent => return Transacted::BrokenOff,
+                step = session.step() => step,
+            };
+            match step {
                 Step::Body => {
-                    let sent = self.send_body(&mut session, parcel, &content, tenure);
-                    if let Err(end) = sent.await {
+                    let sent = tokio::select! {
+                        sent = self.send_body(&mut session, parcel, &content, tenure) => sent,
+                        () = transfer_expired(tenure) => Err(Transacted::BrokenOff),
+                    };
+                    if let Err(end) = sent {
                         session.abandon();
                         return end;
                     }
+                    is_sent = true;
                 }
                 Step::Done(report) => return self.conclude(session, parcel, &report).await,
                 Step::Failed(failure) => {
@@ -143,6 +155,9 @@ impl Remote {
                 "the spool returned a different length than the message has",
             );
             return Err(damaged(parcel, NOT_WHOLE));
+        }
+        if !tenure.is_acknowledged().await {
+            return Err(Transacted::BrokenOff);
         }
         if !tenure.holds(Instant::now()) {
             return Err(broken_off(parcel, "the lease has expired"));

@@ -11,6 +11,9 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufStream};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
+/// In [`Manners::dots`]: the server never answers.
+pub(crate) const NO_REPLY: &str = "no reply";
+
 /// How the server behaves.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Manners {
@@ -201,6 +204,7 @@ impl MailServer {
                     let _ = held.wait_for(|is_held| !is_held).await;
                     match self.manners.dots.get(turn) {
                         Some(&"") => return Ok(()),
+                        Some(&NO_REPLY) => std::future::pending().await,
                         Some(answer) => reply(&mut stream, answer).await?,
                         None => reply(&mut stream, "250 2.0.0 taken").await?,
                     }

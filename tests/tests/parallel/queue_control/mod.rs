@@ -1,6 +1,7 @@
 //! Operators inspect, hold, reroute and suspend queued mail, and limit how it leaves.
 
 mod commands;
+mod rollout;
 mod shaping;
 
 use anyhow::Result;

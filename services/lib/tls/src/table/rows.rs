@@ -405,6 +405,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.ingress.v1.Submission/GetLimits", &[ACCESS]),
     ("/postino.ingress.v1.Submission/CheckSender", &[ACCESS]),
     ("/postino.ingress.v1.Submission/Submit", &[ACCESS]),
+    ("/postino.queue.v1.AcknowledgedQueue/Attempt", &[QUEUE]),
     ("/postino.queue.v1.Queue/Attempt", &[QUEUE]),
     ("/postino.queue.v1.SecuredQueue/Attempt", &[QUEUE]),
     ("/postino.raft.v1.Raft/Stream", &[STORE]),

@@ -1,0 +1,159 @@
+//! The site's owner makes attempts for lease holders. `peer` is the other side.
+
+use std::time::Duration;
+
+use postino_proto::queue::v1::attempt_progress::Progress;
+use postino_proto::queue::v1::attempt_step::Step;
+use postino_proto::queue::v1::{
+    AttemptProgress, AttemptRequest, AttemptResponse, AttemptStarted, AttemptStep,
+};
+use postino_types::{Domain, QueueId};
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::{Status, Streaming};
+use tracing::Span;
+
+use super::peer_response::response_of;
+use super::{OldRouting, Parcel, Remote, Started};
+use crate::asked::Asked;
+use crate::group::GroupEnd;
+use crate::lease::Tenure;
+
+/// The attempts that this process makes for others.
+#[derive(Debug, Default)]
+pub(crate) struct PeerAttempts {
+    /// Cancelled when the process stops.
+    pub(crate) stopping: CancellationToken,
+    running: TaskTracker,
+}
+
+impl PeerAttempts {
+    /// Waits until none is running.
+    pub(crate) async fn ended(&self) {
+        self.running.close();
+        self.running.wait().await;
+    }
+}
+
+impl Remote {
+    /// Serves a call without acknowledgement, as 0.3.0 makes it. Dropped when the holder ends the call.
+    pub(crate) async fn attempt_for_peer(
+        &self,
+        mut steps: Streaming<AttemptStep>,
+        old_routing: OldRouting,
+    ) -> Result<AttemptResponse, Status> {
+        let request = request_of(&mut steps).await?;
+        let tenure = self.tenure_of(&request);
+        self.serve(&request, steps, &tenure, old_routing, Started::default())
+            .await
+    }
+
+    /// Serves `AcknowledgedQueue.Attempt`. Ends when the holder ends the call.
+    pub(crate) async fn attempt_acknowledged(
+        &self,
+        mut steps: Streaming<AttemptStep>,
+        responses: UnboundedSender<Result<AttemptProgress, Status>>,
+    ) {
+        let wrap = |progress: Progress| AttemptProgress {
+            progress: Some(progress),
+        };
+        let sender = responses.clone();
+        let started = Started::new(move || {
+            let _ = sender.send(Ok(wrap(Progress::Started(AttemptStarted {}))));
+        });
+        let attempt = async {
+            let request = request_of(&mut steps).await?;
+            let tenure = self.tenure_of(&request).unacknowledged();
+            let old_routing = match request.secured {
+                true => OldRouting::Wait,
+                false => self.old_routing,
+            };
+            self.serve(&request, steps, &tenure, old_routing, started)
+                .await
+        };
+        let ended = tokio::select! {
+            ended = attempt => ended,
+            () = responses.closed() => return,
+        };
+        let _ = responses.send(ended.map(|response| wrap(Progress::Ended(response))));
+    }
+
+    fn tenure_of(&self, request: &AttemptRequest) -> Tenure {
+        Tenure::until(until(request.deadline_ms), CancellationToken::new())
+            .leaving_with(&self.for_peers.stopping)
+    }
+
+    async fn serve(
+        &self,
+        request: &AttemptRequest,
+        mut steps: Streaming<AttemptStep>,
+        tenure: &Tenure,
+        old_routing: OldRouting,
+        started: Started,
+    ) -> Result<AttemptResponse, Status> {
+        let _running = self.for_peers.running.token();
+        if self.for_peers.stopping.is_cancelled() {
+            return Ok(AttemptResponse {
+                stopping: true,
+                ..response_of(GroupEnd::postponed(self.soon()))
+            });
+        }
+        let invalid = |what: &'static str| Status::invalid_argument(what);
+        let id: QueueId = request.queue_id.parse().map_err(|_| invalid("queue-id"))?;
+        Span::current().record("mail.queue_id", tracing::field::display(id));
+        let domain: Domain = request.domain.parse().map_err(|_| invalid("domain"))?;
+        let letter = self.store.letter(id).await;
+        let letter = letter.map_err(|error| Status::unavailable(error.to_string()))?;
+        let letter = letter.ok_or_else(|| Status::not_found("the message is already settled"))?;
+        let mut parcel = Parcel::new(id, &letter, &request.recipients)
+            .map_err(|reply| Status::internal(reply.to_string()))?;
+        parcel.started = started;
+        let asked = Asked::of(&letter, &request.recipients, &self.schedule);
+        let attempt = async {
+            match self
+                .plan_unless_leaving(&parcel, &domain, old_routing, tenure)
+                .await
+            {
+                Ok(route) => self.deliver_here(&parcel, &route, asked, tenure).await,
+                Err(end) => end,
+            }
+        };
+        tokio::select! {
+            end = attempt => Ok(response_of(end)),
+            ended = follow(&mut steps, tenure) => Err(ended),
+        }
+    }
+}
+
+async fn request_of(steps: &mut Streaming<AttemptStep>) -> Result<AttemptRequest, Status> {
+    match steps.message().await?.and_then(|it| it.step) {
+        Some(Step::Request(request)) => Ok(request),
+        _ => Err(Status::invalid_argument(
+            "an attempt must start with its request",
+        )),
+    }
+}
+
+/// Applies the holder's steps to the tenure. Returns when the holder is gone or has lost its lease.
+async fn follow(steps: &mut Streaming<AttemptStep>, tenure: &Tenure) -> Status {
+    loop {
+        let step = match steps.message().await {
+            Ok(Some(next)) => next.step,
+            Ok(None) => return Status::cancelled("the lease has expired"),
+            Err(status) => return status,
+        };
+        match step {
+            Some(Step::Extension(extension)) => tenure.extend(until(extension.deadline_ms)),
+            Some(Step::Acknowledgement(_)) => tenure.acknowledge(),
+            Some(Step::Withdrawal(_)) => tenure.leaving().cancel(),
+            Some(Step::Request(_)) | None => return Status::invalid_argument("unexpected step"),
+        }
+    }
+}
+
+fn until(deadline_ms: u64) -> Instant {
+    // A day at most: what is longer is a mistake, and must not overflow.
+    Instant::now() + Duration::from_millis(deadline_ms.min(86_400_000))
+}
