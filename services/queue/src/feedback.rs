@@ -124,12 +124,19 @@ impl Concurrency {
         self.failed_cohorts += part;
         let probed = self.dead_until.is_some();
         if probed || self.failed_cohorts > f64::from(self.limits.failed_cohorts) - 1e-6 {
-            self.dead_until = Some(now + self.next_pause());
-            self.paused_at = Some(now);
-            (self.failed_cohorts, self.failures) = (0.0, 0.0);
+            self.halt(now);
         } else if self.failures > 1.0 - 1e-6 {
             self.failures = 0.0;
             self.window = (self.window - 1).max(1);
+        }
+    }
+
+    /// Begins a pause, unless one is running.
+    pub(crate) fn halt(&mut self, now: Instant) {
+        if self.pause(now).is_none() {
+            self.dead_until = Some(now + self.next_pause());
+            self.paused_at = Some(now);
+            (self.failed_cohorts, self.failures) = (0.0, 0.0);
         }
     }
 

@@ -58,7 +58,6 @@ mod smart_hosts;
 mod spans;
 mod splice;
 pub mod state;
-mod throttle;
 mod tracking;
 mod treatment;
 mod turns;

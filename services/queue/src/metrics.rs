@@ -196,7 +196,7 @@ impl Metrics {
                 ),
                 (
                     "postino_queue_sites_paused",
-                    "Sites that are paused because none of their hosts accepted a session",
+                    "Sites that are paused because they are down or refuse all mail",
                     state.paused,
                 ),
             ] {

@@ -1,19 +1,27 @@
 //! The sites this process works: who may connect now, who waits, and connections to use again.
 
-use std::collections::{HashMap, VecDeque};
+mod ceiling;
+mod gate;
+mod senders;
+#[cfg(test)]
+mod simulation;
+mod site;
+mod throttle;
+
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use postino_clock::now_ms;
+use postino_proto::Flow;
 use postino_types::{EnhancedStatus, Reply};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use self::gate::{Gate, Turn};
 use crate::asked::Asked;
-use crate::feedback::{Concurrency, Limits, Signal};
-use crate::throttle::{Throttle, Wait};
+use crate::feedback::{Limits, Signal};
 
-/// A site without work is forgotten after this time, and with it what was learnt.
+/// A site without work is forgotten after this time, and so is a limit that no reply confirms.
 const FORGET: Duration = Duration::from_secs(600);
 
 /// How long a letter stays away from a site with a full waiting room, at most.
@@ -33,6 +41,13 @@ impl Postponed {
     /// many letters that wait.
     pub(crate) fn briefly(wait: Duration) -> Self {
         Self { wait, reason: None }
+    }
+
+    /// Because the site refuses this sender.
+    fn sender_paused(wait: Duration, last: &str) -> Self {
+        let text = format!("delivery to the site is paused for this sender after: {last}");
+        let reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text));
+        Self { wait, reason }
     }
 
     /// Because the site is dead for now.
@@ -55,7 +70,7 @@ pub(crate) struct SiteSettings {
     pub(crate) limits: Limits,
     /// Deliveries to all sites at once.
     pub(crate) connections: usize,
-    /// Letters that wait for one site.
+    /// Messages of one flow, or of one lease holder, that wait for one site.
     pub(crate) waiting: usize,
     /// How long an unused connection is kept.
     pub(crate) idle: Duration,
@@ -76,45 +91,95 @@ pub(crate) struct SitesState {
     pub(crate) limit: usize,
 }
 
+/// The limits that an operator set for a site.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Configured {
+    pub(crate) connections: Option<u32>,
+    /// The shortest time between the starts of two deliveries.
+    pub(crate) interval: Option<Duration>,
+}
+
+/// A temporary refusal that may show a limit of the site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// A new connection failed or was refused.
+    Connection,
+    /// The site says that we send too fast.
+    Rate { data_sent: bool },
+    /// Any other 4xx reply to MAIL on a new connection. It may concern only this sender.
+    Sender,
+}
+
+/// What becomes of a refused message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Retry {
+    /// A limit was lowered. The message waits for another turn, and counts no attempt.
+    Again,
+    /// The attempt has failed, and the site has counted that.
+    Defer,
+}
+
+/// The state of one site, for operators.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct SiteReport {
+    pub(crate) name: String,
+    pub(crate) running: u32,
+    pub(crate) waiting: usize,
+    /// Deliveries that may run at once now.
+    pub(crate) connections: u32,
+    pub(crate) messages_per_connection: Option<u32>,
+    /// The lower of the configured and the learnt rate.
+    pub(crate) per_minute: Option<f64>,
+    pub(crate) paused_for: Option<Duration>,
+    pub(crate) reasons: Vec<Learnt>,
+}
+
+/// The reply from which a limit was learnt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Learnt {
+    /// `connections`, `messages_per_connection`, `rate`, `pause`, or `sender` for the pause of a sender.
+    pub(crate) limit: &'static str,
+    pub(crate) reply: String,
+    pub(crate) age: Duration,
+}
+
+/// A reply, and when it came.
+#[derive(Debug)]
+struct Cause {
+    reply: String,
+    at: Instant,
+}
+
+impl Cause {
+    fn new(reply: &Reply, at: Instant) -> Self {
+        let reply = reply.to_string();
+        Self { reply, at }
+    }
+}
+
+/// An open connection to a site.
+pub(crate) trait Connection {
+    /// Closes it without waiting, because another one takes its place.
+    fn close(self);
+}
+
 /// All sites; `C` is an open connection.
 pub(crate) struct Sites<C> {
-    sites: Mutex<HashMap<String, Arc<Site<C>>>>,
+    sites: Mutex<HashMap<String, Arc<Entry<C>>>>,
     all: Arc<Semaphore>,
     settings: SiteSettings,
 }
 
-struct Site<C> {
-    state: Mutex<State<C>>,
-}
-
-struct State<C> {
-    concurrency: Concurrency,
-    throttle: Throttle,
-    running: u32,
-    waiting: VecDeque<Waiting<C>>,
-    /// When the last letter comes back that found the waiting room full.
-    last_return: Instant,
-    idle: Vec<(Instant, C)>,
-    used: Instant,
-    /// Why the last host of the site took no part.
-    last_failure: String,
-}
-
-/// A letter that waits for its turn.
-struct Waiting<C> {
-    since: Instant,
-    turn: oneshot::Sender<Result<Turn<C>, Postponed>>,
+struct Entry<C> {
+    gate: Arc<Gate>,
+    /// Unused connections, the oldest first. Locked before the gate.
+    idle: Mutex<Vec<(Instant, C)>>,
 }
 
 /// A delivery's place among those that run at a site; dropping it lets the next one in.
 pub(crate) struct Slot<C> {
-    turn: Turn<C>,
-    /// Of the connections to all sites.
-    _connection: OwnedSemaphorePermit,
-}
-
-struct Turn<C> {
-    site: Arc<Site<C>>,
+    turn: Turn,
+    entry: Arc<Entry<C>>,
 }
 
 impl<C> Sites<C> {
@@ -128,63 +193,38 @@ impl<C> Sites<C> {
         }
     }
 
-    /// Gives a new site its own limit on connections.
-    pub(crate) fn limit(&self, name: &str, most: u32) {
-        let limits = Limits {
-            most,
-            ..self.settings.limits
-        };
-        self.site_with(name, limits).lock().used = Instant::now();
-    }
-
-    /// Waits for a place at a site, in order of arrival. A letter that an operator asked for ends
-    /// the site's pause.
+    /// Waits for the flow's turn at a site. A message that an operator asked for ends a pause. The future
+    /// may be dropped at any time.
     pub(crate) async fn enter(
         &self,
         name: &str,
+        configured: Configured,
+        flow: Flow,
         asked: Option<Asked>,
     ) -> Result<Slot<C>, Postponed> {
-        let site = self.site(name);
-        let waiting = site.ask(self.settings.waiting, asked);
-        let turn = match waiting {
-            Ask::Now => Turn { site },
-            Ask::Postponed(postponed) => return Err(postponed),
-            // The sender is only dropped with the site, which we hold.
-            Ask::Wait(turn) => turn
-                .await
-                .unwrap_or_else(|_| Err(Postponed::briefly(FULL)))?,
-        };
-        let connection = Arc::clone(&self.all).acquire_owned().await;
-        let connection = connection.map_err(|_| Postponed::briefly(FULL))?;
-        Ok(Slot {
-            turn,
-            _connection: connection,
-        })
+        let entry = self.entry(name, configured);
+        let turn = entry.gate.enter(flow, asked).await?;
+        Ok(Slot { turn, entry })
     }
 
-    /// Connections that have been unused for too long, for the caller to close. Also forgets the
-    /// sites that have not been used for long.
+    /// Connections that have been unused for too long, for the caller to close. Also forgets old limits,
+    /// and the sites that have not been used for long.
     pub(crate) fn expire(&self, now: Instant) -> Vec<C> {
         let mut expired = Vec::new();
-        let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
-        sites.retain(|_, site| {
-            let mut state = site.lock();
-            let (old, young) = std::mem::take(&mut state.idle)
-                .into_iter()
-                .partition(|(since, _)| now.duration_since(*since) >= self.settings.idle);
-            state.idle = young;
-            let old: Vec<(Instant, C)> = old;
-            expired.extend(old.into_iter().map(|(_, connection)| connection));
-            let busy = state.running > 0 || !state.waiting.is_empty() || !state.idle.is_empty();
-            busy || state.throttle.is_closed(now) || now.duration_since(state.used) < FORGET
+        self.lock().retain(|_, entry| {
+            let mut idle = entry.idle();
+            let old = idle.extract_if(.., |(since, _)| now - *since >= self.settings.idle);
+            expired.extend(old.map(|(_, connection)| connection));
+            let is_needed = entry.gate.site().expire(now);
+            is_needed || !idle.is_empty() || Arc::strong_count(entry) > 1
         });
         expired
     }
 
     /// All unused connections, for the caller to close.
     pub(crate) fn drain(&self) -> Vec<C> {
-        let sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
-        let idle = |site: &Arc<Site<C>>| std::mem::take(&mut site.lock().idle);
+        let sites = self.lock();
+        let idle = |entry: &Arc<Entry<C>>| std::mem::take(&mut *entry.idle());
         sites
             .values()
             .flat_map(idle)
@@ -201,180 +241,113 @@ impl<C> Sites<C> {
             ..SitesState::default()
         };
         let now = Instant::now();
-        let sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
-        for site in sites.values() {
-            let state = site.lock();
+        for entry in self.lock().values() {
+            let site = entry.gate.site();
             all.sites += 1;
-            all.waiting += state.waiting.len();
-            all.paused += usize::from(state.concurrency.pause(now).is_some());
+            all.waiting += site.waiting();
+            all.paused += usize::from(site.paused_for(now).is_some());
         }
         all
     }
 
-    fn site(&self, name: &str) -> Arc<Site<C>> {
-        self.site_with(name, self.settings.limits)
-    }
-
-    fn site_with(&self, name: &str, limits: Limits) -> Arc<Site<C>> {
-        let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(site) = sites.get(name) {
-            return Arc::clone(site);
-        }
-        let site = Arc::new(Site {
-            state: Mutex::new(State::new(limits)),
-        });
-        sites.insert(name.to_owned(), Arc::clone(&site));
-        site
-    }
-}
-
-enum Ask<C> {
-    Now,
-    Wait(oneshot::Receiver<Result<Turn<C>, Postponed>>),
-    Postponed(Postponed),
-}
-
-impl<C> State<C> {
-    fn new(limits: Limits) -> Self {
-        Self {
-            concurrency: Concurrency::new(limits),
-            throttle: Throttle::default(),
-            running: 0,
-            waiting: VecDeque::new(),
-            last_return: Instant::now(),
-            idle: Vec::new(),
-            used: Instant::now(),
-            last_failure: String::new(),
-        }
-    }
-}
-
-impl<C> State<C> {
-    /// Whether and why nobody is let in.
-    fn postponed(&self, now: Instant) -> Option<Postponed> {
-        let pause = self.concurrency.pause(now)?;
-        Some(Postponed::paused(pause, &self.last_failure))
-    }
-
-    /// How long a letter stays away that finds the waiting room full. Such letters come back one by one,
-    /// twice as fast as places there become free: the site never runs out of letters, and few of them are
-    /// read from the store in vain.
-    fn stay_away(&mut self, now: Instant) -> Duration {
-        let places = self.waiting.len() as f64;
-        let between = self.waiting.front().map_or(FULL, |first| {
-            now.duration_since(first.since).div_f64(2.0 * places)
-        });
-        self.last_return = (self.last_return.max(now) + between).min(now + FULL);
-        self.last_return - now
-    }
-}
-
-impl<C> Site<C> {
-    fn lock(&self) -> MutexGuard<'_, State<C>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn ask(&self, room: usize, asked: Option<Asked>) -> Ask<C> {
+    /// The limits of each site and their reasons, in no order.
+    pub(crate) fn report(&self) -> Vec<SiteReport> {
         let now = Instant::now();
-        let mut state = self.lock();
-        state.used = now;
-        if let Some(asked) = asked {
-            let asked = asked.instant(now_ms(), now);
-            state.concurrency.ask(asked, now);
+        let mut reports = Vec::new();
+        for (name, entry) in self.lock().iter() {
+            reports.push(entry.gate.site().report(name, now));
         }
-        if let Some(postponed) = state.postponed(now) {
-            return Ask::Postponed(postponed);
-        }
-        if state.waiting.is_empty() && state.running < state.concurrency.window(now) {
-            state.running += 1;
-            return Ask::Now;
-        }
-        if state.waiting.len() >= room {
-            return Ask::Postponed(Postponed::briefly(state.stay_away(now)));
-        }
-        let (turn, receiver) = oneshot::channel();
-        state.waiting.push_back(Waiting { since: now, turn });
-        Ask::Wait(receiver)
+        reports
     }
 
-    /// Lets waiting deliveries in, or sends them away if the site is dead.
-    fn wake(self: &Arc<Self>) {
-        loop {
-            let now = Instant::now();
-            let mut state = self.lock();
-            let postponed = state.postponed(now);
-            if postponed.is_none() && state.running >= state.concurrency.window(now) {
-                return;
-            }
-            let Some(next) = state.waiting.pop_front() else {
-                return;
-            };
-            let message = match postponed {
-                Some(postponed) => Err(postponed),
-                None => {
-                    state.running += 1;
-                    Ok(Turn {
-                        site: Arc::clone(self),
-                    })
-                }
-            };
-            drop(state);
-            // One who gave up waiting gives the turn back by dropping it, here and now.
-            let _ = next.turn.send(message);
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Arc<Entry<C>>>> {
+        self.sites.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn entry(&self, name: &str, configured: Configured) -> Arc<Entry<C>> {
+        let mut sites = self.lock();
+        if let Some(entry) = sites.get(name) {
+            return Arc::clone(entry);
         }
+        let gate = Gate::new(self.settings, configured, Arc::clone(&self.all));
+        let entry = Arc::new(Entry {
+            gate: Arc::new(gate),
+            idle: Mutex::default(),
+        });
+        sites.insert(name.to_owned(), Arc::clone(&entry));
+        entry
     }
 }
 
-impl<C> Slot<C> {
-    /// How long this delivery must wait so that those to the site begin `interval` apart.
-    pub(crate) fn throttle(&self, interval: Duration) -> Wait {
-        let mut state = self.turn.site.lock();
-        state
-            .throttle
-            .reserve(interval, Instant::now(), fastrand::f64())
+impl<C> Entry<C> {
+    fn idle(&self) -> MutexGuard<'_, Vec<(Instant, C)>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
+impl<C: Connection> Slot<C> {
     /// Tells the site how the delivery went.
     pub(crate) fn learn(&self, signal: Signal) {
-        let mut state = self.turn.site.lock();
-        let running = state.running;
-        state.concurrency.learn(signal, running, Instant::now());
+        let mut site = self.turn.gate.site();
+        site.learn(self.turn.ticket, signal, Instant::now());
+    }
+
+    /// Tells the site that a host accepted the final dot.
+    pub(crate) fn delivered(&self) {
+        self.turn.gate.site().passed(self.turn.ticket);
     }
 
     /// Tells the site that no host of it took part, and why.
     pub(crate) fn failed(&self, reply: &Reply) {
-        self.turn.site.lock().last_failure = reply.to_string();
-        self.learn(Signal::Failed);
+        let mut site = self.turn.gate.site();
+        site.failed(self.turn.ticket, reply, Instant::now());
     }
 
-    /// An unused connection that fits, the one used last first.
+    /// Tells the site of a refusal, in place of [`learn`](Self::learn) or [`failed`](Self::failed).
+    pub(crate) fn refused(&self, refusal: Refusal, reply: &Reply) -> Retry {
+        let idle = self.entry.idle();
+        let mut site = self.turn.gate.site();
+        site.refused(self.turn.ticket, refusal, reply, idle.len(), Instant::now())
+    }
+
+    /// Tells the site that a host took only `messages` on one connection.
+    pub(crate) fn session_full(&self, messages: u32, reply: &Reply) {
+        let mut site = self.turn.gate.site();
+        site.session_full(messages, reply, Instant::now());
+    }
+
+    /// The learnt limit on messages per connection.
+    pub(crate) fn messages_per_connection(&self) -> Option<u32> {
+        self.turn.gate.site().messages_per_connection()
+    }
+
+    /// An unused connection that fits, the one used last first. If none fits, the caller may open one: an
+    /// unused connection is closed for it if the site's limit requires that.
     pub(crate) fn take_idle(&self, fits: impl Fn(&C) -> bool) -> Option<C> {
-        let mut state = self.turn.site.lock();
-        let place = state
-            .idle
-            .iter()
-            .rposition(|(_, connection)| fits(connection))?;
-        Some(state.idle.remove(place).1)
+        let mut idle = self.entry.idle();
+        let place = idle.iter().rposition(|(_, connection)| fits(connection));
+        let taken = place.map(|place| idle.remove(place).1);
+        let most = self.turn.gate.site().connect(self.turn.ticket);
+        close_oldest(idle, most);
+        taken
     }
 
-    /// Keeps a connection for the next letter.
+    /// Keeps a connection for the next message.
     pub(crate) fn keep(&self, connection: C) {
-        self.turn
-            .site
-            .lock()
-            .idle
-            .push((Instant::now(), connection));
+        let mut idle = self.entry.idle();
+        idle.push((Instant::now(), connection));
+        let most = self.turn.gate.site().disconnect(self.turn.ticket);
+        close_oldest(idle, most);
     }
 }
 
-impl<C> Drop for Turn<C> {
-    fn drop(&mut self) {
-        {
-            let mut state = self.site.lock();
-            state.running = state.running.saturating_sub(1);
-            state.used = Instant::now();
-        }
-        self.site.wake();
+/// Closes unused connections until at most `most` are left.
+fn close_oldest<C: Connection>(mut idle: MutexGuard<'_, Vec<(Instant, C)>>, most: usize) {
+    let surplus = idle.len().saturating_sub(most);
+    let closed: Vec<(Instant, C)> = idle.drain(..surplus).collect();
+    drop(idle);
+    for (_, connection) in closed {
+        connection.close();
     }
 }
 
@@ -382,6 +355,20 @@ impl<C> Drop for Turn<C> {
 mod tests {
     use super::*;
     use futures::FutureExt;
+    use postino_clock::now_ms;
+
+    impl Connection for u32 {
+        fn close(self) {}
+    }
+
+    async fn enter(
+        sites: &Sites<u32>,
+        name: &str,
+        asked: Option<Asked>,
+    ) -> Result<Slot<u32>, Postponed> {
+        let (configured, flow) = (Configured::default(), Flow::default());
+        sites.enter(name, configured, flow, asked).await
+    }
 
     fn sites(most: u32, waiting: usize) -> Sites<u32> {
         Sites::new(SiteSettings {
@@ -407,13 +394,13 @@ mod tests {
     #[tokio::test]
     async fn a_site_lets_in_as_many_as_it_takes_and_then_in_order() {
         let sites = sites(2, 10);
-        let first = slot(sites.enter("a", None).now_or_never());
-        let _second = slot(sites.enter("a", None).now_or_never());
-        let mut third = Box::pin(sites.enter("a", None));
-        let mut fourth = Box::pin(sites.enter("a", None));
+        let first = slot(enter(&sites, "a", None).now_or_never());
+        let _second = slot(enter(&sites, "a", None).now_or_never());
+        let mut third = Box::pin(enter(&sites, "a", None));
+        let mut fourth = Box::pin(enter(&sites, "a", None));
         assert!((&mut third).now_or_never().is_none());
         assert!((&mut fourth).now_or_never().is_none());
-        slot(sites.enter("b", None).now_or_never());
+        slot(enter(&sites, "b", None).now_or_never());
         drop(first);
         assert!((&mut fourth).now_or_never().is_none(), "third comes first");
         drop(slot(third.now_or_never()));
@@ -423,28 +410,31 @@ mod tests {
     #[tokio::test]
     async fn one_who_gives_up_waiting_does_not_take_the_place_along() {
         let sites = sites(1, 10);
-        let first = slot(sites.enter("a", None).now_or_never());
-        let mut gone = Box::pin(sites.enter("a", None));
+        let first = slot(enter(&sites, "a", None).now_or_never());
+        let mut gone = Box::pin(enter(&sites, "a", None));
         assert!((&mut gone).now_or_never().is_none());
-        let mut stays = Box::pin(sites.enter("a", None));
+        let mut stays = Box::pin(enter(&sites, "a", None));
         assert!((&mut stays).now_or_never().is_none());
         drop(gone);
         drop(first);
         // Granted, and dropped before it is looked at.
         drop(stays);
-        slot(sites.enter("a", None).now_or_never());
+        slot(enter(&sites, "a", None).now_or_never());
     }
 
     #[tokio::test]
     async fn a_dead_site_sends_everybody_away() {
         let sites = sites(1, 10);
-        let first = slot(sites.enter("a", None).now_or_never());
-        let mut second = Box::pin(sites.enter("a", None));
+        let first = slot(enter(&sites, "a", None).now_or_never());
+        let mut second = Box::pin(enter(&sites, "a", None));
         assert!((&mut second).now_or_never().is_none());
         first.failed(&Reply::plain(421, "not today"));
         drop(first);
         let why = "451 4.4.1 delivery to the site is paused after: 421 not today";
-        for entered in [second.now_or_never(), sites.enter("a", None).now_or_never()] {
+        for entered in [
+            second.now_or_never(),
+            enter(&sites, "a", None).now_or_never(),
+        ] {
             let Some(Err(postponed)) = entered else {
                 panic!("let in");
             };
@@ -458,15 +448,15 @@ mod tests {
         let sites = sites(5, 10);
         let asked_before = Some(Asked::at(now_ms() - 10_000));
         for _ in 0..5 {
-            slot(sites.enter("a", None).now_or_never()).failed(&Reply::plain(421, "x"));
+            slot(enter(&sites, "a", None).now_or_never()).failed(&Reply::plain(421, "x"));
         }
-        let refused = sites.enter("a", asked_before).now_or_never();
+        let refused = enter(&sites, "a", asked_before).now_or_never();
         assert!(matches!(refused, Some(Err(_))), "the pause began later");
         let state = sites.state();
         assert_eq!((state.sites, state.paused, state.running), (1, 1, 0));
         let asked_later = Some(Asked::at(now_ms() + 10_000));
-        let probe = slot(sites.enter("a", asked_later).now_or_never());
-        let mut second = Box::pin(sites.enter("a", None));
+        let probe = slot(enter(&sites, "a", asked_later).now_or_never());
+        let mut second = Box::pin(enter(&sites, "a", None));
         assert!((&mut second).now_or_never().is_none(), "one finds out");
         probe.learn(Signal::Answered);
         drop(probe);
@@ -476,37 +466,83 @@ mod tests {
     #[tokio::test]
     async fn a_full_waiting_room_postpones() {
         let sites = sites(1, 1);
-        let _first = slot(sites.enter("a", None).now_or_never());
-        let mut second = Box::pin(sites.enter("a", None));
+        let _first = slot(enter(&sites, "a", None).now_or_never());
+        let mut second = Box::pin(enter(&sites, "a", None));
         assert!((&mut second).now_or_never().is_none());
-        let third = sites.enter("a", None).now_or_never();
+        let third = enter(&sites, "a", None).now_or_never();
         let postponed = third.and_then(Result::err).expect("postponed");
         assert_eq!(postponed.reason, None);
         assert!(postponed.wait <= FULL);
     }
 
-    /// A fast site had nothing to do until they all came back.
-    #[test]
-    fn who_finds_no_room_comes_back_as_places_become_free() {
-        let sites = sites(1, 4);
-        let site = sites.site("a");
-        let mut state = site.lock();
-        let since = Instant::now();
-        for _ in 0..4 {
-            let (turn, _) = oneshot::channel();
-            state.waiting.push_back(Waiting { since, turn });
+    #[tokio::test]
+    async fn a_message_that_stops_waiting_leaves_the_room() {
+        let sites = sites(1, 1);
+        let _first = slot(enter(&sites, "a", None).now_or_never());
+        for _ in 0..3 {
+            assert!(enter(&sites, "a", None).now_or_never().is_none());
+            assert_eq!(sites.state().waiting, 0);
         }
-        // A place each 200 ms.
-        let now = since + Duration::from_millis(800);
-        let waits = [(); 3].map(|()| state.stay_away(now).as_millis());
-        assert_eq!(waits, [100, 200, 300]);
-        assert_eq!(state.stay_away(now + FULL * 100), FULL);
+    }
+
+    #[tokio::test]
+    async fn sites_take_turns_at_the_connections_of_the_process() {
+        let sites = Sites::new(SiteSettings {
+            connections: 1,
+            ..sites(5, 10).settings
+        });
+        let mut running = slot(enter(&sites, "a", None).now_or_never());
+        let mut waiting = ["a", "a", "b"].map(|name| Box::pin(enter(&sites, name, None)));
+        for message in &mut waiting {
+            assert!(message.now_or_never().is_none());
+        }
+        for next in [0, 2] {
+            drop(running);
+            running = slot((&mut waiting[next]).now_or_never());
+            assert!((&mut waiting[1]).now_or_never().is_none());
+        }
+        drop(waiting);
+        drop(running);
+        slot(enter(&sites, "a", None).now_or_never());
+    }
+
+    #[tokio::test]
+    async fn a_timer_grants_the_turn_that_waits_for_the_rate() {
+        let sites = sites(2, 10);
+        let interval = Duration::from_millis(30);
+        let configured = Configured {
+            connections: None,
+            interval: Some(interval),
+        };
+        let began = Instant::now();
+        for _ in 0..3 {
+            let entered = sites.enter("a", configured, Flow::default(), None).await;
+            assert_eq!(slot(Some(entered)).take_idle(|_| true), None);
+        }
+        assert!(began.elapsed() >= interval * 2);
+    }
+
+    #[tokio::test]
+    async fn idle_connections_count_towards_a_configured_limit() {
+        let sites = sites(20, 10);
+        let configured = Configured {
+            connections: Some(2),
+            interval: None,
+        };
+        for source in 1..=4 {
+            let entered = sites.enter("a", configured, Flow::default(), None).await;
+            let slot = slot(Some(entered));
+            assert_eq!(slot.take_idle(|&idle| idle == source), None);
+            assert!(slot.entry.idle().len() < 2, "room for the new one");
+            slot.keep(source);
+        }
+        assert_eq!(sites.drain(), [3, 4]);
     }
 
     #[tokio::test]
     async fn connections_are_used_again_while_they_are_young() {
         let sites = sites(2, 1);
-        let first = slot(sites.enter("a", None).now_or_never());
+        let first = slot(enter(&sites, "a", None).now_or_never());
         first.keep(7);
         first.keep(8);
         assert_eq!(first.take_idle(|&connection| connection != 8), Some(7));

@@ -1,27 +1,52 @@
-//! When a delivery may begin: it waits for a connection to its site, then for the destination's rate.
+//! When a delivery may begin: it waits for its turn at the site.
 
+use std::pin::pin;
 use std::time::Duration;
 
+use futures::FutureExt;
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
 use postino_types::EmailAddress;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
 use crate::asked::Asked;
 use crate::record::state_of;
 use crate::shaping::{Destination, Pool};
-use crate::sites::{Postponed, Slot};
-use crate::throttle::Wait;
+use crate::sites::{Configured, Connection, Postponed, Slot};
 
 /// A message that waited longer is read again, since an operator may have stopped it meanwhile.
 const STALE: Duration = Duration::from_secs(1);
+/// How often a waiting message is read again, so that a stopped one frees its place.
+const RECHECK: Duration = Duration::from_secs(30);
+/// The longest wait for a turn. A call from a peer must end within an hour.
+const LONGEST: Duration = Duration::from_secs(45 * 60);
 
 /// The deliveries that share connections and a rate: those with the same site, limits and pool.
 pub(super) struct Lane<'a> {
-    name: String,
+    pub(super) name: String,
+    owner_key: String,
     destination: Option<&'a Destination>,
     pub(super) pool: Option<&'a Pool>,
+}
+
+impl Lane<'_> {
+    /// Chooses the process that delivers: the site, or the destination if that spans sites.
+    pub(super) fn owner_key(&self) -> &str {
+        &self.owner_key
+    }
+
+    /// Whether a configured destination applies.
+    pub(super) fn is_limited(&self) -> bool {
+        self.destination.is_some()
+    }
+}
+
+impl Connection for Session {
+    fn close(self) {
+        // Sends QUIT. The next connection must not wait for the reply, nor be open beside this one.
+        let _ = self.quit().now_or_never();
+    }
 }
 
 /// The next hop that an operator chose for a group of recipients.
@@ -47,6 +72,7 @@ impl Remote {
         }
         Lane {
             name,
+            owner_key: route.site.clone(),
             destination,
             pool,
         }
@@ -60,16 +86,19 @@ impl Remote {
         asked: Option<Asked>,
     ) -> Result<Slot<Session>, Postponed> {
         let began = Instant::now();
-        if let Some(most) = lane.destination.and_then(|limits| limits.connections) {
-            self.sites.limit(&lane.name, most);
-        }
-        let slot = self.sites.enter(&lane.name, asked).await?;
-        if let Some(interval) = lane.destination.and_then(|limits| limits.interval) {
-            match slot.throttle(interval) {
-                Wait::Reserved(wait) => sleep(wait).await,
-                Wait::Postponed(wait) => return Err(Postponed::briefly(wait)),
+        let configured = Configured {
+            connections: lane.destination.and_then(|limits| limits.connections),
+            interval: lane.destination.and_then(|limits| limits.interval),
+        };
+        let mut entering = pin!(self.sites.enter(&lane.name, configured, parcel.flow, asked));
+        let slot = loop {
+            if let Ok(entered) = timeout(RECHECK, &mut entering).await {
+                break entered?;
             }
-        }
+            if began.elapsed() > LONGEST || !self.is_unchanged(parcel).await {
+                return Err(self.soon());
+            }
+        };
         if began.elapsed() > STALE && !self.is_unchanged(parcel).await {
             return Err(self.soon());
         }
