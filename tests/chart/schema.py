@@ -25,7 +25,8 @@ OWNED = {
 SHAPES = {
     "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
     "outbound.tls_policy": {"type": "object", "additionalProperties": {"type": "string"}},
-    "queue.remote.destinations": {"type": "object", "additionalProperties": {"type": "object", "required": ["recipients"]}},
+    "queue.remote.destinations": {"type": "object", "additionalProperties": {
+        "type": "object", "anyOf": [{"required": ["recipients"]}, {"required": ["mx"]}]}},
     "queue.remote.source_pools": {"type": "object", "additionalProperties": {"type": "object"}},
     "quota.warn_at": {"type": "array", "items": {"type": "integer", "minimum": 10, "maximum": 100}},
     "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},

@@ -112,8 +112,8 @@ pub struct RemoteConfig {
     /// Maximum active messages that wait for a connection to one site. Further ones wait in the
     /// queue, so that a few slow sites cannot use up `queue.active_messages`.
     pub site_waiting: usize,
-    /// Limits per destination, by name. Each is a table with the keys recipients, connections, messages
-    /// and period; see queue.md.
+    /// Limits per destination, by name. Each is a table with the keys recipients or mx, connections,
+    /// messages and period; see queue.md.
     pub destinations: BTreeMap<String, DestinationConfig>,
     /// Source address pools, by name. Each is a table with the keys sources, recipients and senders. A
     /// source is a local address or a SOCKS5 proxy; see queue.md.

@@ -24,7 +24,10 @@ pub(crate) struct Shaping {
 
 pub(crate) struct Destination {
     pub(crate) name: String,
+    /// Either this or `mx` is empty.
     recipients: Vec<DomainPattern>,
+    /// Patterns of host names.
+    mx: Vec<DomainPattern>,
     pub(crate) connections: Option<u32>,
     /// The shortest time between the starts of two deliveries.
     pub(crate) interval: Option<Duration>,
@@ -51,11 +54,11 @@ impl Shaping {
     pub(crate) fn new(section: &QueueSection) -> Result<Self, SettingError> {
         let config = &section.remote;
         let (mut destinations, mut domains) = (Vec::new(), HashSet::new());
-        for (name, config) in &config.destinations {
-            let destination = Destination::new(name, config)?;
-            for pattern in &destination.recipients {
+        for (name, config, mx) in section.destinations() {
+            let destination = Destination::new(name, config, mx)?;
+            for pattern in destination.recipients.iter().chain(&destination.mx) {
                 let rule = "destinations must not name a pattern twice";
-                require(domains.insert(pattern.clone()), rule)?;
+                require(domains.insert((mx.is_empty(), pattern.clone())), rule)?;
             }
             destinations.push(destination);
         }
@@ -82,7 +85,28 @@ impl Shaping {
         sources.filter_map(|source| source.proxy.clone()).collect()
     }
 
-    /// The limits with the most specific pattern.
+    /// The limits for a domain with these hosts. A recipient pattern other than `*` comes first, then the most
+    /// specific `mx` that matches every host, then `*`.
+    pub(crate) fn destination_at(
+        &self,
+        recipient: &Domain,
+        hosts: &[&str],
+    ) -> Option<&Destination> {
+        let by_recipient = self.destination(recipient);
+        if by_recipient.is_some_and(|one| rank(&one.recipients, Some(recipient)) > Some(0)) {
+            return by_recipient;
+        }
+        let shared = self.destinations.iter().filter(|one| one.spans_sites());
+        let ranked = shared.filter_map(|one| {
+            let of_host = |host: &&str| rank(&one.mx, host.parse::<Domain>().ok().as_ref());
+            // `None` is the lowest, so one other host prevents a match.
+            Some((hosts.iter().map(of_host).min()??, one))
+        });
+        let by_hosts = ranked.max_by_key(|(rank, _)| *rank).map(|(_, one)| one);
+        by_hosts.or(by_recipient)
+    }
+
+    /// The limits with the most specific recipient pattern.
     pub(crate) fn destination(&self, recipient: &Domain) -> Option<&Destination> {
         let all = self.destinations.iter();
         let ranked = all.filter_map(|one| Some((rank(&one.recipients, Some(recipient))?, one)));
@@ -100,12 +124,12 @@ impl Shaping {
 }
 
 impl Destination {
-    fn new(name: &str, config: &DestinationConfig) -> Result<Self, SettingError> {
+    fn new(name: &str, config: &DestinationConfig, mx: &[String]) -> Result<Self, SettingError> {
         let period = config.period.map_or(DEFAULT_PERIOD, |period| period.get());
         let rules = [
             (
-                !config.recipients.is_empty(),
-                "destinations must each have recipients",
+                config.recipients.is_empty() != mx.is_empty(),
+                "destinations must each have recipients or mx, and not both",
             ),
             (
                 config.connections != Some(0) && config.messages != Some(0),
@@ -122,12 +146,22 @@ impl Destination {
         ];
         postino_config::check("queue.remote", &rules)?;
         let rule = "destinations must have patterns of the form DOMAIN, .DOMAIN or *";
+        let (recipients, mx) = match mx.is_empty() {
+            true => (patterns(&config.recipients, rule)?, Vec::new()),
+            false => (Vec::new(), patterns(mx, rule)?),
+        };
         Ok(Self {
             name: name.to_owned(),
-            recipients: patterns(&config.recipients, rule)?,
+            recipients,
+            mx,
             connections: config.connections,
             interval: config.messages.map(|messages| period / messages),
         })
+    }
+
+    /// Whether all sites that it matches share its limits.
+    pub(crate) fn spans_sites(&self) -> bool {
+        !self.mx.is_empty()
     }
 }
 
@@ -232,6 +266,51 @@ mod tests {
             assert_eq!(interval, Some(Duration::from_millis(interval_ms)));
             let chosen = shaping.pool(&recipient, sender.as_ref());
             assert_eq!(chosen.map(|pool| pool.name.as_str()), pool);
+        }
+    }
+
+    fn section(destinations: &str) -> QueueSection {
+        toml::from_str(&format!("[remote.destinations]\n{destinations}")).expect("settings")
+    }
+
+    #[test]
+    fn mx_patterns_must_match_every_host() {
+        let section = section(
+            "all = { recipients = ['*'] }\n\
+             own = { recipients = ['own.test'] }\n\
+             big = { mx = ['.big.test', 'own.test'], connections = 2 }\n\
+             eu = { mx = ['.eu.big.test'] }\n",
+        );
+        assert_eq!(section.check(), Ok(()));
+        let written = toml::to_string(&section).expect("written");
+        assert_eq!(toml::from_str(&written).ok(), Some(section.clone()));
+        let shaping = Shaping::new(&section).expect("valid");
+        for (recipient, hosts, expected) in [
+            ("a.test", vec!["a.big.test"], "big"),
+            ("a.test", vec!["a.eu.big.test"], "eu"),
+            ("a.test", vec!["a.eu.big.test", "own.test"], "big"),
+            ("a.test", vec!["a.big.test", "other.test"], "all"),
+            ("a.test", vec![], "all"),
+            ("own.test", vec!["a.big.test"], "own"),
+        ] {
+            let found = shaping.destination_at(&domain(recipient), &hosts);
+            assert_eq!(found.map(|one| one.name.as_str()), Some(expected));
+        }
+    }
+
+    #[test]
+    fn mistakes_in_mx_are_named() {
+        for (text, expected) in [
+            ("a = { mx = [] }", "recipients or mx"),
+            ("a = { mx = ['a.test'], recipients = ['*'] }", "not both"),
+            ("a = { mx = ['a b'] }", "patterns"),
+            (
+                "a = { mx = ['.a.test'] }\nb = { mx = ['.a.test'] }",
+                "twice",
+            ),
+        ] {
+            let error = section(text).check().expect_err(text).to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 

@@ -1,7 +1,7 @@
-//! The keys of a pool's source that name a SOCKS5 proxy.
+//! Keys that the released types lack: a source's SOCKS5 proxy, and a destination's `mx`.
 //!
-//! They are written beside those of [`SourceConfig`](super::SourceConfig). [`QueueSection`] separates
-//! the two.
+//! They are written beside those of [`SourceConfig`](super::SourceConfig) and [`DestinationConfig`].
+//! [`QueueSection`] separates them.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -11,7 +11,7 @@ use postino_config::{Duration, SettingError, read_table};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use toml::{Table, Value};
 
-use super::{LEASE_TTL, LONG_ANNOUNCE_TTL, LONG_LEASE_TTL, QueueConfig, SHORT};
+use super::{DestinationConfig, LEASE_TTL, LONG_ANNOUNCE_TTL, LONG_LEASE_TTL, QueueConfig, SHORT};
 use crate::shaping::Shaping;
 
 /// The keys of [`ProxyConfig`].
@@ -24,6 +24,8 @@ pub struct QueueSection {
     config: QueueConfig,
     /// By pool name and the index of the source.
     proxies: BTreeMap<(String, usize), ProxyConfig>,
+    /// The destinations with `mx`, by name. `config` lacks them, since they have no recipients.
+    mx_destinations: BTreeMap<String, (DestinationConfig, MxConfig)>,
     /// `lease_ttl` was omitted, and has its longer default.
     has_long_lease: bool,
 }
@@ -35,6 +37,12 @@ pub(crate) struct ProxyConfig {
     pub(crate) proxy: String,
     pub(crate) username: Option<String>,
     pub(crate) password_file: Option<PathBuf>,
+}
+
+/// The hosts that a destination applies to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct MxConfig {
+    mx: Vec<String>,
 }
 
 impl QueueSection {
@@ -57,6 +65,18 @@ impl QueueSection {
         proxies.filter_map(|((pool, _), it)| Some((pool.as_str(), it.password_file.as_deref()?)))
     }
 
+    /// Each destination with its name and its `mx` patterns.
+    pub(crate) fn destinations(&self) -> Vec<(&str, &DestinationConfig, &[String])> {
+        let mut all: Vec<(&str, &DestinationConfig, &[String])> = Vec::new();
+        for (name, config) in &self.config.remote.destinations {
+            all.push((name.as_str(), config, &[]));
+        }
+        for (name, (config, hosts)) in &self.mx_destinations {
+            all.push((name.as_str(), config, hosts.mx.as_slice()));
+        }
+        all
+    }
+
     pub(crate) fn proxy(&self, pool: &str, source: usize) -> Option<&ProxyConfig> {
         self.proxies.get(&(pool.to_owned(), source))
     }
@@ -67,6 +87,7 @@ impl From<QueueConfig> for QueueSection {
         Self {
             config,
             proxies: BTreeMap::new(),
+            mx_destinations: BTreeMap::new(),
             has_long_lease: false,
         }
     }
@@ -92,6 +113,14 @@ fn sources(section: &mut Table) -> impl Iterator<Item = ((String, usize), &mut T
     })
 }
 
+/// The table of each destination, with its name.
+fn destination_tables(section: &mut Table) -> impl Iterator<Item = (&String, &mut Table)> {
+    let remote = section.get_mut("remote");
+    let all = remote.and_then(|remote| remote.get_mut("destinations")?.as_table_mut());
+    let all = all.into_iter().flat_map(Table::iter_mut);
+    all.filter_map(|(name, destination)| Some((name, destination.as_table_mut()?)))
+}
+
 impl<'de> Deserialize<'de> for QueueSection {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut section = Table::deserialize(deserializer)?;
@@ -104,9 +133,21 @@ impl<'de> Deserialize<'de> for QueueSection {
                 proxies.insert(place, read_table::<_, D::Error>(own)?);
             }
         }
+        let mut hosts: Vec<(String, MxConfig)> = Vec::new();
+        for (name, destination) in destination_tables(&mut section) {
+            if let Some(mx) = destination.remove("mx") {
+                let own = Table::from_iter([("mx".to_owned(), mx)]);
+                hosts.push((name.clone(), read_table::<_, D::Error>(own)?));
+            }
+        }
         let [omits_lease, omits_announce] =
             ["lease_ttl", "announce_ttl"].map(|key| !section.contains_key(key));
         let mut config: QueueConfig = read_table::<_, D::Error>(section)?;
+        let mut mx_destinations = BTreeMap::new();
+        for (name, hosts) in hosts {
+            let limits = config.remote.destinations.remove(&name).unwrap_or_default();
+            mx_destinations.insert(name, (limits, hosts));
+        }
         let has_long_lease = omits_lease && config.lease_margin > SHORT;
         if has_long_lease {
             config.lease_ttl = LONG_LEASE_TTL;
@@ -117,6 +158,7 @@ impl<'de> Deserialize<'de> for QueueSection {
         Ok(Self {
             config,
             proxies,
+            mx_destinations,
             has_long_lease,
         })
     }
@@ -125,10 +167,20 @@ impl<'de> Deserialize<'de> for QueueSection {
 impl Serialize for QueueSection {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         // A table would sort the keys.
-        if self.proxies.is_empty() {
+        if self.proxies.is_empty() && self.mx_destinations.is_empty() {
             return self.config.serialize(serializer);
         }
-        let mut section = Table::try_from(&self.config).map_err(ser::Error::custom)?;
+        let mut config = self.config.clone();
+        for (name, (limits, _)) in &self.mx_destinations {
+            let destinations = &mut config.remote.destinations;
+            destinations.insert(name.clone(), limits.clone());
+        }
+        let mut section = Table::try_from(&config).map_err(ser::Error::custom)?;
+        for (name, destination) in destination_tables(&mut section) {
+            if let Some((_, hosts)) = self.mx_destinations.get(name) {
+                destination.extend(Table::try_from(hosts).map_err(ser::Error::custom)?);
+            }
+        }
         for (place, source) in sources(&mut section) {
             if let Some(proxy) = self.proxies.get(&place) {
                 source.extend(Table::try_from(proxy).map_err(ser::Error::custom)?);

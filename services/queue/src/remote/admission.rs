@@ -22,7 +22,8 @@ const RECHECK: Duration = Duration::from_secs(30);
 /// The longest wait for a turn. A call from a peer must end within an hour.
 const LONGEST: Duration = Duration::from_secs(45 * 60);
 
-/// The deliveries that share connections and a rate: those with the same site, limits and pool.
+/// The deliveries that share connections and a rate: those with the same site, limits and pool. A destination
+/// with `mx` takes the place of the site.
 pub(super) struct Lane<'a> {
     pub(super) name: String,
     owner_key: String,
@@ -61,18 +62,25 @@ impl Remote {
     pub(super) fn lane(&self, parcel: &Parcel, route: &Route) -> Lane<'_> {
         let domain = parcel.recipients.first().map(|(_, first)| first.domain());
         let sender = parcel.reverse_path.address().map(EmailAddress::domain);
-        let destination = domain.and_then(|domain| self.shaping.destination(domain));
+        let hosts = route.hops.iter().filter_map(|hop| hop.host.as_ref());
+        let hosts: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
+        let destination = domain.and_then(|domain| self.shaping.destination_at(domain, &hosts));
         let pool = domain.and_then(|domain| self.shaping.pool(domain, sender));
-        let mut name = route.site.clone();
-        if let Some(destination) = destination {
-            name = format!("{name} to {}", destination.name);
-        }
+        let site = &route.site;
+        let (owner_key, mut name) = match destination {
+            Some(shared) if shared.spans_sites() => {
+                let name = format!("all sites to {}", shared.name);
+                (name.clone(), name)
+            }
+            Some(limits) => (site.clone(), format!("{site} to {}", limits.name)),
+            None => (site.clone(), site.clone()),
+        };
         if let Some(pool) = pool {
             name = format!("{name} from {}", pool.name);
         }
         Lane {
             name,
-            owner_key: route.site.clone(),
+            owner_key,
             destination,
             pool,
         }

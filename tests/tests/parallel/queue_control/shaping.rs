@@ -13,6 +13,15 @@ fn routed(hop: &NextHop) -> postino_tests::single::Builder {
     Postino::builder().set("routing.routes", json!(routes))
 }
 
+/// The messages that wait for their turn at a site.
+async fn waiting(postino: &Postino) -> Option<f64> {
+    let http = postino.address("http");
+    let (_, page) = postino_tests::load::cost::get(http, "/metrics")
+        .await
+        .ok()?;
+    postino_tests::load::cost::metric(&page, "postino_queue_site_waiting_letters")
+}
+
 #[tokio::test]
 async fn a_rate_delays_messages_without_an_attempt() -> Result<()> {
     let hop = NextHop::start(Mode::Accept).await?;
@@ -55,17 +64,38 @@ async fn a_connection_limit_holds_for_its_destination_only() -> Result<()> {
         submit(&postino, &[to]).await?;
     }
     let stalled = async || {
-        let http = postino.address("http");
-        let (_, page) = postino_tests::load::cost::get(http, "/metrics")
-            .await
-            .ok()?;
-        let waiting =
-            postino_tests::load::cost::metric(&page, "postino_queue_site_waiting_letters");
+        let waiting = waiting(&postino).await;
         (waiting == Some(2.0) && hop.seen().arrivals.len() == 3).then_some(())
     };
     until("two messages wait and three are sent", seconds(30), stalled).await?;
     hop.set(Mode::Accept);
     hop.until_accepted(5).await
+}
+
+#[tokio::test]
+async fn sites_that_match_by_mx_share_one_limit() -> Result<()> {
+    let a = NextHop::start(Mode::Stall).await?;
+    let b = NextHop::start(Mode::Stall).await?;
+    let routes = [
+        format!("a.test={}", a.address()),
+        format!("b.test={}", b.address()),
+    ];
+    let limits = "{ shared = { mx = ['*'], connections = 1 } }";
+    let postino = Postino::builder()
+        .set("routing.routes", json!(routes))
+        .set("queue.remote.destinations", limits)
+        .start()
+        .await?;
+    submit(&postino, &["x@a.test"]).await?;
+    let sent = async || (a.seen().arrivals.len() == 1).then_some(());
+    until("the first message is sent", seconds(30), sent).await?;
+    submit(&postino, &["x@b.test"]).await?;
+    let waits = async || (waiting(&postino).await == Some(1.0)).then_some(());
+    until("the second message waits", seconds(30), waits).await?;
+    assert_eq!(b.seen().connections, 0);
+    a.set(Mode::Accept);
+    b.set(Mode::Accept);
+    b.until_accepted(1).await
 }
 
 #[tokio::test]
