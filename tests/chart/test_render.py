@@ -189,7 +189,7 @@ class Render(unittest.TestCase):
         callers = {
             "store": {"store", "routing", "queue", "ingress", "access", "cluster-init", "check", "backup"},
             "routing": {"store", "queue", "ingress", "access"},
-            "queue": {"queue"},
+            "queue": {"store", "queue"},
         }
         for _, objects in self.each():
             policies = [one for one in objects if one["kind"] == "NetworkPolicy"]

@@ -5,7 +5,7 @@
 {{- $grpc := list (dict "protocol" "TCP" "port" 2090) -}}
 {{- /* Who talks to whom: role to the roles whose gRPC it calls. */ -}}
 {{- $calls := dict
-      "store" (list "store" "routing")
+      "store" (list "store" "routing" "queue")
       "routing" (list "store")
       "queue" (list "store" "routing" "queue")
       "ingress" (list "store" "routing")

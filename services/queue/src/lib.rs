@@ -58,6 +58,7 @@ mod smart_hosts;
 mod spans;
 mod splice;
 pub mod state;
+mod status;
 mod tracking;
 mod treatment;
 mod turns;
@@ -74,4 +75,6 @@ pub use reports::Reporter;
 pub use run::{Clients, DeliveryQueue, QueueError};
 pub use service::QueueService;
 pub use smart_hosts::{check_token_urls, publish_smart_hosts};
+#[doc(hidden)]
+pub use status::StatusService;
 pub use webhook::Webhook;

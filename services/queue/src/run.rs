@@ -36,6 +36,7 @@ use crate::shaping::Shaping;
 use crate::shard::{ShardSettings, work_shard};
 use crate::sites::{SiteSettings, Sites};
 use crate::smart_hosts::Configured;
+use crate::status::StatusService;
 use crate::work::Desk;
 
 /// Who the queue talks to.
@@ -186,6 +187,15 @@ impl DeliveryQueue {
     pub fn report_to(&self, reporter: &Reporter) {
         if let Some(counts) = &reporter.tls {
             self.remote.tls_counts.get_or_init(|| Arc::clone(counts));
+        }
+    }
+
+    /// The gRPC service that tells the store about sites and waiting messages.
+    #[doc(hidden)]
+    pub fn status(&self) -> StatusService {
+        StatusService {
+            remote: Arc::clone(&self.remote),
+            instance: Arc::clone(&self.identity.instance),
         }
     }
 

@@ -407,6 +407,11 @@ spec:
             app.kubernetes.io/component: queue
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
       ports:
       - port: 2090
         protocol: TCP
@@ -663,6 +668,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
     - ports:

@@ -339,6 +339,11 @@ spec:
             app.kubernetes.io/component: queue
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
       ports:
       - port: 2090
         protocol: TCP
@@ -576,6 +581,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
     - ports:

@@ -2,7 +2,9 @@
 
 pub(crate) mod control;
 mod removal;
+mod sites;
 pub(crate) mod survey;
+pub(crate) mod waiting;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
@@ -21,6 +23,7 @@ use crate::{AdminError, output};
 use control::{Control, Scope, Selection};
 use removal::{Removal, unconfirmed};
 use survey::{Conditions, Survey};
+use waiting::{Wait, Waits, may_wait};
 
 pub use crate::released::queue::{QueueAction, run};
 
@@ -39,6 +42,9 @@ pub enum Action {
     List(Conditions),
     /// Count the waiting recipients by domain and by age in minutes, and list the suspensions.
     Stats(Conditions),
+    /// Show each site's limits, the replies from which the queue has learnt them, and how many messages
+    /// wait.
+    Sites,
     /// Show one message with the state of each recipient.
     Show { queue_id: String },
     /// Retry the selected messages now. Without a selection: all messages.
@@ -123,6 +129,9 @@ struct Row {
     /// The message that a rule or a release from the quarantine has made this one from.
     #[serde(skip_serializing_if = "String::is_empty")]
     child_of: String,
+    /// The sites at which it waits for its turn. Only `queue list` asks for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waits_for: Vec<Wait>,
     #[serde(skip)]
     restored: bool,
 }
@@ -161,6 +170,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
     match action {
         Action::List(filter) => list(&admin, filter, target.json).await?,
         Action::Stats(filter) => survey::stats(&admin, filter, target.json).await?,
+        Action::Sites => sites::run(&admin, target.json).await?,
         Action::Hold(selection) => {
             control::apply(&admin, Control::Hold, selection, target.json).await?;
         }
@@ -246,12 +256,21 @@ fn request(filter: LetterFilter) -> ListQueueRequest {
 
 async fn list(admin: &AdminClient, filter: Conditions, json: bool) -> Result<(), AdminError> {
     let mut survey = Survey::messages(admin, filter).await?;
-    let mut rows = Vec::new();
+    let (mut rows, mut ids) = (Vec::new(), Vec::new());
     while let Some(part) = survey.next().await? {
+        let remote = part.letters.iter().filter(|letter| may_wait(letter));
+        ids.extend(remote.map(|letter| letter.queue_id.clone()));
         rows.extend(part.letters.into_iter().map(row));
     }
     rows.sort_by(|one, other| one.queue_id.cmp(&other.queue_id));
+    let mut waits = Waits::of(admin, &ids).await;
+    for row in &mut rows {
+        row.waits_for = waits.take(&row.queue_id);
+    }
     let mut columns = vec!["queue_id", "sender", "size", "pending", "last_reply"];
+    if rows.iter().any(|row| !row.waits_for.is_empty()) {
+        columns.insert(4, "waits_for");
+    }
     if rows.iter().any(|row| row.held || row.suspended) {
         columns.insert(1, "status");
     }
@@ -262,6 +281,7 @@ async fn list(admin: &AdminClient, filter: Conditions, json: bool) -> Result<(),
     if rows.iter().any(|row| row.restored) {
         output::aside(&HELD);
     }
+    waits.warn();
     survey.end()
 }
 
@@ -271,6 +291,10 @@ fn line(row: &Row) -> Value {
     let named = row.pending.iter().take(NAMED).cloned();
     let more = row.pending.len().saturating_sub(NAMED);
     let more = (more > 0).then(|| format!("and {more} more"));
+    let mut waits_for = row.waits_for.first().map(Wait::summary).unwrap_or_default();
+    if row.waits_for.len() > 1 {
+        waits_for = format!("{waits_for}; and {} more", row.waits_for.len() - 1);
+    }
     json!({
         "queue_id": row.queue_id,
         "status": match (row.held, row.suspended) {
@@ -281,6 +305,7 @@ fn line(row: &Row) -> Value {
         "sender": row.sender,
         "size": row.size,
         "pending": named.chain(more).collect::<Vec<_>>(),
+        "waits_for": waits_for,
         "last_reply": row.last_reply,
     })
 }
@@ -359,6 +384,7 @@ fn row(letter: Letter) -> Row {
         held: letter.remote_held || letter.recipients.iter().any(|state| state.held),
         suspended: letter.recipients.iter().any(|state| state.suspended),
         child_of: envelope.child_of,
+        waits_for: Vec::new(),
         restored: letter.remote_held,
         recipients,
     }

@@ -16,6 +16,7 @@ use postino_proto::store::v1::{LetterFate, RecipientStatus};
 use postino_types::QueueId;
 use serde::Serialize;
 
+use super::queue::waiting::{Wait, Waits, may_wait};
 use super::queue::{HELD, trace_id};
 use super::target::Target;
 use super::{AdminError, output};
@@ -52,6 +53,12 @@ struct Story {
     events: Vec<Event>,
     /// From the tracking history; also of redirects and group members.
     outcomes: Vec<RecipientOutcome>,
+    /// The sites at which it, or a message that was made of it, waits for its turn.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waits_for: Vec<Wait>,
+    /// The queue ids of those among them that may wait.
+    #[serde(skip)]
+    remote_ids: Vec<String>,
 }
 
 /// Runs `postino trace`.
@@ -84,6 +91,10 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     let place = story.events.len().min(1);
     story.events.splice(place..place, matched);
     add_resubmitted(&mut story, &known, &target).await?;
+    let mut waits = Waits::of(&target.admin()?, &story.remote_ids).await;
+    let ids = story.remote_ids.iter();
+    story.waits_for = ids.flat_map(|id| waits.take(id)).collect();
+    waits.warn();
     if target.json {
         output::done(true, "", &story);
         return Ok(());
@@ -96,6 +107,9 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     output::rows(false, &COLUMNS, &events);
     for outcome in &story.outcomes {
         output::line(&output::harmless(&outcome.to_string()));
+    }
+    for wait in &story.waits_for {
+        wait.print();
     }
     if is_held {
         output::aside(&HELD);
@@ -121,6 +135,7 @@ async fn add_resubmitted(
         if let Some(next) = story(id, &known) {
             // Its first event repeats who sent it.
             whole.events.extend(next.events.into_iter().skip(1));
+            whole.remote_ids.extend(next.remote_ids);
             if next.state == "queued" {
                 whole.state = next.state;
             }
@@ -150,12 +165,15 @@ fn successors(known: &TraceLetterResponse) -> VecDeque<QueueId> {
 
 /// `None` if there never was such a letter.
 fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
+    let is_remote = known.letter.as_ref().is_some_and(may_wait);
     let story = |state, trace_id, events| Story {
         queue_id: id.to_string(),
         trace_id,
         state,
         events,
         outcomes: Vec::new(),
+        waits_for: Vec::new(),
+        remote_ids: Vec::from_iter(is_remote.then(|| id.to_string())),
     };
     if let Some(letter) = &known.letter {
         let mut events = event::of_queue(id, letter, &known.story);

@@ -23,6 +23,7 @@ mod names;
 #[doc(hidden)]
 pub mod outcome_spans;
 mod queue;
+mod queue_status;
 mod retry;
 mod routing;
 mod store;
@@ -41,6 +42,8 @@ pub use ingress::{IngressClient, IngressClientConfig, Submitter};
 pub use items::Items;
 pub use local::{LocalPages, LocalReads, LocalStore};
 pub use queue::QueueClient;
+#[doc(hidden)]
+pub use queue_status::queue_status;
 pub use routing::{RoutingClient, RoutingClientConfig};
 pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;

@@ -106,6 +106,7 @@ mod tests {
         only("/postino.admin.v1.Admin/SetPassword", &[ADMIN, STORE]);
         only("/postino.account.v1.Account/SetPassword", &[ACCESS]);
         only("/postino.store.v1.Directory/Announce", &[QUEUE]);
+        only("/postino.queue.v1.QueueStatus/GetStatus", &[STORE]);
     }
 
     #[test]

@@ -72,6 +72,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             anyhow::Ok(())
         });
     }
+    grpc.add(queue.status().server(process.channels.max_message()));
     let shutdown = process.tiers.shutdown(Place::Queue);
     let (tracker, store) = (queue.tracker(), process.store.clone());
     process.tiers.spawn(Place::Queue, "queue", async move {

@@ -13,6 +13,8 @@
 //! if it serves at the address of another node, it takes that one's place.
 
 mod admission;
+#[doc(hidden)]
+pub mod announce;
 mod ask;
 pub mod backup;
 mod balancer;

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use crate::Cluster;
+use crate::announce::Announced;
 use crate::config::{ReadsConfig, RecoveryConfig};
 
 /// Hands a call on unless this node leads the control group; evaluates to the group and the message
@@ -68,6 +69,7 @@ struct Inner {
     was_closed: AtomicBool,
     newer_epoch: AtomicU64,
     recovery: OnceLock<RecoveryConfig>,
+    announced: Announced,
 }
 
 impl Shards {
@@ -83,6 +85,7 @@ impl Shards {
                 was_closed: AtomicBool::new(false),
                 newer_epoch: AtomicU64::new(0),
                 recovery: OnceLock::new(),
+                announced: Announced::default(),
             }),
         }
     }
@@ -112,6 +115,12 @@ impl Shards {
     /// The epoch of the cluster that has taken over, as this process has last seen it, or 0.
     pub(crate) fn newer_epoch(&self) -> &AtomicU64 {
         &self.inner.newer_epoch
+    }
+
+    /// The processes that have announced themselves to this node, as the leader of the control group.
+    #[doc(hidden)]
+    pub fn announced(&self) -> &Announced {
+        &self.inner.announced
     }
 
     /// The database of this node.
@@ -365,7 +374,7 @@ impl Shards {
         Ok(leader.endpoint)
     }
 
-    /// Connections to the stores that no other caller shares. `program` names the caller in the audit log.
+    /// Connections that no other caller shares. `program` names the caller in the audit log.
     #[doc(hidden)]
     pub fn separate_channels(&self, program: String) -> Channels {
         self.inner.channels.separate(program)

@@ -6,7 +6,6 @@
 
 pub mod accounts;
 mod alias_index;
-mod announce;
 pub mod bulk;
 mod currency;
 mod departures;
@@ -19,8 +18,6 @@ mod service;
 mod status;
 mod transfer;
 
-use std::sync::Arc;
-
 use postino_proto::store::v1::directory_server::DirectoryServer;
 use postino_proto::store::v1::records_server::RecordsServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
@@ -31,25 +28,19 @@ use postino_store_request::router::Router;
 
 use accounts::Accounts;
 pub use alias_index::index_aliases;
-use announce::Announced;
 pub use reads::DirectoryReader;
 
 /// The directory services of a node. Clones share their state.
 #[derive(Clone)]
 pub struct DirectoryService {
     shards: Shards,
-    announced: Arc<Announced>,
     accounts: Accounts,
 }
 
 impl DirectoryService {
     /// `accounts` serves the transfers of moving accounts.
     pub fn new(shards: Shards, accounts: Accounts) -> Self {
-        Self {
-            shards,
-            announced: Arc::default(),
-            accounts,
-        }
+        Self { shards, accounts }
     }
 
     /// Adds `Directory`, `Records` and `Transfer`.

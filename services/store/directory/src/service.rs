@@ -87,9 +87,8 @@ impl Directory for DirectoryService {
         request: Request<AnnounceRequest>,
     ) -> Result<Response<AnnounceResponse>, Status> {
         self.shards.led(ShardId::CONTROL)?;
-        let peers = self
-            .announced
-            .announce(request.into_inner(), Instant::now());
+        let announced = self.shards.announced();
+        let peers = announced.announce(request.into_inner(), Instant::now());
         Ok(Response::new(AnnounceResponse { peers }))
     }
 }

@@ -3,6 +3,7 @@
 mod commands;
 mod rollout;
 mod shaping;
+mod status;
 
 use anyhow::Result;
 use postino_tests::letter::{fresh_id, letter};

@@ -2,12 +2,13 @@
 
 use std::net::SocketAddr;
 
-use postino_client::NAMED_LETTERS;
+use postino_client::{Channel, NAMED_LETTERS};
 use postino_clock::now_ms;
+use postino_proto::admin::v1::queue_control_client::QueueControlClient;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::{
-    ControlMessagesRequest, ControlMessagesResponse, SurveyQueueRequest, SurveyQueueResponse,
-    SuspendDeliveryResponse, SuspensionRequest,
+    ControlMessagesRequest, ControlMessagesResponse, ListSitesRequest, ListSitesResponse,
+    SurveyQueueRequest, SurveyQueueResponse, SuspendDeliveryResponse, SuspensionRequest,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -16,6 +17,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_admin_base::admin_queue::{self, QueueAdmin};
 use postino_store_admin_base::suspensions;
+use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::unexpected;
 use postino_store_request::convert;
 use postino_store_request::pages::Pages;
@@ -25,7 +27,7 @@ use postino_store_state::levels;
 use postino_types::{Domain, ShardId};
 use tonic::{Code, Request, Response, Status};
 
-use super::queue_survey;
+use super::{queue_survey, sites};
 
 /// An action, and the recipients that it is for.
 struct Control<'a> {
@@ -247,6 +249,13 @@ fn suspension(request: &SuspensionRequest) -> Result<LetterFilter, Status> {
 #[derive(Clone)]
 pub struct QueueControlAdmin(pub QueueAdmin);
 
+impl QueueControlAdmin {
+    fn queue_control_at(&self, endpoint: &str) -> Result<QueueControlClient<Channel>, Status> {
+        let client = QueueControlClient::new(self.shards.channel_to(endpoint)?);
+        Ok(client.max_decoding_message_size(self.shards.max_message()))
+    }
+}
+
 impl std::ops::Deref for QueueControlAdmin {
     type Target = QueueAdmin;
 
@@ -264,6 +273,14 @@ impl QueueControl for QueueControlAdmin {
         request: Request<SurveyQueueRequest>,
     ) -> Result<Response<Self::SurveyQueueStream>, Status> {
         queue_survey::survey(self, request.into_inner()).map(Response::new)
+    }
+
+    async fn list_sites(
+        &self,
+        request: Request<ListSitesRequest>,
+    ) -> Result<Response<ListSitesResponse>, Status> {
+        let (_, request) = control_or_forward!(self, request, queue_control_at.list_sites);
+        Ok(Response::new(sites::list(&self.shards, request).await))
     }
 
     async fn hold_messages(

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// The processes that announced themselves, by role and instance.
 #[derive(Debug, Default)]
-pub(crate) struct Announced {
+pub struct Announced {
     peers: Mutex<HashMap<(String, String), (String, Instant)>>,
 }
 
@@ -19,7 +19,7 @@ const MOST: usize = 10_000;
 
 impl Announced {
     /// Notes a process, and returns those that live. A time of 0 takes the process off.
-    pub(crate) fn announce(&self, request: AnnounceRequest, now: Instant) -> Vec<Peer> {
+    pub fn announce(&self, request: AnnounceRequest, now: Instant) -> Vec<Peer> {
         let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
         peers.retain(|_, (_, until)| *until > now);
         let until = now + Duration::from_millis(request.ttl_ms).min(LONGEST);
@@ -29,13 +29,21 @@ impl Announced {
         } else if peers.len() < MOST {
             peers.insert(key, (request.endpoint, until));
         }
+        drop(peers);
+        self.living(now)
+    }
+
+    /// The processes whose announcements hold, by role and instance.
+    pub fn living(&self, now: Instant) -> Vec<Peer> {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
         let peer =
             |((role, instance), (endpoint, _)): (&(String, String), &(String, Instant))| Peer {
                 role: role.clone(),
                 instance: instance.clone(),
                 endpoint: endpoint.clone(),
             };
-        let mut living: Vec<Peer> = peers.iter().map(peer).collect();
+        let living = peers.iter().filter(|(_, (_, until))| *until > now);
+        let mut living: Vec<Peer> = living.map(peer).collect();
         living.sort_by(|a, b| (&a.role, &a.instance).cmp(&(&b.role, &b.instance)));
         living
     }
@@ -58,6 +66,7 @@ mod tests {
         let later = now + Duration::from_millis(600);
         assert_eq!(announced.announce(request("b"), later).len(), 2);
         let end = now + Duration::from_millis(1200);
+        assert_eq!(announced.living(end).len(), 1);
         let left = announced.announce(request("b"), end);
         assert_eq!(left.len(), 1);
         assert_eq!(left[0].instance, "b");
