@@ -45,6 +45,7 @@ mod scim;
 mod scripts;
 mod security;
 mod shares;
+mod sites;
 mod spam;
 
 use axum::Router;

@@ -8,7 +8,7 @@ use crate::{
     archive, audit, cluster, deleted_mail, directories, directory_syncs, domain_aliases,
     domain_limits, domains, flow, global_scripts, groups, help_desk, holds, import, logins,
     mail_rules, messages, moves, names, offboarding, openapi, organisations, quarantine, queue,
-    removed, reports, retention, rooms, scripts, security, shares, spam,
+    removed, reports, retention, rooms, scripts, security, shares, sites, spam,
 };
 
 macro_rules! routes {
@@ -42,6 +42,7 @@ routes! {
     get "/api/admin/spam/rates" => spam::get_junk_rates;
     get "/api/admin/queue" => queue::count_queue;
     get "/api/admin/queue/messages" => queue::list_queue;
+    get "/api/admin/queue/sites" => sites::list_sites;
     post "/api/admin/queue/retry" => queue::retry_messages;
     post "/api/admin/queue/hold" => queue::hold_messages;
     post "/api/admin/queue/release" => queue::release_messages;

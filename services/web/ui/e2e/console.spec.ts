@@ -34,6 +34,7 @@ test("deferred mail is held, released, retried and removed", async ({ page, serv
   }
   await openConsole(page, server, alice, `#/queue?sender=${alice.address}`);
   for (const to of [slow, stuck]) await expect(row(page, to)).toContainText(MARKUP);
+  await expect(page.getByRole("heading", { name: "Sites", exact: true })).toBeVisible();
   await inspect(page, "queue");
   await act(page, "remote.test", "Hold");
   await expect(row(page, slow)).toContainText("Held");

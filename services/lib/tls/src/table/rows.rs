@@ -281,6 +281,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.console.v1.Console/GetFlow", &[ACCESS]),
     ("/postino.console.v1.Console/CountQueue", &[ACCESS]),
     ("/postino.console.v1.Console/ListQueue", &[ACCESS]),
+    ("/postino.console.v1.Console/ListSites", &[ACCESS]),
     ("/postino.console.v1.Console/ChangeQueue", &[ACCESS]),
     ("/postino.console.v1.Console/ListDomains", &[ACCESS]),
     ("/postino.console.v1.Console/GetDomain", &[ROUTING, ACCESS]),

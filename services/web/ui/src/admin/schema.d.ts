@@ -1840,6 +1840,42 @@ export interface components {
             /** @description The grantee is in another organisation, and no global administrator has allowed the share. */
             suspended: boolean;
         };
+        Site: {
+            /** Format: int64 */
+            connections?: number | null;
+            /** Format: int64 */
+            messagesPerConnection?: number | null;
+            /** Format: double */
+            messagesPerMinute?: number | null;
+            name: string;
+            /** Format: int64 */
+            pausedUntil?: number | null;
+            /** @description The replies that have caused the limits, newest first. */
+            reasons: components["schemas"]["SiteReason"][];
+            /** Format: int32 */
+            running: number;
+            /** Format: int64 */
+            waiting: number;
+        };
+        SiteReason: {
+            /** Format: int64 */
+            at: number;
+            limit: string;
+            reply: string;
+        };
+        Sites: {
+            /**
+             * Format: int32
+             * @description Queue processes that answered.
+             */
+            answered: number;
+            /** @description Queue processes that did not answer, each with the error. */
+            missing: string[];
+            /** @description The busiest 1000. */
+            sites: components["schemas"]["Site"][];
+            /** @description There are more sites. */
+            truncated: boolean;
+        };
         Source: {
             /** Format: int64 */
             dkimAligned: number;

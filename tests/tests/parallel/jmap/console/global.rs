@@ -57,6 +57,7 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
     let queue = api.get("/queue").await?;
     assert_eq!(queue["recipients"], 2);
     assert_eq!(queue["destinations"][0]["domain"], "remote.test");
+    api.until("/queue/sites", |it| it["answered"] == 1).await?;
     let listed = api.column("/queue/messages?reply=try+later", "queueId");
     assert_eq!(listed.await?.len(), 2);
     let one = json!({"messages": 1, "recipients": 1, "next": null});

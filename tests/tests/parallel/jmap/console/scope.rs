@@ -85,6 +85,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /accounts/{address}",
         "DELETE /aliases/{address}",
         "DELETE /administrators/{address}",
+        "GET /queue/sites",
         "GET /cluster",
         "GET /backups",
         "GET /archive",

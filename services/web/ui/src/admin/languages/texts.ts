@@ -37,6 +37,7 @@ export interface ConsoleTexts extends SharedTexts {
   overviewPage: typeof import("../pages/Overview").own;
   quarantinePage: typeof import("../pages/Quarantine").own;
   queuePage: typeof import("../pages/Queue").own;
+  queueSites: typeof import("../pages/Sites").own;
   recentLoginsPage: typeof import("../pages/RecentLogins").own;
   removedAccountsPage: typeof import("../pages/RemovedAccounts").own;
   rename: typeof import("../rename").own;

@@ -7,7 +7,7 @@ import { Menu } from "../../shared/Menu";
 import { ask, toast, toastError } from "../../shared/overlays";
 import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
-import { url, useGet, usePaged, useRefresh } from "../api";
+import { isGlobal, url, useGet, usePaged, useRefresh } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox } from "../Input";
 import { text } from "../messages";
@@ -15,6 +15,7 @@ import { Page } from "../Page";
 import { State } from "../State";
 import { PagedTable, Table } from "../Table";
 import type { QueuedMessage, Queue as Survey } from "../types";
+import { Sites } from "./Sites";
 
 export const own = messages("queuePage", {
   destinations: "Destinations",
@@ -144,6 +145,7 @@ export function Queue(): JSX.Element {
           />
         )}
       </Await>
+      {isGlobal() && <Sites />}
       <h2>{text.messages}</h2>
       <Filters key={domain} fields={{ domain: own.destination, sender: text.sender, reply: own.reply }} />
       <PagedTable

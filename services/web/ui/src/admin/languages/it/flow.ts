@@ -77,6 +77,23 @@ export const queuePage: ConsoleTexts["queuePage"] = {
   changed: (count) => `Messaggi modificati: ${count}.`,
 };
 
+export const queueSites: ConsoleTexts["queueSites"] = {
+  sites: "Siti",
+  site: "Sito",
+  waiting: "In attesa",
+  running: "In invio",
+  limits: "Limiti",
+  reasons: "Appresi da",
+  connections: (most) => `Connessioni: ${most}`,
+  perConnection: (most) => `Messaggi per connessione: ${most}`,
+  perMinute: (most) => `Messaggi al minuto: ${most}`,
+  paused: (time) => `In pausa fino a ${time}`,
+  empty: "Nessun sito ha ricevuto posta di recente.",
+  missing: (process) => `Un processo della coda non ha risposto, quindi mancano i suoi siti e messaggi: ${process}`,
+  silent: "Nessun processo della coda si è annunciato.",
+  truncated: "Sono mostrati solo i 1.000 siti più attivi.",
+};
+
 export const spamPage: ConsoleTexts["spamPage"] = {
   rates: "Quota di spam",
   deliveries: "Consegne nelle caselle",

@@ -1,0 +1,87 @@
+import type { JSX } from "preact";
+import { count, dateTime } from "../../shared/format";
+import { locale, messages } from "../../shared/i18n";
+import { Await, Notice } from "../../shared/Status";
+import { useGet, useRefresh } from "../api";
+import { Table } from "../Table";
+import type { Schemas } from "../types";
+
+export const own = messages("queueSites", {
+  sites: "Sites",
+  site: "Site",
+  waiting: "Waiting",
+  running: "Sending",
+  limits: "Limits",
+  reasons: "Learnt from",
+  connections: (most: string) => `Connections: ${most}`,
+  perConnection: (most: string) => `Messages per connection: ${most}`,
+  perMinute: (most: string) => `Messages per minute: ${most}`,
+  paused: (time: string) => `Paused until ${time}`,
+  empty: "No site has had mail recently.",
+  missing: (process: string) => `A queue process did not answer, so its sites and messages are missing: ${process}`,
+  silent: "No queue process has announced itself.",
+  truncated: "Only the 1,000 busiest sites are shown.",
+});
+
+function Limits({ site }: { site: Schemas["Site"] }): JSX.Element {
+  const rate = site.messagesPerMinute?.toLocaleString(locale(), { maximumSignificantDigits: 4 });
+  return (
+    <>
+      {site.pausedUntil != null && <p>{own.paused(dateTime(site.pausedUntil))}</p>}
+      {site.connections != null && <p>{own.connections(count(site.connections))}</p>}
+      {site.messagesPerConnection != null && <p>{own.perConnection(count(site.messagesPerConnection))}</p>}
+      {rate && <p>{own.perMinute(rate)}</p>}
+    </>
+  );
+}
+
+function Reasons({ site }: { site: Schemas["Site"] }): JSX.Element {
+  return (
+    <>
+      {site.reasons.map(({ limit, reply, at }, index) => (
+        <div key={index} class="recipient">
+          {reply}
+          <p class="muted">
+            {limit}, {dateTime(at)}
+          </p>
+        </div>
+      ))}
+    </>
+  );
+}
+
+/** The queue page's section on sites. All organisations share them, so it is for global administrators. */
+export function Sites(): JSX.Element {
+  const status = useRefresh(useGet<Schemas["Sites"]>(["queue", "sites"]), 10);
+  return (
+    <>
+      <h2>{own.sites}</h2>
+      <Await value={status}>
+        {({ sites, missing, answered, truncated }) => (
+          <>
+            {missing.map((process) => (
+              <Notice key={process} tone="warning">
+                {own.missing(process)}
+              </Notice>
+            ))}
+            {answered + missing.length === 0 && <Notice tone="warning">{own.silent}</Notice>}
+            <Table
+              label={own.sites}
+              rows={sites}
+              id={(row) => row.name}
+              empty={own.empty}
+              columns={[
+                { title: own.site, cell: (row) => row.name },
+                { title: own.waiting, kind: "number", cell: (row) => count(row.waiting) },
+                { title: own.running, kind: "number", cell: (row) => count(row.running) },
+                { title: own.limits, cell: (row) => <Limits site={row} /> },
+                { title: own.reasons, cell: (row) => <Reasons site={row} /> },
+              ]}
+            />
+            {truncated && <p class="muted">{own.truncated}</p>}
+          </>
+        )}
+      </Await>
+    </>
+  );
+}
