@@ -1,13 +1,12 @@
 //! `postino address`: where an address's mail goes, and what refers to the address.
 
 use clap::Subcommand;
-use postino_client::AdminClient;
 use postino_proto::admin::v1::{AddressReference, DescribeAddressRequest};
 use postino_proto::routing::v1::AddressStep;
 use serde_json::{Value, json};
 
 use crate::target::Target;
-use crate::{AdminError, output, pages};
+use crate::{AdminError, output};
 
 /// The subcommands of `postino address`.
 #[derive(Debug, Subcommand)]
@@ -27,11 +26,9 @@ pub enum AddressAction {
 pub async fn run(action: AddressAction, target: Target) -> Result<(), AdminError> {
     let AddressAction::Show { address } = action;
     let admin = target.admin()?;
-    let mut report = admin
+    let report = admin
         .describe_address(DescribeAddressRequest { address })
         .await?;
-    let gone = gone_targets(&admin, &report.steps).await;
-    report.warnings.extend(gone);
     let recipients = report.steps.iter().filter(|it| it.is_recipient);
     let recipients = Vec::from_iter(recipients.map(|it| it.address.as_str()));
     let references = Vec::from_iter(report.references.iter().map(reference));
@@ -54,36 +51,6 @@ pub async fn run(action: AddressAction, target: Target) -> Result<(), AdminError
         output::rows(false, &["kind", "from", "to", "detail"], &references);
     }
     Ok(())
-}
-
-/// Warns of the gone targets of the aliases among the steps. Routing's lookups omit them.
-async fn gone_targets(admin: &AdminClient, steps: &[AddressStep]) -> Vec<String> {
-    let (mut shown, mut warnings) = (Vec::new(), Vec::new());
-    for step in steps {
-        match step.kind.as_str() {
-            "alias" => shown.push(step.address.as_str()),
-            "catch-all" => shown.push(step.detail.as_str()),
-            _ => {}
-        }
-    }
-    if shown.is_empty() {
-        return warnings;
-    }
-    let aliases = match pages::aliases(admin).await {
-        Ok(aliases) => aliases,
-        Err(error) => return vec![format!("aliases may have gone targets: {error}")],
-    };
-    for alias in &aliases {
-        let address = &alias.address;
-        for target in &alias.gone_targets {
-            if shown.iter().any(|it| it.eq_ignore_ascii_case(address)) {
-                warnings.push(format!(
-                    "{address}: the target {target} is gone, and gets no mail"
-                ));
-            }
-        }
-    }
-    warnings
 }
 
 fn step(it: &AddressStep) -> Value {

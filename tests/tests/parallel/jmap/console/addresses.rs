@@ -137,5 +137,25 @@ async fn an_address_shows_its_steps_and_references_within_the_callers_domains() 
         .await?;
     let expected = ["0 postmaster postmaster@other.test", "1 hidden "];
     assert_eq!(steps(&seen("postmaster").await?), expected);
+
+    // Olga sees only the gone target in her own domain.
+    let (own, hidden) = ("left@other.test", "left@example.org");
+    for address in [own, hidden] {
+        let add = ["account", "add", address, "--shared"];
+        bench.postino.done(&add).await?;
+    }
+    set_aliases(alice, &[("desk@other.test", &[OLGA, own, hidden])]).await?;
+    for address in [own, hidden] {
+        let remove = ["account", "remove", address, "--yes"];
+        bench.postino.done(&remove).await?;
+    }
+    let warns = |report: &Value, target: &str| {
+        let warning = format!("desk@other.test: the target {target} is gone");
+        report["warnings"].to_string().contains(&warning)
+    };
+    let report = show("desk@other.test").await?;
+    assert!(warns(&report, own) && warns(&report, hidden), "{report}");
+    let report = seen("desk").await?;
+    assert!(warns(&report, own), "{report}");
     Ok(())
 }

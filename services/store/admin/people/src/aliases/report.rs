@@ -1,5 +1,7 @@
 //! `DescribeAddress`: routing's steps for an address, and what refers to it, within an administrator's view.
 
+use std::collections::BTreeSet;
+
 use postino_proto::admin::v1::shares_server::Shares;
 use postino_proto::admin::v1::{AddressReport, ListSharesRequest, Share};
 use postino_proto::routing::v1::{AddressStep, ExplainAddressRequest};
@@ -56,6 +58,36 @@ fn amend(
     Ok(())
 }
 
+/// Warns of the gone targets of the aliases among the steps. Routing's lookups omit them.
+fn add_gone_targets(
+    rows: &impl Rows,
+    space: Space,
+    view: &View,
+    report: &mut AddressReport,
+) -> Result<(), DbError> {
+    let mut aliases = BTreeSet::new();
+    for step in &report.steps {
+        match step.kind.as_str() {
+            "alias" => aliases.extend(targets::name_of(&step.address)),
+            "catch-all" => aliases.extend(targets::name_of(&step.detail)),
+            _ => {}
+        }
+    }
+    for (domain, local_part) in aliases {
+        let Some(row) = directory::find_address(rows, space, &domain, &local_part)? else {
+            continue;
+        };
+        for target in targets::gone_addresses(rows, space, &row)? {
+            if view.side(&target) != Side::Other {
+                let alias = &row.address;
+                let why = format!("{alias}: the target {target} is gone, and gets no mail");
+                report.warnings.push(why);
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Adds what the directory knows. Returns whether an active account or a group has the address itself.
 fn add_directory(
     rows: &impl Rows,
@@ -66,6 +98,7 @@ fn add_directory(
     for step in &mut report.steps {
         amend(rows, space, view, step)?;
     }
+    add_gone_targets(rows, space, view, report)?;
     if !targets::is_complete(rows, space)? {
         let why = "aliases and forwarding may be missing from the references until the upgrade has indexed them";
         report.warnings.push(why.to_owned());
