@@ -152,7 +152,13 @@ impl<R: Rows> Finder<'_, R> {
     fn add_groups(&mut self, referrers: &BTreeSet<Referrer>) -> Result<(), DbError> {
         let (rows, space, address) = (self.rows, self.space, self.name.to_string());
         let direct = groups::parents(rows, space, self.holder)?;
+        // A member that is not migrated yet is missing from the index.
+        let mut unindexed = BTreeSet::new();
+        if targets::member_progress(rows, space)?.0 < targets::COMPLETE {
+            unindexed.extend(self.spellings.iter().map(Name::to_string));
+        }
         let mut open = Vec::new();
+        // Named senders have no index.
         for group in groups::page(rows, space, 0, usize::MAX)? {
             if group.named_senders.contains(&self.holder) {
                 self.add("group-sender", &group.address, &address);
@@ -160,8 +166,7 @@ impl<R: Rows> Finder<'_, R> {
             if direct.contains(&group.id) {
                 open.push((group.id, address.clone()));
             }
-            // A member that is not migrated yet is missing from the index.
-            let mut stored = BTreeSet::from_iter(self.spellings.iter().map(Name::to_string));
+            let mut stored = unindexed.clone();
             for referrer in referrers.range(Referrer::member(group.id, "")..) {
                 match referrer {
                     Referrer::Member(id, text) if *id == group.id => stored.insert(text.clone()),
