@@ -58,12 +58,12 @@ pub mod backup {
         check_objects, create_with, renew, salvage,
     };
     #[doc(hidden)]
+    pub use postino_store_cluster::backup::{
+        Opened, RewindOptions, RewindReport, ShardEnd, check_nodes, rewind,
+    };
+    #[doc(hidden)]
     pub use postino_store_cluster::backup::{PromoteOptions, Promoted, cancel_promotion, promote};
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
-    #[doc(hidden)]
-    pub use postino_store_cluster::backup::{
-        RewindOptions, RewindReport, ShardEnd, check_nodes, restorable_times, rewind,
-    };
     #[doc(hidden)]
     pub use postino_store_state::apply::mend::{Finding, Findings, Later, LostMessage, Purges};
 

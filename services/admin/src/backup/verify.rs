@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use postino_store::backup::{Location, ObjectCheck, Source, check_objects, restorable_times};
+use postino_store::backup::{Location, ObjectCheck, Opened, check_objects};
 use serde_json::json;
 
 use super::{KeyArgs, PROGRESS, TELL, report};
@@ -24,13 +24,15 @@ pub(super) async fn verify(
     target: &Target,
 ) -> Result<(), AdminError> {
     let location = Location::parse(backup)?;
-    let opened = Source::open(&location, keys.keyring()?).await;
-    if opened.is_err() && matches!(restorable_times(&location).await, Ok(Some(_))) {
-        return Err(AdminError::Input(format!(
-            "{location} is a log archive; check it with postino archive verify {location}"
-        )));
-    }
-    let source = opened?;
+    let source = match Opened::at(&location, keys.keyring()?).await? {
+        Opened::Backup(source) => source,
+        Opened::Archive(_) => {
+            return Err(AdminError::Input(format!(
+                "{location} is a log archive; check it with postino archive verify {location}"
+            )));
+        }
+        Opened::Neither(refusal) => return Err(refusal.into()),
+    };
     source.verify(TELL).await?;
     let summary = source.summary();
     let check = match scope == Scope::All && summary.bucket_bytes > 0 {

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | [`Location`] | `location`, `storage`, `connections` |
 //! | writing | `destination`, `writer`, `chunks`; `earlier` and `lineage` say what can be reused |
-//! | [`Source`] | `source`, `chunked`, `objects`; `verify` and `references` check that every body is there; `damaged` skips files |
+//! | [`Source`] | `source`, `chunked`, `objects`; `verify` and `references` check that every body is there; `damaged` skips files; `opened` tells a backup from an archive |
 //! | [`list`], [`Retention`] | `catalog`, `retention`, `prune`; `owner` and `history` say whose backups may go |
 //! | the log archive | `log`; `rewind` replays it up to a moment, in a `scratch` database |
 //! | the rows of a new cluster | `reading`, `renew`, `placement`, `aftermath`; `finalise` for a promotion |
@@ -45,6 +45,7 @@ pub mod log;
 mod manifest;
 #[doc(hidden)]
 pub mod objects;
+mod opened;
 #[doc(hidden)]
 pub mod owner;
 #[doc(hidden)]
@@ -82,11 +83,13 @@ pub use history::histories;
 pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub use objects::Copies;
+#[doc(hidden)]
+pub use opened::Opened;
 pub use retention::Retention;
 #[doc(hidden)]
 pub use rewind::replay_former;
 #[doc(hidden)]
-pub use rewind::{RewindOptions, RewindReport, ShardEnd, restorable_times, rewind};
+pub use rewind::{RewindOptions, RewindReport, ShardEnd, rewind};
 pub use rows::Page;
 pub use source::{ShardReader, Source};
 pub use summary::Summary;

@@ -19,8 +19,8 @@ use std::sync::LazyLock;
 use clap::Args;
 use postino_command::losses;
 use postino_store::backup::{
-    BackupError, Location, RewindOptions, Skip, Skipped, Source, Tell, Told, check_nodes,
-    restorable_times, restore_from, rewind,
+    BackupError, Location, Opened, RewindOptions, Skip, Skipped, Source, Tell, Told, check_nodes,
+    restore_from, rewind,
 };
 use postino_types::{EmailAddress, MailboxName};
 use serde_json::json;
@@ -158,16 +158,13 @@ impl RestoreCommand {
             };
             return Ok((source, Some(reached)));
         }
-        let error = match Source::open(&location, keys).await {
-            Err(error @ BackupError::Refused(_)) => error,
-            opened => return Ok((opened?, None)),
-        };
-        match restorable_times(&location).await {
-            Ok(Some(times)) => Err(AdminError::Input(format!(
+        match Opened::at(&location, keys).await? {
+            Opened::Backup(source) => Ok((source, None)),
+            Opened::Archive(times) => Err(AdminError::Input(format!(
                 "{location} is a log archive: choose a moment with --at TIME or --at latest. \
                  Restorable times: {times}"
             ))),
-            _ => Err(error.into()),
+            Opened::Neither(refusal) => Err(refusal.into()),
         }
     }
 

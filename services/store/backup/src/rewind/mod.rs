@@ -104,17 +104,6 @@ pub struct ShardEnd {
     pub marks: Vec<(u64, String)>,
 }
 
-/// The times that an archive can restore, in words; `None` if `root` is no archive.
-#[postino_boxed::boxed]
-pub async fn restorable_times(root: &Location) -> Result<Option<String>, BackupError> {
-    let archive = Archive::open(root, None)?;
-    blocking(move || match archive.newest_claim()? {
-        Some(_) => Ok(Some(archive.window()?.to_string())),
-        None => Ok(None),
-    })
-    .await
-}
-
 /// Builds the cluster's state at one moment in temporary files, which `keys` encrypt too.
 #[postino_boxed::boxed]
 pub async fn rewind(

@@ -46,8 +46,7 @@ pub use postino_store_backup::{
 };
 #[doc(hidden)]
 pub use postino_store_backup::{
-    RewindOptions, RewindReport, ShardEnd, Skipped, connect_with, histories, log, restorable_times,
-    rewind,
+    Opened, RewindOptions, RewindReport, ShardEnd, Skipped, connect_with, histories, log, rewind,
 };
 pub use prune::{expired, prune};
 pub use pruning::Pruning;

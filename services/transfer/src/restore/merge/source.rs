@@ -6,9 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 use postino_command::KeyArgs;
 use postino_proto::removal;
 use postino_proto::store::v1::MergePoint;
-use postino_store::backup::{
-    BackupError, FormerDirectory, LaterMail, Location, Source, replay_former, restorable_times,
-};
+use postino_store::backup::{FormerDirectory, LaterMail, Location, Opened, Source, replay_former};
 use serde::Serialize;
 
 use super::Merge;
@@ -17,8 +15,6 @@ use crate::{AdminError, output, pages};
 
 const TOO_OLD: &str =
     "the source is older than this cluster's mail; merge a newer backup of the former primary";
-/// Part of the refusal for a location without a backup. Other refusals, as for a missing key, are kept.
-const NO_MANIFEST: &str = "has no manifest.json";
 
 /// A shard of the source that ends before the merge point.
 #[derive(Debug, Serialize)]
@@ -57,23 +53,19 @@ pub(super) async fn open(
     keys: &KeyArgs,
     point: &MergePoint,
 ) -> Result<(Source, Coverage), AdminError> {
-    let (source, gaps) = match Source::open(location, keys.keyring()?).await {
-        Err(error @ BackupError::Refused(_)) => {
-            match restorable_times(location).await {
-                Ok(Some(_)) => {}
-                Ok(None) if error.to_string().contains(NO_MANIFEST) => {
-                    return Err(AdminError::Input(format!(
-                        "{location} holds neither a finished backup nor a restorable archive; if it \
-                         holds a series, postino backup list {location} names its backups"
-                    )));
-                }
-                _ => return Err(error.into()),
-            }
+    let (source, gaps) = match Opened::at(location, keys.keyring()?).await? {
+        Opened::Backup(source) => (source, Vec::new()),
+        Opened::Archive(_) => {
             let replayed = replay_former(location, keys.keyring()?, point.clone(), TELL).await;
             PROGRESS.end();
             replayed?
         }
-        opened => (opened?, Vec::new()),
+        Opened::Neither(_) => {
+            return Err(AdminError::Input(format!(
+                "{location} holds neither a finished backup nor a restorable archive; if it \
+                 holds a series, postino backup list {location} names its backups"
+            )));
+        }
     };
     let mut coverage = Coverage {
         gaps,
