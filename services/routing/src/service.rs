@@ -70,6 +70,8 @@ struct Findings {
     is_stale: bool,
     /// The steps, if the expansion is explained.
     lines: Vec<Line>,
+    /// Whether the old server was asked about the only target.
+    has_asked_old_server: bool,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {

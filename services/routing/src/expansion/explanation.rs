@@ -42,6 +42,8 @@ struct Note {
 pub(crate) struct Line {
     pub(crate) step: AddressStep,
     pub(crate) group: u64,
+    /// For a recipient at an old server: what becomes of the copy if that server refuses the address.
+    pub(crate) if_refused: Option<&'static str>,
 }
 
 impl Line {
@@ -52,7 +54,11 @@ impl Line {
             kind: kind.to_owned(),
             ..AddressStep::default()
         };
-        Self { step, group: 0 }
+        Self {
+            step,
+            group: 0,
+            if_refused: None,
+        }
     }
 }
 
@@ -234,12 +240,10 @@ impl<'a> Expansion<'a> {
         lines.push(line);
         if let Some(address) = &note.passed_to {
             let mut line = Line::new(depth + 1, address, "old-server");
-            // `expand_and_verify` clears this if it asks.
-            let outcome = match note.principal {
+            line.if_refused = Some(match note.principal {
                 0 => "bounces",
                 _ => "is delivered here",
-            };
-            line.step.detail = format!("not asked: if it refuses the address, the copy {outcome}");
+            });
             line.step.is_recipient = is_accepted;
             lines.push(line);
         }

@@ -6,7 +6,7 @@ use postino_proto::routing::v1::{AddressStep, ExplainAddressRequest, ExplainAddr
 use postino_proto::store::v1::ReadMembersRequest;
 use postino_types::{EmailAddress, Recipient};
 
-use super::{RoutingService, Source};
+use super::{Findings, RoutingService, Source};
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
 use crate::expansion::explanation::{Line, MAX_STEPS};
@@ -14,7 +14,8 @@ use crate::expansion::{Expansion, Relay, Step};
 use crate::transport::NextHop;
 
 /// The lines of one expansion and its refusal, moved down to `depth`.
-fn placed(mut lines: Vec<Line>, end: &Step, depth: u32) -> Vec<Line> {
+fn placed(found: Findings, end: &Step, depth: u32) -> Vec<Line> {
+    let mut lines = found.lines;
     if let Step::Refused(reply) = end {
         let mut line = Line::new(u32::from(!lines.is_empty()), "", "refused");
         line.step.detail = reply.to_string();
@@ -22,6 +23,11 @@ fn placed(mut lines: Vec<Line>, end: &Step, depth: u32) -> Vec<Line> {
     }
     for line in &mut lines {
         line.step.depth += depth;
+        if !found.has_asked_old_server
+            && let Some(outcome) = line.if_refused
+        {
+            line.step.detail = format!("not asked: if it refuses the address, the copy {outcome}");
+        }
     }
     lines
 }
@@ -46,14 +52,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             .map_or("", |it| it.step.address.as_str());
         let is_srs = !first.is_empty() && first != given;
         let mut open = Vec::from_iter(is_srs.then(|| Line::new(0, &given, "srs")));
-        open.extend(placed(found.lines, &end, u32::from(is_srs)));
+        open.extend(placed(found, &end, u32::from(is_srs)));
         open.reverse();
 
         let (mut count, mut steps) = (open.len(), Vec::new());
         let (mut groups, mut recipients) = (HashSet::new(), HashSet::new());
         // The groups above the current step, with their depths.
         let mut path: Vec<(u32, u64)> = Vec::new();
-        while let Some(Line { mut step, group }) = open.pop() {
+        while let Some(Line {
+            mut step, group, ..
+        }) = open.pop()
+        {
             path.retain(|it| it.0 < step.depth);
             if group != 0 && !groups.insert(group) {
                 let is_loop = path.iter().any(|it| it.1 == group);
@@ -109,7 +118,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 expansion.explain(request);
                 expansion.answer(answer);
                 let (end, found) = self.finish(expansion, 0).await?;
-                lines.extend(placed(found.lines, &end, depth));
+                lines.extend(placed(found, &end, depth));
                 if lines.len() > limit {
                     return Ok(lines);
                 }

@@ -92,6 +92,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             lines: expansion.lines(),
             dead_targets: expansion.into_dead_targets(),
             is_stale,
+            has_asked_old_server: false,
         };
         Ok((end, found))
     }

@@ -88,11 +88,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             return Ok(expanded);
         };
         let finding = Box::pin(self.find_at_old_server(recipient, &address, source)).await;
-        for line in &mut expanded.1.lines {
-            if line.step.kind == "old-server" {
-                line.step.detail.clear();
-            }
-        }
+        expanded.1.has_asked_old_server = true;
         let refusal = match finding {
             // A mailbox may take the message instead.
             Finding::Unknown => {
