@@ -15,7 +15,7 @@ pub(crate) struct AddressReport {
     steps: Vec<AddressStep>,
     /// At most 1,000.
     references: Vec<AddressReference>,
-    /// One sentence for each part that is incomplete.
+    /// One sentence for each part that is incomplete, and for each gone target of an alias.
     warnings: Vec<String>,
 }
 

@@ -149,7 +149,7 @@ export interface components {
             references: components["schemas"]["AddressReference"][];
             /** @description Depth first; at most 2,000. */
             steps: components["schemas"]["AddressStep"][];
-            /** @description One sentence for each part that is incomplete. */
+            /** @description One sentence for each part that is incomplete, and for each gone target of an alias. */
             warnings: string[];
         };
         AddressStep: {
