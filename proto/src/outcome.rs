@@ -81,6 +81,7 @@ impl Outcome {
             TrackingKind::Bounced => Some(Self::Bounced),
             TrackingKind::Discarded => Some(Self::Discarded),
             TrackingKind::Delivered => Some(Self::of_delivery(event)),
+            TrackingKind::Cancelled => Self::of_stop(removal_cause(&event.reason)),
             TrackingKind::Refused | TrackingKind::TlsFailed | TrackingKind::Unspecified => None,
         }
     }
@@ -105,7 +106,7 @@ impl Outcome {
         }
     }
 
-    /// The outcome of a recipient that has no event for it.
+    /// The outcome of a recipient that is quarantined, or has left the queue without an attempt.
     pub const fn of_stop(cause: StopCause) -> Option<Self> {
         match cause {
             StopCause::Unspecified => None,
@@ -186,7 +187,7 @@ impl Envelope {
     pub fn first_id(&self, queue_id: &str) -> String {
         if !self.first_queue_id.is_empty() {
             self.first_queue_id.clone()
-        } else if !self.child_of.is_empty() && !self.is_journal_copy() {
+        } else if self.continues_parent() {
             self.child_of.clone()
         } else {
             queue_id.to_owned()

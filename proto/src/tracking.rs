@@ -1,10 +1,17 @@
 //! Names and parts of tracking events.
 
-use crate::mail::v1::Recipient;
-use crate::store::v1::{TrackingEvent, TrackingKind};
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+
+use crate::mail::v1::{Envelope, Recipient, TraceContext};
+use crate::store::v1::{FilterReport, TrackingEvent, TrackingKind};
+
+/// Recipients in one stored event.
+const RECIPIENTS: usize = 100;
 
 impl TrackingKind {
-    /// The kinds that events have.
+    /// The kinds that a reader gets without asking for more: all but `Cancelled`.
     pub const ALL: [Self; 7] = [
         Self::Accepted,
         Self::Refused,
@@ -26,11 +33,104 @@ impl TrackingKind {
             Self::Bounced => "bounced",
             Self::TlsFailed => "tls_failed",
             Self::Discarded => "discarded",
+            Self::Cancelled => "cancelled",
         }
     }
 }
 
+impl Envelope {
+    /// Whether a message continues its parent's timeline. The sender knows only the parent's queue id.
+    #[doc(hidden)]
+    pub fn continues_parent(&self) -> bool {
+        !self.child_of.is_empty() && !self.is_journal_copy()
+    }
+
+    /// The mailbox that events name, unless a script has chosen another.
+    #[doc(hidden)]
+    pub fn usual_mailbox(&self) -> &'static str {
+        if self.spam { "Junk" } else { "INBOX" }
+    }
+}
+
+impl TraceContext {
+    /// The trace id in hexadecimal digits; empty if there is none.
+    #[doc(hidden)]
+    pub fn trace_id(&self) -> &str {
+        self.traceparent.split('-').nth(1).unwrap_or_default()
+    }
+}
+
 impl TrackingEvent {
+    /// An event with what the envelope says of a message.
+    #[doc(hidden)]
+    pub fn about(queue_id: &str, envelope: &Envelope) -> Self {
+        let origin = envelope.origin.as_ref();
+        let client = origin.and_then(|origin| origin.client_address.parse::<SocketAddr>().ok());
+        let client = client.map(|client| client.ip().to_canonical().to_string());
+        let queue_id = match envelope.continues_parent() {
+            true => envelope.child_of.clone(),
+            false => queue_id.to_owned(),
+        };
+        Self {
+            first_queue_id: match envelope.first_queue_id == queue_id {
+                true => String::new(),
+                false => envelope.first_queue_id.clone(),
+            },
+            queue_id,
+            client: client.unwrap_or_default(),
+            sender: Some(envelope.reverse_path.clone()),
+            message_id: envelope.message_id.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// For an acceptance: the event of the delivery to `target` in the same commit.
+    #[doc(hidden)]
+    pub fn filed(&self, target: &Recipient, mailbox: &str, report: Option<&FilterReport>) -> Self {
+        let mut delivery = Self {
+            kind: TrackingKind::Delivered.into(),
+            queue_id: self.queue_id.clone(),
+            trace_id: self.trace_id.clone(),
+            client: self.client.clone(),
+            sender: self.sender.clone(),
+            message_id: self.message_id.clone(),
+            reason: "250 2.1.5 filed in the mailbox".to_owned(),
+            mailbox: mailbox.to_owned(),
+            ..Self::default()
+        };
+        if let Some(report) = report {
+            if !report.summary.is_empty() {
+                delivery.reason = format!("250 2.1.5 {}", report.text());
+            }
+            delivery.describe_filter(report);
+        }
+        delivery.with_recipient(target)
+    }
+
+    /// Passes the event to `store` as the history keeps it: in parts if it has many recipients.
+    #[doc(hidden)]
+    pub fn into_stored(mut self, mut store: impl FnMut(Self)) {
+        // The history feeds the webhook, and the console's lists and counts.
+        if crate::probe::owns(&self) {
+            return;
+        }
+        if self.recipients.len() <= RECIPIENTS {
+            return store(self);
+        }
+        for recipients in std::mem::take(&mut self.recipients).chunks(RECIPIENTS) {
+            store(Self {
+                recipients: recipients.to_vec(),
+                ..self.clone()
+            });
+        }
+    }
+
+    /// The event as `Accept` and `Settle` carry it.
+    #[doc(hidden)]
+    pub fn to_bytes(&self) -> Bytes {
+        prost::Message::encode_to_vec(self).into()
+    }
+
     /// Whether the event is the acceptance of a message.
     pub fn is_acceptance(&self) -> bool {
         self.kind() == TrackingKind::Accepted

@@ -18,7 +18,7 @@ use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
     DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
     ListDueResponse, MessageProgress, PastHolders, Peer, ReadLetterBodyRequest, RecordKind,
-    ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
+    ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse,
     TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
@@ -132,8 +132,11 @@ impl Store for StoreClient {
     }
 
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError> {
-        StoreClient::settle(self, request).await?;
-        Ok(())
+        self.settlement(request).await.map(drop)
+    }
+
+    async fn settlement(&self, request: SettleRequest) -> Result<SettleResponse, CallError> {
+        Ok(StoreClient::settle(self, request).await?)
     }
 
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError> {

@@ -400,13 +400,16 @@ pub struct WebhookConfig {
     pub url: String,
     /// The file with the secret that requests are signed with. It is read for each request.
     pub secret_file: PathBuf,
-    /// The events to send, such as ["deferred", "bounced"]; empty: all.
+    /// The events to send, such as ["deferred", "bounced"]; empty: all but "cancelled".
     pub events: Vec<String>,
 }
 
 impl WebhookConfig {
     pub(crate) fn check(&self) -> Result<(), SettingError> {
-        let is_event = |name: &String| TrackingKind::ALL.iter().any(|kind| kind.name() == name);
+        let is_event = |name: &String| {
+            let mut kinds = TrackingKind::ALL.iter().chain(&[TrackingKind::Cancelled]);
+            kinds.any(|kind| kind.name() == name)
+        };
         let rules = [
             (
                 self.url.is_empty() || Url::parse(&self.url).is_some(),
@@ -418,8 +421,8 @@ impl WebhookConfig {
             ),
             (
                 self.events.iter().all(is_event),
-                "events must be among accepted, refused, deferred, delivered, bounced, tls_failed \
-                 and discarded",
+                "events must be among accepted, refused, deferred, delivered, bounced, tls_failed, \
+                 discarded and cancelled",
             ),
         ];
         postino_config::check("queue.webhook", &rules)

@@ -28,7 +28,7 @@ use crate::record::state_of;
 use crate::resubmit::{QUEUED_AS, resolved};
 use crate::settle::Settler;
 use crate::sites::Postponed;
-use crate::tracking::Notice;
+use crate::tracking;
 use crate::treatment::{child_id, clear_spam};
 use crate::work::Desk;
 
@@ -116,18 +116,16 @@ impl Desk {
                 ..Deferred::default()
             })),
         };
-        let notice = Notice::new(id, &page);
         let outcome = LetterOutcome {
             queue_id: id.to_string(),
             recipients: states.iter().map(progress).collect(),
             notifications: vec![page],
+            events: Vec::new(),
         };
-        let settled = settler.settle(outcome).await;
-        settled.map_err(|error| CallError::Unavailable(error.to_string()))?;
-        if let Some(notice) = notice {
-            notice.record(&self.remote.tracker);
-        }
-        Ok(())
+        let settled = tracking::settle(settler, &self.remote.tracker, id, outcome, Vec::new());
+        settled
+            .await
+            .map_err(|error| CallError::Unavailable(error.to_string()))
     }
 
     /// The groups' states after a page. Fails if an operator has held, cancelled or removed the message.

@@ -10,7 +10,7 @@ use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
     Peer, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
-    TrackMessagesRequest,
+    SettleResponse, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 
@@ -70,6 +70,12 @@ pub trait Store: Send + Sync + 'static {
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError>;
     /// Records outcomes.
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError>;
+    /// As [`settle`](Self::settle), with whether the commit records the events. By default it does not.
+    #[doc(hidden)]
+    async fn settlement(&self, request: SettleRequest) -> Result<SettleResponse, CallError> {
+        self.settle(request).await?;
+        Ok(SettleResponse::default())
+    }
     /// Files a letter, whose accepted message is read from its spool.
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
     /// Groups shards by the node that leads them. By default each is alone.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use postino_proto::store::v1::{LetterOutcome, SettleRequest};
+use postino_proto::store::v1::{LetterOutcome, SettleRequest, SettleResponse};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -45,7 +45,7 @@ pub(crate) struct SettleSettings {
 struct Order {
     outcome: LetterOutcome,
     span: Span,
-    done: oneshot::Sender<Result<(), NotSettled>>,
+    done: oneshot::Sender<Result<SettleResponse, NotSettled>>,
 }
 
 /// Hands outcomes to a shard's settler; clones share it.
@@ -65,7 +65,10 @@ impl Settler {
     }
 
     /// Records an outcome; returns once it is durable, or will never be.
-    pub(crate) async fn settle(&self, outcome: LetterOutcome) -> Result<(), NotSettled> {
+    pub(crate) async fn settle(
+        &self,
+        outcome: LetterOutcome,
+    ) -> Result<SettleResponse, NotSettled> {
         let (done, result) = oneshot::channel();
         let span = Span::current();
         let order = Order {
@@ -151,7 +154,7 @@ async fn submit(
     lease: &Lease,
     settings: SettleSettings,
     letters: Vec<LetterOutcome>,
-) -> Result<(), NotSettled> {
+) -> Result<SettleResponse, NotSettled> {
     let request = SettleRequest {
         shard: lease.shard.get(),
         holder: lease.holder.to_string(),
@@ -159,8 +162,8 @@ async fn submit(
         letters,
     };
     loop {
-        match store.settle(request.clone()).await {
-            Ok(()) => return Ok(()),
+        match store.settlement(request.clone()).await {
+            Ok(response) => return Ok(response),
             Err(CallError::LeaseLost) => {
                 tracing::warn!(
                     shard = lease.shard.get(),

@@ -118,8 +118,8 @@ pub(crate) fn attempt_span(
 }
 
 /// Records the worst outcome of the current attempt's recipients, given their tracking events.
-pub(crate) fn record_outcome(decisions: &[Decision], events: &[TrackingEvent]) {
-    let outcome = match events.iter().filter_map(Outcome::of).min() {
+pub(crate) fn record_outcome(decisions: &[Decision], events: &[(u32, TrackingEvent)]) {
+    let outcome = match events.iter().filter_map(|(_, it)| Outcome::of(it)).min() {
         Some(outcome) => outcome.name(),
         // A recipient that has moved to another message has no event.
         None => match worst(decisions) {

@@ -1,57 +1,28 @@
 //! The tracking events of attempts and of DSNs.
 
-use std::net::SocketAddr;
-
 use postino_client::{Tracker, outcome_spans};
 use postino_proto::mail::v1::{Envelope, Recipient, TraceContext, TreatmentKind};
-use postino_proto::store::v1::{FilterReport, Letter, NewLetter, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{
+    FilterReport, Letter, LetterOutcome, NewLetter, RecipientEvent, TrackingEvent, TrackingKind,
+};
 use postino_types::QueueId;
+use tracing::Instrument;
 
 use crate::outcome::{Attempted, Decision};
 use crate::record::history;
 use crate::remote::Parcel;
 use crate::resubmit::QUEUED_AS;
+use crate::settle::{NotSettled, Settler};
 use crate::spans::spooled_span;
 use crate::treatment::is_handed_on;
 
-/// Whether a message continues its parent's timeline. The sender knows only the parent's queue id.
-fn continues_parent(envelope: &Envelope) -> bool {
-    !envelope.child_of.is_empty() && !envelope.is_journal_copy()
-}
-
-/// An event with what the envelope says of a message.
-fn about(queue_id: &str, envelope: &Envelope) -> TrackingEvent {
-    let origin = envelope.origin.as_ref();
-    let client = origin.and_then(|origin| origin.client_address.parse::<SocketAddr>().ok());
-    let client = client.map(|client| client.ip().to_canonical().to_string());
-    let queue_id = match continues_parent(envelope) {
-        true => envelope.child_of.clone(),
-        false => queue_id.to_owned(),
-    };
-    TrackingEvent {
-        first_queue_id: match envelope.first_queue_id == queue_id {
-            true => String::new(),
-            false => envelope.first_queue_id.clone(),
-        },
-        queue_id,
-        client: client.unwrap_or_default(),
-        sender: Some(envelope.reverse_path.clone()),
-        message_id: envelope.message_id.clone(),
-        ..TrackingEvent::default()
-    }
-}
-
-fn mailbox(envelope: &Envelope) -> &'static str {
-    if envelope.spam { "Junk" } else { "INBOX" }
-}
-
-/// One event for each recipient of an attempt.
+/// One event for each recipient of an attempt, with its index.
 pub(crate) fn attempted(
     letter: &Letter,
     results: &[Attempted],
     decisions: &[Decision],
     filtered: &[FilterReport],
-) -> Vec<TrackingEvent> {
+) -> Vec<(u32, TrackingEvent)> {
     let mut events = Vec::with_capacity(results.len());
     let (no_envelope, unknown) = (Envelope::default(), Recipient::default());
     let envelope = letter.envelope.as_ref().unwrap_or(&no_envelope);
@@ -72,13 +43,13 @@ pub(crate) fn attempted(
             reason: result.reply.clone(),
             remote: result.remote.clone(),
             attempt,
-            ..about(&letter.queue_id, envelope).with_recipient(recipient)
+            ..TrackingEvent::about(&letter.queue_id, envelope).with_recipient(recipient)
         };
         match decision {
             Decision::Delivered => {
                 event.set_kind(TrackingKind::Delivered);
                 if recipient.local.is_some() && recipient.group().is_none() {
-                    mailbox(envelope).clone_into(&mut event.mailbox);
+                    envelope.usual_mailbox().clone_into(&mut event.mailbox);
                 }
             }
             Decision::Deferred {
@@ -100,9 +71,42 @@ pub(crate) fn attempted(
             }
             event.describe_filter(report);
         }
-        events.push(event);
+        events.push((result.recipient, event));
     }
     events
+}
+
+/// Logs the `events` of an outcome, and commits it with them and with those of the messages that it spools.
+/// Below feature level 11 the commit records none, and the tracker stores them.
+pub(crate) async fn settle(
+    settler: &Settler,
+    tracker: &Tracker,
+    id: QueueId,
+    mut outcome: LetterOutcome,
+    mut events: Vec<(u32, TrackingEvent)>,
+) -> Result<(), NotSettled> {
+    for (recipient, event) in &mut events {
+        Tracker::report(event);
+        outcome.events.push(RecipientEvent {
+            recipient: *recipient,
+            event: event.to_bytes(),
+        });
+    }
+    let mut notices = Vec::new();
+    for notification in &mut outcome.notifications {
+        if let Some(notice) = Notice::new(id, notification) {
+            notification.event = notice.event.to_bytes();
+            notices.push(notice);
+        }
+    }
+    let span = tracing::info_span!("settle mail.queue", mail.queue_id = %id);
+    let settled = settler.settle(outcome).instrument(span).await?;
+    let spooled: Vec<_> = notices.into_iter().flat_map(Notice::report).collect();
+    if !settled.tracked {
+        let all = events.into_iter().map(|(_, event)| event).chain(spooled);
+        all.for_each(|event| tracker.store(event));
+    }
+    Ok(())
 }
 
 /// Records a failed TLS handshake with a remote host.
@@ -120,8 +124,8 @@ pub(crate) fn tls_failed(tracker: &Tracker, parcel: &Parcel, host: &str, reason:
     });
 }
 
-/// A DSN, to be recorded once it is spooled.
-pub(crate) struct Notice {
+/// A DSN, to be logged once it is spooled.
+struct Notice {
     id: QueueId,
     event: TrackingEvent,
     targets: Vec<Recipient>,
@@ -133,12 +137,11 @@ pub(crate) struct Notice {
 
 impl Notice {
     /// The DSN `notification`, about the message `about_id`.
-    pub(crate) fn new(about_id: QueueId, notification: &NewLetter) -> Option<Self> {
+    fn new(about_id: QueueId, notification: &NewLetter) -> Option<Self> {
         let envelope = notification.envelope.as_ref();
-        let envelope = envelope.filter(|it| !continues_parent(it))?;
+        let envelope = envelope.filter(|it| !it.continues_parent())?;
         let is_child = !envelope.child_of.is_empty();
         let trace = notification.trace.as_ref();
-        let trace_id = trace.and_then(|trace| trace.traceparent.split('-').nth(1));
         let is_page = !envelope.expanded_from.is_empty();
         let addresses = envelope
             .recipients
@@ -146,13 +149,14 @@ impl Notice {
             .filter(|to| !envelope.is_journal(to));
         let addresses = addresses.map(|to| to.address.clone());
         let flow = envelope.flow.as_deref();
-        Some(Self {
+        let mut notice = Self {
             trace: trace.cloned().unwrap_or_default(),
             first_id: envelope.first_id(&notification.queue_id),
             quarantined: flow.map_or_else(Vec::new, |it| it.quarantined(&envelope.recipients)),
             id: notification.queue_id.parse().ok()?,
             event: TrackingEvent {
-                trace_id: trace_id.unwrap_or_default().to_owned(),
+                kind: TrackingKind::Accepted.into(),
+                trace_id: trace.map_or("", TraceContext::trace_id).to_owned(),
                 recipients: addresses.collect(),
                 size: notification.message.len() as u64 + notification.shared_octets,
                 rules: envelope.rule_matches().to_vec(),
@@ -164,21 +168,24 @@ impl Notice {
                     }
                     None => format!("DSN about {about_id}"),
                 },
-                ..about(&notification.queue_id, envelope)
+                ..TrackingEvent::about(&notification.queue_id, envelope)
             },
             // Only a DSN is delivered in the commit that spools it.
             targets: match is_page || is_child || envelope.script.is_some() {
                 true => Vec::new(),
                 false => envelope.recipients.clone(),
             },
-        })
+        };
+        Tracker::prepare(&mut notice.event);
+        Some(notice)
     }
 
-    pub(crate) fn record(self, tracker: &Tracker) {
+    /// Logs its acceptance and its delivery, and returns these events.
+    fn report(self) -> Vec<TrackingEvent> {
         outcome_spans::quarantined(&self.first_id, &self.quarantined);
         // A local sender's DSN may be delivered already, which belongs in the DSN's trace.
         let is_local = self.targets.iter().any(|to| to.local.is_some());
         let _entered = is_local.then(|| spooled_span(&self.trace, &self.event).entered());
-        tracker.record_accepted(self.event, self.id.shard(), &self.targets, "INBOX");
+        Tracker::report_accepted(self.event, self.id.shard(), &self.targets, "INBOX", &[])
     }
 }

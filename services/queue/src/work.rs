@@ -323,13 +323,8 @@ impl Desk {
             all_legal(job.letter, &results, &decisions),
             "see the table in state.rs"
         );
-        let events = tracking::attempted(job.letter, &results, &decisions, &filtered);
+        let mut events = tracking::attempted(job.letter, &results, &decisions, &filtered);
         record_outcome(&decisions, &events);
-        let tracker = &self.remote.tracker;
-        let notices = notifications.iter();
-        let notices: Vec<_> = notices
-            .filter_map(|dsn| tracking::Notice::new(job.id, dsn))
-            .collect();
         record_failure(&results, &decisions);
         let outcome = LetterOutcome {
             queue_id: job.id.to_string(),
@@ -342,14 +337,13 @@ impl Desk {
                 })
                 .collect(),
             notifications,
+            events: Vec::new(),
         };
-        if tried || !is_repetition(job.letter, &outcome) {
-            events.into_iter().for_each(|event| tracker.record(event));
+        if !tried && is_repetition(job.letter, &outcome) {
+            events.clear();
         }
-        let span = tracing::info_span!("settle mail.queue", mail.queue_id = %job.id);
-        match job.settler.settle(outcome).instrument(span).await {
+        match tracking::settle(job.settler, &self.remote.tracker, job.id, outcome, events).await {
             Ok(()) => {
-                notices.into_iter().for_each(|dsn| dsn.record(tracker));
                 reports
                     .iter()
                     .for_each(|it| self.count_report(job.letter, it));

@@ -13,6 +13,7 @@ use postino_store_db::Family;
 use postino_store_directory::accounts::Accounts;
 use postino_store_placement::{self as placement, Placement};
 use postino_store_raft::Group;
+use postino_store_spool::SpoolService;
 use postino_store_spool::lease::Leases;
 use postino_store_spool::tracking::expire_history;
 use postino_store_state::model::Rows;
@@ -42,6 +43,7 @@ pub(crate) struct Jobs {
     pub(crate) placer: placement::Context,
     pub(crate) reaper: Arc<Notify>,
     pub(crate) scrubber: Scrubber,
+    pub(crate) spool: SpoolService,
 }
 
 /// Looks after one shard until the node stops.
@@ -123,6 +125,7 @@ async fn change(context: &Jobs, group: &Group) {
     tokio::join!(
         reaping,
         expiring,
+        context.spool.publish_events(group),
         upkeep,
         context.packs.run(group),
         postino_store_mailbox::expire_kept(&context.shards, group),

@@ -147,6 +147,7 @@ impl Services {
                 accounts,
                 census: Arc::default(),
                 leases: spool.leases(),
+                spool: spool.clone(),
                 packs,
                 archiver,
                 placement,

@@ -99,14 +99,18 @@ async fn mail_and_web_logins_write_nothing_to_shard_0() -> Result<()> {
             .unwrap_or_default();
         let session = http(web, "GET", "/jmap/session", &[("Cookie", cookie)], b"").await?;
         assert_eq!(session.json()["username"], ALICE, "{}", reply.text());
+        // A message's events stay on its shard, and refusals go to each in turn.
+        let mut client = Smtp::greet(cluster.smtp()?).await?;
+        client.expect(&format!("MAIL FROM:<{SENDER}>"), 250).await?;
+        client.expect("RCPT TO:<nobody@example.org>", 550).await?;
         next_batch().await;
     }
     // A process that has just started may store a key or a setting, once.
     let commits = applied(&cluster).await?[&0] - before[&0];
     assert!(commits < ROUNDS as u64 / 2, "{commits} commits on shard 0");
 
-    let all = events(&cluster, "store-2", 2 * ROUNDS).await?;
-    assert_eq!(all.len(), 2 * ROUNDS);
+    let all = events(&cluster, "store-2", 3 * ROUNDS).await?;
+    assert_eq!(all.len(), 3 * ROUNDS);
     assert!(all.is_sorted_by(|one, next| one["cursor"].as_u64() < next["cursor"].as_u64()));
     let mut shards: Vec<u64> = all.iter().map(shard_of).collect();
     shards.sort_unstable();

@@ -172,7 +172,10 @@ fn state(events: &[TrackingEvent]) -> &'static str {
     let mut kinds: Vec<TrackingKind> = latest.into_values().collect();
     // In incoming mail, an address without an outcome is as a rule a second alias of one mailbox.
     let is_submitted = events.iter().any(|event| !event.user.is_empty());
-    let mut named = events.iter().flat_map(|event| &event.recipients);
+    let others = events
+        .iter()
+        .filter(|it| it.kind() != TrackingKind::Cancelled);
+    let mut named = others.flat_map(|event| &event.recipients);
     if is_submitted && named.any(|to| !tried.contains(&to.to_lowercase())) {
         kinds.push(Accepted);
     }

@@ -1,4 +1,4 @@
-//! Quarantined, held, suspended and removed recipients. The tracking history has no events for them.
+//! Quarantined, held, suspended and removed recipients. The queue's records have their present state.
 
 use std::collections::HashMap;
 use std::time::Duration;

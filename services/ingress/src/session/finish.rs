@@ -7,7 +7,7 @@ use postino_message::{
 use postino_proto::mail::v1::{
     Assessment, EmailContent, Envelope, Origin, Screening, TraceContext,
 };
-use postino_proto::store::v1::AcceptFinish;
+use postino_proto::store::v1::{AcceptFinish, TrackingEvent};
 use postino_smtp::{BodyKind, Content, DataSummary};
 use postino_telemetry::mark;
 use postino_telemetry::propagate::span_to_record;
@@ -41,8 +41,13 @@ pub(super) struct Finish<'a> {
 }
 
 impl Finish<'_> {
-    /// The step, under this id; the store's work belongs to `span`.
-    pub(super) fn step(&self, id: QueueId, span: &tracing::Span) -> AcceptFinish {
+    /// The step, under this id and with this event; the store's work belongs to `span`.
+    pub(super) fn step(
+        &self,
+        id: QueueId,
+        accepted: &TrackingEvent,
+        span: &tracing::Span,
+    ) -> AcceptFinish {
         let now = postino_clock::now_ms();
         let seconds = i64::try_from(now / 1000).unwrap_or(i64::MAX);
         let prefix = [self.top, self.prefix(id, seconds).as_bytes()].concat();
@@ -62,6 +67,7 @@ impl Finish<'_> {
                 traceparent,
                 tracestate,
             }),
+            event: accepted.to_bytes(),
         }
     }
 

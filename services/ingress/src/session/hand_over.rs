@@ -6,7 +6,7 @@ use bytes::Bytes;
 use postino_client::{AcceptUpload, CallError, UploadError};
 use postino_message::{Limits, Scanner};
 use postino_proto::mail::v1::{EmailContent, Screening};
-use postino_proto::store::v1::{FilterReport, ResolveAcceptRequest};
+use postino_proto::store::v1::{AcceptResponse, ResolveAcceptRequest, TrackingEvent};
 use postino_proto::{Fault, FaultKind, Reason};
 use postino_smtp::DataSummary;
 use postino_smtp::server::HandOver;
@@ -186,10 +186,6 @@ impl Session {
             eight_bit,
         };
         let handed = self.submit(letter.upload, finish, kept.as_deref()).await;
-        let handed = handed.map(|(id, filtered)| {
-            self.track_accepted(id, &finish, &filtered);
-            id
-        });
         finish.describe(*handed.as_ref().unwrap_or(&first));
         handed
     }
@@ -201,21 +197,23 @@ impl Session {
         mut upload: AcceptUpload,
         finish: Finish<'_>,
         kept: Option<&[Bytes]>,
-    ) -> Result<(QueueId, Vec<FilterReport>), Reply> {
+    ) -> Result<QueueId, Reply> {
         let store = &self.server.clients.store;
         let size = finish.structure.size;
         let is_whole = kept.is_some();
         let deadline = Instant::now() + self.server.config.hand_over_timeout.get();
         let mut tie = Tie::Loose;
-        loop {
+        let (id, event, response) = loop {
             for chunk in kept.unwrap_or_default() {
                 let sent = upload.chunk(chunk.clone()).await;
                 sent.map_err(|error| refusal(&error))?;
             }
             let id = upload.queue_id();
             let began = Instant::now();
-            let error = match send(upload, finish, id).await {
-                Ok(filtered) => return Ok((id, filtered)),
+            let event = self.acceptance(id, &finish);
+            let sent = send(upload, finish, id, &event).await;
+            let error = match sent {
+                Ok(response) => break (id, event, response),
                 Err(error) => error,
             };
             if let Some(reply) = rejection(&error).filter(|_| tie == Tie::Loose) {
@@ -234,13 +232,13 @@ impl Session {
             if tie == Tie::Tied && is_failover_over && store.has_lost_some_stores() {
                 let outcome = timeout(LAST_QUESTION, self.outcome_of(id)).await;
                 let outcome = outcome.unwrap_or_else(|_| Err(unknown_outcome(id, &error)));
-                return outcome.map(|id| (id, Vec::new()));
+                break (id, event, outcome?);
             }
             if is_over {
-                return match tie {
-                    Tie::Tied => self.outcome_of(id).await.map(|id| (id, Vec::new())),
-                    Tie::Loose => Err(refusal(&error)),
-                };
+                match tie {
+                    Tie::Tied => break (id, event, self.outcome_of(id).await?),
+                    Tie::Loose => return Err(refusal(&error)),
+                }
             }
             let next = match retry {
                 Retry::AnyShard if self.delegation.is_none() => {
@@ -260,7 +258,9 @@ impl Session {
                 // The first copy can still be committed, so this one must keep its id.
                 Tie::Tied => store.accept(next, size),
             };
-        }
+        };
+        self.track_accepted(id, event, &finish, &response);
+        Ok(id)
     }
 
     /// Counts a letter for which no memory is left, and gives the error.
@@ -275,13 +275,12 @@ impl Session {
 
     /// Asks what became of a letter that may lie on its shard. If it does not, it never will: the
     /// client may send it again.
-    async fn outcome_of(&self, id: QueueId) -> Result<QueueId, Reply> {
+    async fn outcome_of(&self, id: QueueId) -> Result<AcceptResponse, Reply> {
         let request = ResolveAcceptRequest {
             queue_id: id.to_string(),
         };
         match self.server.clients.store.resolve_accept(request).await {
-            Ok(resolved) if resolved.accepted.is_some() => Ok(id),
-            Ok(_) => Err(unavailable()),
+            Ok(resolved) => resolved.accepted.ok_or_else(unavailable),
             Err(error) => Err(unknown_outcome(id, &error)),
         }
     }
@@ -298,14 +297,15 @@ async fn send(
     upload: AcceptUpload,
     finish: Finish<'_>,
     id: QueueId,
-) -> Result<Vec<FilterReport>, UploadError> {
+    accepted: &TrackingEvent,
+) -> Result<AcceptResponse, UploadError> {
     let span = tracing::info_span!(
         "send mail.queue",
         otel.kind = "producer",
         mail.queue_id = %id,
         email.message_id = tracing::field::Empty,
     );
-    let step = finish.step(id, &span);
+    let step = finish.step(id, accepted, &span);
     let session = finish.session;
     let mut memory = session.server.memory.share(session.peer.ip());
     // While it is sent, it is there twice.
@@ -316,7 +316,7 @@ async fn send(
     if let Some(envelope) = &step.envelope {
         span.record("email.message_id", envelope.message_id.as_str());
     }
-    Ok(upload.finish(step).instrument(span).await?.filtered)
+    upload.finish(step).instrument(span).await
 }
 
 /// The reply if the only recipient's script rejects the message (RFC 5429 section 2.1.1).

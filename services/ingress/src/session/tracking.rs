@@ -8,7 +8,7 @@ use postino_client::{Tracker, outcome_spans};
 use postino_message::{AddressItem, addresses, first_field, message_ids};
 use postino_net::{TlsError, Unserved};
 use postino_proto::mail::v1::RuleMatch;
-use postino_proto::store::v1::{FilterReport, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{AcceptResponse, TrackingEvent, TrackingKind};
 use postino_smtp::server::{Action, Subject};
 use postino_types::{QueueId, Reply, ReversePath};
 use tracing::Span;
@@ -112,19 +112,27 @@ impl Session {
         }
     }
 
-    pub(super) fn track_accepted(
-        &self,
-        id: QueueId,
-        finish: &Finish<'_>,
-        filtered: &[FilterReport],
-    ) {
-        let event = TrackingEvent {
+    /// The event of an acceptance under this id, for the commit to record.
+    pub(super) fn acceptance(&self, id: QueueId, finish: &Finish<'_>) -> TrackingEvent {
+        let mut event = TrackingEvent {
             queue_id: id.to_string(),
             message_id: finish.message_id(id).unwrap_or_default(),
             size: finish.summary.size,
             reason: "250 2.0.0 queued".to_owned(),
             ..self.event(TrackingKind::Accepted)
         };
+        Tracker::prepare(&mut event);
+        event
+    }
+
+    /// Logs an acceptance and its deliveries, and stores them unless the commit has.
+    pub(super) fn track_accepted(
+        &self,
+        id: QueueId,
+        event: TrackingEvent,
+        finish: &Finish<'_>,
+        response: &AcceptResponse,
+    ) {
         let mailbox = if finish.spam { "Junk" } else { "INBOX" };
         let (tracker, targets) = (&self.server.tracker, &finish.transaction.targets);
         if let Some(flow) = &finish.transaction.ruling.flow {
@@ -136,7 +144,11 @@ impl Session {
         } else {
             &targets[..]
         };
-        tracker.record_filtered(event, id.shard(), targets, mailbox, filtered);
+        let events =
+            Tracker::report_accepted(event, id.shard(), targets, mailbox, &response.filtered);
+        if !response.tracked {
+            events.into_iter().for_each(|event| tracker.store(event));
+        }
     }
 
     /// Records the targets of a recipient that do not exist. The client does not learn of them.

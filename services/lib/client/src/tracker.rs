@@ -1,4 +1,5 @@
-//! Tracking events: each is one log line at once, and goes to the store's history in a batch.
+//! Tracking events: each is one log line at once, and goes to the store's history in a batch, unless the
+//! commit that it describes has recorded it.
 
 mod buffer;
 mod json;
@@ -24,8 +25,6 @@ use saver::Saver;
 pub const TRACKING_DELAY: Duration = Duration::from_millis(200);
 /// Time to save the last events when the process stops.
 const LAST_SAVE: Duration = Duration::from_secs(1);
-/// Recipients in one stored event.
-const RECIPIENTS: usize = 100;
 
 /// Records tracking events without waiting for the store. Clones share the buffer.
 #[derive(Clone)]
@@ -52,9 +51,28 @@ impl Tracker {
     /// Logs an event and buffers it. Sets its time, and its trace id unless it has one. A recipient's
     /// outcome also becomes a span of the current trace.
     pub fn record(&self, mut event: TrackingEvent) {
-        line::prepare(&mut event);
-        outcome_spans::event(&event);
-        self.record_prepared(event);
+        Self::report(&mut event);
+        self.store(event);
+    }
+
+    /// Sets an event's time, and its trace id unless it has one, and makes its texts safe to print.
+    #[doc(hidden)]
+    pub fn prepare(event: &mut TrackingEvent) {
+        line::prepare(event);
+    }
+
+    /// Writes the log line of a prepared event.
+    #[doc(hidden)]
+    pub fn log(event: &TrackingEvent) {
+        line::log(event);
+    }
+
+    /// As [`Self::record`], but does not buffer the event.
+    #[doc(hidden)]
+    pub fn report(event: &mut TrackingEvent) {
+        line::prepare(event);
+        outcome_spans::event(event);
+        line::log(event);
     }
 
     /// Records the acceptance of a message on `shard`, and its delivery to the `targets` on that shard,
@@ -80,57 +98,43 @@ impl Tracker {
     ) {
         event.set_kind(TrackingKind::Accepted);
         line::prepare(&mut event);
+        for event in Self::report_accepted(event, shard, targets, mailbox, filtered) {
+            self.store(event);
+        }
+    }
+
+    /// As [`Self::record_filtered`] for a prepared acceptance, but returns the events instead of buffering them.
+    #[doc(hidden)]
+    pub fn report_accepted(
+        accepted: TrackingEvent,
+        shard: ShardId,
+        targets: &[Recipient],
+        mailbox: &str,
+        filtered: &[FilterReport],
+    ) -> Vec<TrackingEvent> {
+        line::log(&accepted);
         // The queue delivers to a recipient that wants a success DSN, or that has a rule's treatment.
         let is_here = |(_, to): &(u32, &Recipient)| {
             to.local.as_ref().is_some_and(|it| it.shard == shard.get())
                 && !to.notified().success
                 && to.treatment == 0
         };
-        let here = (0_u32..).zip(targets).filter(is_here);
-        let delivered = here.filter_map(|(index, target)| {
-            let mut delivery = TrackingEvent {
-                kind: TrackingKind::Delivered.into(),
-                queue_id: event.queue_id.clone(),
-                trace_id: event.trace_id.clone(),
-                client: event.client.clone(),
-                sender: event.sender.clone(),
-                message_id: event.message_id.clone(),
-                reason: "250 2.1.5 filed in the mailbox".to_owned(),
-                mailbox: mailbox.to_owned(),
-                ..TrackingEvent::default()
-            };
-            match filtered.iter().find(|report| report.recipient == index) {
-                Some(report) if report.pending => return None,
-                Some(report) => {
-                    if !report.summary.is_empty() {
-                        delivery.reason = format!("250 2.1.5 {}", report.text());
-                    }
-                    delivery.describe_filter(report);
-                }
-                None => {}
+        let mut events = vec![accepted];
+        for (index, target) in (0_u32..).zip(targets).filter(is_here) {
+            let report = filtered.iter().find(|report| report.recipient == index);
+            if report.is_none_or(|report| !report.pending) {
+                let mut delivery = events[0].filed(target, mailbox, report);
+                Self::report(&mut delivery);
+                events.push(delivery);
             }
-            Some(delivery.with_recipient(target))
-        });
-        let delivered: Vec<TrackingEvent> = delivered.collect();
-        self.record_prepared(event);
-        delivered.into_iter().for_each(|event| self.record(event));
+        }
+        events
     }
 
-    fn record_prepared(&self, mut event: TrackingEvent) {
-        line::log(&event);
-        // The history feeds the webhook, and the console's lists and counts.
-        if postino_proto::probe::owns(&event) {
-            return;
-        }
-        if event.recipients.len() <= RECIPIENTS {
-            return self.push(event);
-        }
-        for recipients in std::mem::take(&mut event.recipients).chunks(RECIPIENTS) {
-            self.push(TrackingEvent {
-                recipients: recipients.to_vec(),
-                ..event.clone()
-            });
-        }
+    /// Buffers a prepared event for the history.
+    #[doc(hidden)]
+    pub fn store(&self, event: TrackingEvent) {
+        event.into_stored(|part| self.push(part));
     }
 
     fn push(&self, event: TrackingEvent) {

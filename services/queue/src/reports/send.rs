@@ -209,6 +209,7 @@ impl Reporter {
                 tracestate,
             }),
             email: is_local.then(|| deliver(&structure, b"", return_path.as_bytes()).into()),
+            event: Bytes::new(),
         };
         let mut upload = self.store.accept(id, structure.size);
         for chunk in message.chunks(CHUNK) {

@@ -13,7 +13,7 @@ use postino_config::outbound::OutboundConfig;
 use postino_net::{ClientTls, Shutdown};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
-    EventPage, PutRecordRequest, ReadEventsRequest, RecordKind, WebhookProgress,
+    EventPage, PutRecordRequest, ReadEventsRequest, RecordKind, TrackingKind, WebhookProgress,
 };
 use postino_telemetry::metric::{Counter, Family, Gauge, Labels};
 use postino_telemetry::{Registry, Role, role};
@@ -162,6 +162,10 @@ impl Webhook {
         let request = ReadEventsRequest {
             after: Some(progress.cursor),
             since_ms: progress.since_ms,
+            cancelled: self
+                .events
+                .iter()
+                .any(|it| it == TrackingKind::Cancelled.name()),
         };
         let page = match self.rest.take() {
             Some((after, page)) if after == progress.cursor => page,

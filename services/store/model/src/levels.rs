@@ -185,6 +185,9 @@ pub const KNOWN_ROLES: u32 = 11;
 pub const BOUND_MEMBERS: u32 = 11;
 /// The level at which a merge settles queued and quarantined recipients.
 const MERGED_OUTCOMES: u32 = 11;
+/// The level at which the commit that accepts, settles or removes a recipient records its tracking events.
+#[doc(hidden)]
+pub const PENDING_EVENTS: u32 = 11;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -403,6 +406,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetWebLogins(_) | Kind::SetGrant(_) => WEB_LOGINS,
         Kind::RecordAct(record) if record.bulk => BULK_AUDIT,
         Kind::RecordAct(_) => AUDIT,
+        Kind::AppendEvents(append) if append.pending_to.is_some() => PENDING_EVENTS,
         Kind::AppendEvents(append) if append.floor > 0 => SPREAD_TRACKING,
         Kind::AppendEvents(_) => TRACKING,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,

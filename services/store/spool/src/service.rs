@@ -82,6 +82,10 @@ impl Spool for SpoolService {
             taken.source,
             taken.octets,
         )?;
+        let tracked = self.records_events(id.shard());
+        if tracked {
+            command.event = finish.event;
+        }
         self.filter
             .keep_held(id.shard(), held, &command, taken.body.clone())
             .await?;
@@ -102,7 +106,7 @@ impl Spool for SpoolService {
         match committed?.answer {
             Answer::Accepted(accepted) => Ok(Response::new(AcceptResponse {
                 filtered: self.filter.filter_reports(id, filtered).await,
-                ..accept_response(accepted)
+                ..accept_response(accepted, tracked)
             })),
             answer => unexpected(&answer),
         }
@@ -119,11 +123,12 @@ impl Spool for SpoolService {
         let group = self.shards.mail(id.shard().get())?;
         // An older letter's mark may be gone, and would seem not to have been accepted.
         self.check_minted(&id)?;
+        let tracked = self.records_events(id.shard());
         let committed = self
             .shards
             .propose(&group, Kind::ResolveAccept(command), None);
         let accepted = match committed.await?.answer {
-            Answer::Accepted(accepted) => Some(accept_response(accepted)),
+            Answer::Accepted(accepted) => Some(accept_response(accepted, tracked)),
             Answer::Done(_) => None,
             answer => return unexpected(&answer),
         };
@@ -138,7 +143,14 @@ impl Spool for SpoolService {
         let group = self.shards.mail(request.shard)?;
         let mut bodies = BytesMut::new();
         let mut letters = Vec::with_capacity(request.letters.len());
-        for letter in request.letters {
+        let tracked = self.records_events(group.shard());
+        for mut letter in request.letters {
+            if !tracked {
+                letter.events.clear();
+                for notification in &mut letter.notifications {
+                    notification.event.clear();
+                }
+            }
             letters.push(self.settled(group.shard(), letter, &mut bodies).await?);
         }
         for notification in letters.iter_mut().flat_map(|it| &mut it.notifications) {
@@ -155,7 +167,7 @@ impl Spool for SpoolService {
         self.shards
             .propose(&group, Kind::Settle(command), bodies)
             .await?;
-        Ok(Response::new(SettleResponse {}))
+        Ok(Response::new(SettleResponse { tracked }))
     }
 
     async fn list_due(
@@ -362,16 +374,23 @@ fn read_lease(snapshot: &Snapshot<'_>, space: Space) -> Result<LeaseRow, Status>
     Ok(row.map_err(broken)?.unwrap_or_default())
 }
 
-fn accept_response(accepted: Accepted) -> AcceptResponse {
+fn accept_response(accepted: Accepted, tracked: bool) -> AcceptResponse {
     AcceptResponse {
         filed: accepted.filed,
         log_index: accepted.log_index,
         term: accepted.term,
         filtered: Vec::new(),
+        tracked,
     }
 }
 
 impl SpoolService {
+    /// Whether commands carry their callers' events. If not, they must carry none, since the level may rise
+    /// before they are applied.
+    fn records_events(&self, shard: ShardId) -> bool {
+        self.shards.level(shard) >= levels::PENDING_EVENTS
+    }
+
     fn check_hint(&self, size_hint: u64) -> Result<(), Status> {
         match size_hint <= self.config.message_limit.get() {
             true => Ok(()),
@@ -439,7 +458,7 @@ impl SpoolService {
                 false => None,
             };
             let held = HeldCopies::take(&mut envelope, submission.as_ref());
-            let command = letter_command(
+            let mut command = letter_command(
                 self,
                 &id,
                 Some(envelope),
@@ -448,6 +467,7 @@ impl SpoolService {
                 source,
                 octets,
             )?;
+            command.event = notification.event;
             let message = Some(notification.message);
             alone(self.filter.keep_held(shard, held, &command, message)).await?;
             notifications.push(command);
@@ -456,6 +476,7 @@ impl SpoolService {
             queue_id: letter.queue_id,
             recipients: letter.recipients,
             notifications,
+            events: letter.events,
         })
     }
 
@@ -587,6 +608,7 @@ fn letter_command(
         quarantined: envelope.quarantined(),
         trace: trace.unwrap_or_default().encode_to_vec().into(),
         body: Some(source),
+        event: Bytes::new(),
     })
 }
 

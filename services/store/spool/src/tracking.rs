@@ -1,12 +1,13 @@
 //! The tracking history: ingress and queue append events; operators search and follow them.
 //!
 //! Each shard has a part. `shard` serves one part, `gather` asks all of them, and `merge` puts their
-//! events in the order that `cursor` defines.
+//! events in the order that `cursor` defines. `pending` adds the events that commits have recorded.
 
 pub mod cursor;
 pub mod gather;
 mod merge;
 pub mod page;
+mod pending;
 pub mod search;
 mod shard;
 pub mod terms;
@@ -18,7 +19,7 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::tracking_log_server::TrackingLog;
 use postino_proto::store::v1::{
     AppendEventsCommand, AppendEventsRequest, AppendEventsResponse, EventPage, ReadEventsRequest,
-    TrackingBatch, TrackingEvent, TrackingEvents,
+    TrackingBatch, TrackingEvent, TrackingEvents, TrackingKind,
 };
 use postino_store_cluster::config::{StoreConfig, TrackingConfig};
 use postino_store_cluster::shards::{Shards, broken};
@@ -168,6 +169,9 @@ impl TrackingLog for History {
                 return page.map(Response::new).ok_or_else(past_the_end);
             }
         }
-        self.merged_page(request).await.map(Response::new)
+        let mut page = self.merged_page(request).await?;
+        page.events
+            .retain(|event| request.cancelled || event.kind() != TrackingKind::Cancelled);
+        Ok(Response::new(page))
     }
 }

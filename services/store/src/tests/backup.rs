@@ -291,6 +291,7 @@ fn settle(id: &QueueId) -> Kind {
                 cause: None,
             }],
             notifications: Vec::new(),
+            events: Vec::new(),
         }],
     })
 }

@@ -22,6 +22,8 @@ pub(crate) struct News {
     /// Due time and queue-id of letters that were planned.
     pub due: Vec<(u64, String)>,
     pub changes: Changes,
+    /// Whether tracking events have become pending.
+    pub events: bool,
 }
 
 /// What push subscriptions distinguish.
@@ -55,6 +57,7 @@ enum Topic {
     Account(ShardId, u64),
     Spool(ShardId),
     Itip(ShardId),
+    Events(ShardId),
 }
 
 /// The followers of this node.
@@ -149,6 +152,12 @@ impl Notifier {
         self.follow(Topic::Itip(shard), None)
     }
 
+    /// Follows the pending tracking events of a shard. The follower is only woken.
+    #[doc(hidden)]
+    pub fn follow_events(self: &Arc<Self>, shard: ShardId) -> Follower {
+        self.follow(Topic::Events(shard), None)
+    }
+
     fn follow(self: &Arc<Self>, topic: Topic, among: Option<(Arc<Arrivals>, u64)>) -> Follower {
         let slot = Arc::new(Slot {
             among,
@@ -191,6 +200,9 @@ impl Notifier {
                 .flatten()
                 .filter_map(Weak::upgrade)
         };
+        if news.events {
+            followers(Topic::Events(shard)).for_each(|slot| slot.arrived.notify_one());
+        }
         if !itip.is_empty() {
             for slot in followers(Topic::Itip(shard)) {
                 lock(&slot.itip).extend(&itip);

@@ -257,6 +257,7 @@ async fn a_letter_waits_in_the_spool_until_it_is_settled() {
             queue_id: queue_id.clone(),
             recipients,
             notifications: Vec::new(),
+            events: Vec::new(),
         }],
     };
     let stale = node

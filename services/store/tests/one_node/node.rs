@@ -173,6 +173,7 @@ impl Node {
             chunk_octets: rest.len() as u64,
             trace: None,
             email: Some(email(message.len() as u64)),
+            event: Bytes::new(),
         })));
         let accepted = self.spool.accept(tokio_stream::iter(steps)).await;
         accepted.unwrap().into_inner()

@@ -121,6 +121,7 @@ enum EventKind {
     Bounced,
     TlsFailed,
     Discarded,
+    Cancelled,
 }
 
 impl From<TrackingEvent> for Event {
@@ -135,6 +136,7 @@ impl From<TrackingEvent> for Event {
                 TrackingKind::Bounced => EventKind::Bounced,
                 TrackingKind::TlsFailed => EventKind::TlsFailed,
                 TrackingKind::Discarded => EventKind::Discarded,
+                TrackingKind::Cancelled => EventKind::Cancelled,
             },
             recipients: event.recipients,
             original_recipient: event.original_recipient,
@@ -163,7 +165,10 @@ fn state(events: &[TrackingEvent]) -> MessageState {
             TrackingKind::Discarded if event.recipients.is_empty() => {
                 return MessageState::Discarded;
             }
-            TrackingKind::TlsFailed | TrackingKind::Unspecified => continue,
+            // The released states have none for a cancellation, which `outcomes` shows.
+            TrackingKind::TlsFailed | TrackingKind::Cancelled | TrackingKind::Unspecified => {
+                continue;
+            }
             kind => kind,
         };
         // An attempt for an alias's target stands for the alias.

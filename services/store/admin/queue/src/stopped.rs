@@ -1,5 +1,5 @@
-//! Recipients that are quarantined, or have left the queue without an attempt. They have no tracking
-//! event, so timelines and spans take them from the queue's own records.
+//! Recipients that are quarantined, or have left the queue without an attempt. A quarantine has no tracking
+//! event, nor has a removal below feature level 11, so timelines and spans take them from the queue's own records.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -47,6 +47,7 @@ fn notice() -> proto::AcceptCommand {
         quarantined: Vec::new(),
         trace: bytes("T"),
         body: Some(body()),
+        event: bytes(""),
     }
 }
 
@@ -78,6 +79,7 @@ fn settled() -> proto::SettledLetter {
         queue_id: ID.into(),
         recipients: outcomes.map(recipient).into(),
         notifications: vec![notice()],
+        events: Vec::new(),
     }
 }
 
@@ -805,6 +807,8 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 keep_mail_bytes: 6,
                 keep_refusal_bytes: 7,
                 floor: 0,
+                pending_from: None,
+                pending_to: None,
             }),
             "01e2082109010000000000000010021a0c0a016510011a0174200428032200280530063807",
         ),

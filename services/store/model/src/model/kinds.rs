@@ -130,6 +130,7 @@ row_kinds! {
     MovedMessage: Spool, super::moves::MOVED_MESSAGE, Shard;
     Quarantined: Spool, super::quarantine::BY_ID, Shard;
     QuarantineExpiry: Spool, super::quarantine::BY_EXPIRY, Shard;
+    PendingEvents: Spool, super::pending_events::PENDING, Shard;
 }
 
 impl RowType {

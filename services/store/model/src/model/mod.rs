@@ -44,6 +44,7 @@
 //! | `domain_limits` | Directory       | the limits and the usage of domains                     |
 //! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
+//! | `pending_events` | Spool          | tracking events that are not in the history yet         |
 //! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
@@ -84,6 +85,8 @@ pub mod names;
 #[doc(hidden)]
 pub mod organisations;
 pub mod packs;
+#[doc(hidden)]
+pub mod pending_events;
 #[doc(hidden)]
 pub mod quarantine;
 pub mod records;

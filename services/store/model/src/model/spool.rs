@@ -201,6 +201,14 @@ pub struct ShardExtension {
     #[prost(message, optional, tag = "601")]
     #[doc(hidden)]
     pub closed: Option<super::archive::ClosedRow>,
+    /// The number of rows of `pending_events` so far; feature level 11.
+    #[prost(uint64, tag = "620")]
+    #[doc(hidden)]
+    pub pending_rows: u64,
+    /// How far their events are in the history.
+    #[prost(message, optional, tag = "621")]
+    #[doc(hidden)]
+    pub published: Option<postino_proto::store::v1::PendingPlace>,
 }
 
 /// Encodes both parts of the shard's row.

@@ -61,13 +61,23 @@ impl History {
         }
         let events = request.events.into_iter();
         let (refusals, mail) = events.partition(|event| event.queue_id.is_empty());
-        let mut command = AppendEventsCommand {
+        let command = AppendEventsCommand {
             writer: request.writer,
             number: request.number,
             mail: batch(mail),
             refusals: batch(refusals),
             ..limits(&self.config.tracking)
         };
+        self.propose(group, command).await?;
+        Ok(Response::new(AppendEventsResponse {}))
+    }
+
+    /// Commits a command whose events are numbered above every cursor that a reader has passed.
+    pub(super) async fn propose(
+        &self,
+        group: Group,
+        mut command: AppendEventsCommand,
+    ) -> Result<(), Status> {
         let floor = self.floors.of(group.shard()).read_owned().await;
         // A mail shard below the level refuses the floor, and so the events.
         if !group.shard().is_control() || self.is_spread() {
@@ -81,7 +91,7 @@ impl History {
             shards.propose(&group, kind, None).await
         });
         appended.await.map_err(internal)??;
-        Ok(Response::new(AppendEventsResponse {}))
+        Ok(())
     }
 
     async fn last_number(&self, shard: ShardId) -> Result<u64, Status> {
@@ -145,6 +155,7 @@ impl ShardEvents for History {
         let wanted = ReadEventsRequest {
             after: Some(request.after),
             since_ms: request.since_ms,
+            cancelled: true,
         };
         let page = self.shards.read(&group, move |snapshot, space| {
             page::read(snapshot, space, wanted).map_err(broken)

@@ -82,6 +82,7 @@ async fn read_all(store: &Store, mut after: u64, since_ms: u64) -> (Vec<Tracking
         let request = Request::new(ReadEventsRequest {
             after: Some(after),
             since_ms,
+            cancelled: false,
         });
         let page = history.read_events(request).await.unwrap().into_inner();
         assert!(page.events.len() <= 500 && !page.gap);
@@ -164,7 +165,11 @@ async fn pages_give_each_event_once_from_any_cursor() {
     assert_eq!(read_all(&store, 0, 3_390).await.0.len(), 10);
     let history = store.services().spool.history();
     let read = async |after| {
-        let request = Request::new(ReadEventsRequest { after, since_ms: 0 });
+        let request = Request::new(ReadEventsRequest {
+            after,
+            since_ms: 0,
+            cancelled: false,
+        });
         history.read_events(request).await.map(Response::into_inner)
     };
     let end = read(None).await.unwrap();

@@ -306,6 +306,11 @@ impl<'a> Commit<'a> {
         self.changes.push((account, change, mod_seq));
     }
 
+    /// Tells the leader that tracking events are pending.
+    pub(super) fn tell_events(&mut self) {
+        self.news.events = true;
+    }
+
     /// Tells the queue that a letter is due.
     pub(super) fn tell_due(&mut self, due_ms: u64, queue_id: &str) {
         self.due.push((due_ms, queue_id.to_owned()));

@@ -61,6 +61,7 @@ mod overlay;
 mod packs;
 mod past_holders;
 mod pending;
+mod pending_events;
 mod placement;
 mod quarantine;
 mod reap;

@@ -10,7 +10,7 @@ use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
 use super::spool::{accept_letter, drop_expired_mark, put_progress, queue_id};
-use super::{control, hold, lease, restored, story, undo_delivery};
+use super::{control, hold, lease, pending_events, restored, story, undo_delivery};
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
 
@@ -68,6 +68,7 @@ pub(super) fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> 
     if moved.is_empty() {
         return Ok(());
     }
+    pending_events::settled(commit, settled.events, &moved);
     let told = story::told(commit, &moved, &settled.notifications);
     for notification in settled.notifications {
         let derived = queue_id(&notification.queue_id)?;
@@ -151,6 +152,7 @@ pub(super) fn close_or_plan(
     old: &ProgressRow,
     told: StoryRow,
 ) -> Outcome<()> {
+    pending_events::removed(commit, id, &told.ends)?;
     let states = spool::recipient_states(&commit.rows, commit.space(), id)?;
     if states.iter().any(RecipientState::is_quarantined) {
         super::quarantine::index(commit, id)?;

@@ -92,6 +92,7 @@ pub(super) fn accept_letter(commit: &mut Commit<'_>, command: AcceptCommand) -> 
     }
     let body = commit.take_source(command.body.clone())?;
     let (filed, is_stored) = file_local(commit, &id, &command, &body)?;
+    super::pending_events::accepted(commit, &id, &command, &filed)?;
     let all = filed.len() as u64 == u64::from(command.recipients);
     if !all {
         if is_stored {

@@ -31,6 +31,9 @@ pub(super) fn append(commit: &mut Commit<'_>, command: AppendEventsCommand) -> O
     if is_repeated(&mut head, &command) {
         return Ok(Answer::Done(Done {}));
     }
+    if let Some(to) = command.pending_to {
+        super::pending_events::publish(commit, command.pending_from.unwrap_or_default(), to)?;
+    }
     head.cursor = head.cursor.max(command.floor);
     let ms = command.keep_ms;
     let mail = (command.mail, &mut head.mail, command.keep_mail_bytes);

@@ -533,7 +533,7 @@ export interface components {
             user: string;
         };
         /** @enum {string} */
-        EventKind: "accepted" | "refused" | "deferred" | "delivered" | "bounced" | "tlsFailed" | "discarded";
+        EventKind: "accepted" | "refused" | "deferred" | "delivered" | "bounced" | "tlsFailed" | "discarded" | "cancelled";
         ExistingKey: {
             /** @description PKCS#8 or PKCS#1 PEM, or rspamd's Ed25519 format. */
             privateKey: string;

@@ -123,12 +123,13 @@ impl Spool for Node {
             log_index: 7,
             term: 1,
             filtered: Vec::new(),
+            tracked: false,
         }))
     }
 
     async fn settle(&self, _: Request<SettleRequest>) -> Answer<SettleResponse> {
         self.act("settle").await?;
-        Ok(Response::new(SettleResponse {}))
+        Ok(Response::new(SettleResponse::default()))
     }
 
     async fn resolve_accept(

@@ -110,9 +110,13 @@ impl Counts {
     ) -> Result<bool, DbError> {
         self.buckets = self.buckets.split_off(&since_ms);
         for _ in 0..pages {
-            let after = Some(self.cursor);
+            let request = ReadEventsRequest {
+                after: Some(self.cursor),
+                since_ms,
+                cancelled: true,
+            };
             // No page: a concurrent request has counted a later snapshot.
-            let Some(page) = page::read(rows, space, ReadEventsRequest { after, since_ms })? else {
+            let Some(page) = page::read(rows, space, request)? else {
                 return Ok(false);
             };
             self.cursor = page.cursor;
@@ -146,7 +150,10 @@ impl Counts {
             TrackingKind::Deferred => bucket.deferred += recipients,
             TrackingKind::Bounced => bucket.bounced += recipients,
             TrackingKind::Refused => bucket.refused += 1,
-            TrackingKind::TlsFailed | TrackingKind::Discarded | TrackingKind::Unspecified => {}
+            TrackingKind::TlsFailed
+            | TrackingKind::Discarded
+            | TrackingKind::Cancelled
+            | TrackingKind::Unspecified => {}
         }
     }
 }

@@ -126,6 +126,7 @@ impl ShardHistory for TrackingAdmin {
     ) -> Result<Response<FoundEvents>, Status> {
         let (group, request) =
             lead_or_forward!(self.shards, request, ShardHistoryClient.find_events);
+        self.history.catch_up(&group).await;
         let wanted = request.search.unwrap_or_default();
         let hits = self.shards.read(&group, move |snapshot, space| {
             search::hits(snapshot, space, &wanted).map_err(broken)
@@ -140,6 +141,7 @@ impl ShardHistory for TrackingAdmin {
     ) -> Result<Response<FoundEvents>, Status> {
         let (group, request) =
             lead_or_forward!(self.shards, request, ShardHistoryClient.browse_events);
+        self.history.catch_up(&group).await;
         let view = View::from_message(request.view);
         let browse = Browse::new(view, request.search.unwrap_or_default(), request.budget)?;
         let found = self.shards.read(&group, move |snapshot, space| {
@@ -154,6 +156,7 @@ impl ShardHistory for TrackingAdmin {
     ) -> Result<Response<Flow>, Status> {
         let (group, request) =
             lead_or_forward!(self.shards, request, ShardHistoryClient.count_events);
+        self.history.catch_up(&group).await;
         let flows = self.flows.clone();
         let flow = self.shards.read(&group, move |snapshot, space| {
             flows

@@ -70,6 +70,7 @@ impl RowType {
             | Self::ExpiryClock
             | Self::Quarantined
             | Self::QuarantineExpiry
+            | Self::PendingEvents
             | Self::Senders
             | Self::Acl
             | Self::CollectionCounters

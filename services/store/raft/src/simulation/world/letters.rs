@@ -115,6 +115,7 @@ impl World {
                     queue_id: id.to_owned(),
                     recipients: vec![delivered],
                     notifications: Vec::new(),
+                    events: Vec::new(),
                 }],
             });
             // Refused if somebody took the lease meanwhile.

@@ -112,6 +112,7 @@ impl World {
                 queue_id: sent.id.to_string(),
                 recipients: vec![outcome],
                 notifications: Vec::new(),
+                events: Vec::new(),
             }],
         }));
     }

@@ -87,6 +87,7 @@ fn put_off_and_deliver(bench: &mut Bench) {
                 queue_id: id(1).to_string(),
                 recipients: vec![recipient],
                 notifications: Vec::new(),
+                events: Vec::new(),
             }],
         }));
     }

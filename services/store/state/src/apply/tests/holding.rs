@@ -29,6 +29,7 @@ fn settle(number: u64, outcome: Outcome) -> Kind {
                 cause: None,
             }],
             notifications: Vec::new(),
+            events: Vec::new(),
         }],
     })
 }

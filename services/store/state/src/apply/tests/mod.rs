@@ -29,6 +29,7 @@ mod moving_cuts;
 mod names;
 mod organisations;
 mod packs;
+mod pending_events;
 mod placement;
 mod quarantine;
 mod reaping;
@@ -332,6 +333,7 @@ fn accept_command(number: u64, local: &[(u32, u64)], recipients: u32) -> AcceptC
             length: 100,
             ..BodySource::default()
         }),
+        event: Bytes::new(),
     }
 }
 

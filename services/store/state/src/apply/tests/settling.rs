@@ -28,6 +28,7 @@ pub(super) fn settle(epoch: u64, number: u64, outcomes: &[(u32, Outcome)]) -> Se
             queue_id: id(number).to_string(),
             recipients: outcomes.iter().map(outcome).collect(),
             notifications: Vec::new(),
+            events: Vec::new(),
         }],
     }
 }

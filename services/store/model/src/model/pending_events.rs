@@ -1,0 +1,55 @@
+//! Tracking events that are committed, but not in the history yet. Feature level 11.
+//!
+//! | key               | value          |
+//! |-------------------|----------------|
+//! | Spool 12, number  | [`PendingRow`] |
+//!
+//! The shard's row counts them from 0. A refused command can leave a number unused.
+
+use bytes::Bytes;
+use postino_proto::store::v1::AttemptEnd;
+use postino_store_db::{Key, Space};
+
+pub(super) const PENDING: u8 = 12;
+
+/// What one command did to one message. The leader derives the events from it.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct PendingRow {
+    /// The time of the command, Unix milliseconds.
+    #[prost(uint64, tag = "1")]
+    pub at_ms: u64,
+    /// Encoded `TrackingEvent`s that came with the command.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub events: Vec<Bytes>,
+    /// The deliveries on acceptance. The acceptance is the only one of `events` then.
+    #[prost(message, repeated, tag = "3")]
+    pub filed: Vec<Filed>,
+    /// The recipients that were removed.
+    #[prost(message, repeated, tag = "4")]
+    pub removed: Vec<AttemptEnd>,
+    /// Encoded; set with `filed` or `removed`.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub envelope: Bytes,
+    /// Set with `removed`.
+    #[prost(string, tag = "6")]
+    pub queue_id: String,
+    /// Encoded; set with `removed`.
+    #[prost(bytes = "bytes", tag = "7")]
+    pub trace: Bytes,
+}
+
+/// A delivery on acceptance.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Filed {
+    /// The index in the envelope.
+    #[prost(uint32, tag = "1")]
+    pub recipient: u32,
+    /// Its deduplication record, which has the filter's report.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub mark: Bytes,
+}
+
+/// The key of a row.
+pub fn key(space: Space, number: u64) -> Key {
+    space.key().u8(PENDING).u64(number)
+}

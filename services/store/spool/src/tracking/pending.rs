@@ -1,0 +1,231 @@
+//! Moves a shard's pending events to its history, on its leader.
+//!
+//! One command appends a batch and deletes its rows, so no failure loses or repeats an event. Events get
+//! their cursors only then, so acceptance does not wait for the readers' floor.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use postino_client::{TRACKING_DELAY, Tracker};
+use postino_proto::mail::v1::{Envelope, TraceContext};
+use postino_proto::store::v1::{AppendEventsCommand, PendingPlace, TrackingEvent, TrackingKind};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::pending_events::{self, PendingRow};
+use postino_store_state::model::spool::{self, ShardExtension};
+use postino_store_state::model::{Rows, sieve};
+use prost::Message as _;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tonic::Status;
+
+use super::{History, batch, limits};
+use crate::SpoolService;
+
+/// The time between two batches of a busy shard, unless they are full.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Bytes of events, and rows, after which a batch ends.
+const BATCH_BYTES: usize = 384 << 10;
+const BATCH_ROWS: u64 = 4_000;
+/// How long a search waits for the pending events, and how many batches it tries to append.
+const CATCH_UP: Duration = Duration::from_secs(2);
+const CATCH_UP_BATCHES: usize = 4;
+
+/// The oldest pending events.
+struct Pending {
+    from: PendingPlace,
+    to: PendingPlace,
+    events: Vec<TrackingEvent>,
+    more: bool,
+}
+
+impl SpoolService {
+    /// Keeps moving pending events to the history. Runs on the leader of each mail shard.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn publish_events(&self, group: &Group) {
+        let follower = self.notifier.follow_events(group.shard());
+        loop {
+            match self.history.publish(group).await {
+                Ok(true) => {}
+                Ok(false) => {
+                    let earliest = Instant::now() + INTERVAL;
+                    follower.arrived().await;
+                    sleep_until(earliest.max(Instant::now() + TRACKING_DELAY)).await;
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "tracking events are not in the history yet");
+                    sleep(INTERVAL).await;
+                }
+            }
+        }
+    }
+}
+
+impl History {
+    /// Tries to move the pending events of a shard that this node leads, so that a search finds them.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn catch_up(&self, group: &Group) {
+        let batches = async {
+            for _ in 0..CATCH_UP_BATCHES {
+                // A batch fails if another one was first.
+                if matches!(self.publish(group).await, Ok(false)) {
+                    break;
+                }
+            }
+        };
+        let _ = timeout(CATCH_UP, batches).await;
+    }
+
+    /// Appends one batch. Whether more events are pending.
+    async fn publish(&self, group: &Group) -> Result<bool, Status> {
+        let pending = self.shards.look(group.shard(), |snapshot, space| {
+            read(snapshot, space).map_err(broken)
+        });
+        let pending = pending.await?;
+        if pending.from == pending.to {
+            return Ok(false);
+        }
+        // Ingress and queue have logged the other kinds.
+        let is_ours = |event: &&TrackingEvent| event.kind() == TrackingKind::Cancelled;
+        let unlogged: Vec<_> = pending.events.iter().filter(is_ours).cloned().collect();
+        let command = AppendEventsCommand {
+            mail: batch(pending.events),
+            pending_from: Some(pending.from),
+            pending_to: Some(pending.to),
+            ..limits(&self.config.tracking)
+        };
+        self.propose(group.clone(), command).await?;
+        unlogged.iter().for_each(Tracker::log);
+        Ok(pending.more)
+    }
+}
+
+fn read(rows: &impl Rows, space: Space) -> Result<Pending, DbError> {
+    let shard: Option<ShardExtension> = rows.row(Family::Spool, spool::shard(space))?;
+    let shard = shard.unwrap_or_default();
+    let from = shard.published.unwrap_or_default();
+    let end = shard.pending_rows.min(from.rows + BATCH_ROWS);
+    let (mut to, mut events, mut bytes) = (from, Vec::new(), 0);
+    'batch: while to.rows < end {
+        let key = pending_events::key(space, to.rows);
+        let row: Option<PendingRow> = rows.row(Family::Spool, key)?;
+        let own = row.map(events_of).unwrap_or_default();
+        for event in own.into_iter().skip(to.events as usize) {
+            if bytes >= BATCH_BYTES {
+                break 'batch;
+            }
+            bytes += event.wire_size();
+            events.push(event);
+            to.events += 1;
+        }
+        (to.rows, to.events) = (to.rows + 1, 0);
+    }
+    Ok(Pending {
+        from,
+        to,
+        events,
+        more: to.rows < shard.pending_rows,
+    })
+}
+
+/// The events of a row, as the history keeps them. A part that cannot be decoded gives none, and does not
+/// block later rows.
+fn events_of(row: PendingRow) -> Vec<TrackingEvent> {
+    let decode = |event: &Bytes| TrackingEvent::decode(event.clone()).ok();
+    let given: Vec<TrackingEvent> = row.events.iter().filter_map(decode).collect();
+    let envelope = Envelope::decode(row.envelope.clone()).unwrap_or_default();
+    let mut derived = removals(&row, &envelope);
+    for filed in &row.filed {
+        if let (Some(accepted), Some(to)) = (given.first(), envelope.recipient(filed.recipient)) {
+            let report = sieve::report(&filed.mark);
+            derived.push(accepted.filed(to, envelope.usual_mailbox(), report.as_ref()));
+        }
+    }
+    // By the clock of ingress, the acceptance may be later than its commit.
+    let at_ms = given.first().map_or(0, |it| it.at_ms).max(row.at_ms);
+    for event in &mut derived {
+        Tracker::prepare(event);
+        event.at_ms = at_ms;
+    }
+    let mut stored = Vec::with_capacity(given.len() + derived.len());
+    for event in given.into_iter().chain(derived) {
+        event.into_stored(|part| stored.push(part));
+    }
+    stored
+}
+
+fn removals(row: &PendingRow, envelope: &Envelope) -> Vec<TrackingEvent> {
+    let trace = TraceContext::decode(row.trace.clone()).unwrap_or_default();
+    let mut events = Vec::new();
+    for end in &row.removed {
+        let reason = match end.reply.as_str() {
+            "" => "removed by an operator",
+            reply => reply,
+        };
+        let recipients = end.recipients.iter();
+        let recipients = recipients.filter_map(|index| envelope.recipient(*index));
+        // An archive is not part of the message's timeline.
+        for to in recipients.filter(|to| !envelope.is_journal(to)) {
+            events.push(TrackingEvent {
+                kind: TrackingKind::Cancelled.into(),
+                trace_id: trace.trace_id().to_owned(),
+                reason: reason.to_owned(),
+                ..TrackingEvent::about(&row.queue_id, envelope).with_recipient(to)
+            });
+        }
+    }
+    events
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::Recipient;
+    use postino_proto::store::v1::AttemptEnd;
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
+    use postino_types::ShardId;
+
+    use super::*;
+
+    #[test]
+    fn a_large_row_takes_several_batches_and_an_unused_number_none() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let addresses = Vec::from_iter((0..1000).map(|number| format!("r{number}@a.test")));
+        let recipient = |address: &String| Recipient {
+            address: address.clone(),
+            ..Recipient::default()
+        };
+        let envelope = Envelope {
+            message_id: "x".repeat(500),
+            recipients: addresses.iter().map(recipient).collect(),
+            ..Envelope::default()
+        };
+        let row = encode(&PendingRow {
+            removed: vec![AttemptEnd {
+                recipients: (0..1000).collect(),
+                ..AttemptEnd::default()
+            }],
+            envelope: envelope.encode_to_vec().into(),
+            queue_id: "Q".to_owned(),
+            ..PendingRow::default()
+        });
+        let mut shard = ShardExtension::default();
+        shard.pending_rows = 2;
+        let mut found = Vec::new();
+        for more in [true, false] {
+            let mut batch = db.batch();
+            batch.put(Family::Spool, pending_events::key(space, 1), &row);
+            batch.put(Family::Spool, spool::shard(space), encode(&shard));
+            db.write(batch).unwrap();
+            let pending = read(&db, space).unwrap();
+            assert_eq!(pending.more, more);
+            shard.published = Some(pending.to);
+            found.extend(pending.events.into_iter().flat_map(|it| it.recipients));
+        }
+        assert_eq!(found, addresses);
+    }
+}
