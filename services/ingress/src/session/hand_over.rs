@@ -83,7 +83,7 @@ impl Session {
     ) -> Result<QueueId, Reply> {
         let first = letter.upload.queue_id();
         if outcome.verdict == Verdict::Discard {
-            self.track_discarded(first);
+            self.track_discarded(first).await?;
             return Ok(first);
         }
         if self.is_probe() {
@@ -111,7 +111,7 @@ impl Session {
             let changes = &outcome.envelope_changes;
             Box::pin(self.readdress(transaction, changes, &assessment.author)).await?;
             if transaction.targets.is_empty() {
-                self.track_discarded(first);
+                self.track_discarded(first).await?;
                 return Ok(first);
             }
         }

@@ -13,8 +13,8 @@ use postino_smtp::server::{Action, Subject};
 use postino_types::{QueueId, Reply, ReversePath};
 use tracing::Span;
 
-use super::Session;
 use super::finish::Finish;
+use super::{Session, unavailable};
 use crate::checks::Findings;
 
 /// Bytes of a From field that are parsed.
@@ -166,12 +166,19 @@ impl Session {
         tracked.span.in_scope(|| self.server.tracker.record(event));
     }
 
-    pub(super) fn track_discarded(&self, id: QueueId) {
-        self.server.tracker.record(TrackingEvent {
+    /// Stores the event of a discard, which is the message's only record, or gives a temporary error.
+    pub(super) async fn track_discarded(&self, id: QueueId) -> Result<(), Reply> {
+        let event = TrackingEvent {
             queue_id: id.to_string(),
             reason: "discarded by a filter".to_owned(),
             ..self.event(TrackingKind::Discarded)
-        });
+        };
+        let (tracker, store) = (&self.server.tracker, &self.server.clients.store);
+        let recorded = tracker.record_durably(store, id.shard(), event).await;
+        recorded.map_err(|error| {
+            tracing::warn!(%error, mail.queue_id = %id, "a discard could not be recorded");
+            unavailable()
+        })
     }
 
     pub(super) fn track_tls_failure(&self, error: &TlsError) {

@@ -10,13 +10,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_proto::mail::v1::Recipient;
-use postino_proto::store::v1::{FilterReport, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{
+    AppendEventsRequest, AppendShardEventsRequest, FilterReport, TrackingEvent, TrackingKind,
+};
 use postino_telemetry::metric::Counter;
 use postino_telemetry::{Registry, Role};
 use postino_types::ShardId;
 use tokio::sync::Notify;
 
-use crate::{StoreClient, outcome_spans};
+use crate::{CallError, StoreClient, outcome_spans};
 use buffer::Buffer;
 pub use json::EventJson;
 use saver::Saver;
@@ -129,6 +131,30 @@ impl Tracker {
             }
         }
         events
+    }
+
+    /// As [`Self::record`], but waits until `shard` has the event. A shard that cannot hold events yet leaves it
+    /// to the buffer. After an error, the event is not logged.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn record_durably(
+        &self,
+        store: &StoreClient,
+        shard: ShardId,
+        mut event: TrackingEvent,
+    ) -> Result<(), CallError> {
+        line::prepare(&mut event);
+        // Without a writer: each one would push another out of the shard's list of them.
+        let mut batch = AppendEventsRequest::default();
+        event.clone().into_stored(|part| batch.events.push(part));
+        let (shard, batch) = (shard.get(), Some(batch));
+        let request = AppendShardEventsRequest { shard, batch };
+        match store.append_shard_events(request).await {
+            Ok(_) => Self::report(&mut event),
+            Err(error) if saver::is_below_level(&error) => self.record(event),
+            Err(error) => return Err(error),
+        }
+        Ok(())
     }
 
     /// Buffers a prepared event for the history.

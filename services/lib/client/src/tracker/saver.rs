@@ -188,7 +188,7 @@ async fn send(
 }
 
 /// Whether a mail shard cannot hold events yet.
-fn is_below_level(error: &CallError) -> bool {
+pub(super) fn is_below_level(error: &CallError) -> bool {
     error.is_unknown_method() || error.code() == Some(Code::FailedPrecondition)
 }
 
