@@ -117,7 +117,11 @@ pub(crate) fn summary(event: &TrackingEvent) -> String {
     };
     let rules = Vec::from_iter(event.rules.iter().map(|rule| rule.with_actions()));
     let rules = part("; rules: ", &rules.join(", "), "");
-    format!("{what}: {}{next}{spam}{rules}", event.reason)
+    let class = match event.class.as_str() {
+        "other" => String::new(),
+        class => part("; class: ", class, ""),
+    };
+    format!("{what}: {}{class}{next}{spam}{rules}", event.reason)
 }
 
 fn joined<const N: usize>(parts: [String; N]) -> String {

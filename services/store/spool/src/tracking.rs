@@ -28,7 +28,7 @@ use postino_store_raft::Group;
 use postino_store_state::levels::SPREAD_TRACKING;
 use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
 use postino_store_state::model::{Rows, decode};
-use postino_types::ShardId;
+use postino_types::{ReplyClass, ShardId};
 use prost::Message as _;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
@@ -91,7 +91,7 @@ fn batch(events: Vec<TrackingEvent>) -> Option<TrackingBatch> {
     })
 }
 
-/// The events of a batch, with their cursors.
+/// The events of a batch, with their cursors and the classes of their replies.
 pub fn events_of(
     rows: &impl Rows,
     space: Space,
@@ -103,6 +103,9 @@ pub fn events_of(
     let mut events = batch.unwrap_or_default().events;
     for (number, event) in (entry.first..).zip(&mut events) {
         event.cursor = cursor::of(space.shard(), number);
+        if matches!(event.kind(), TrackingKind::Deferred | TrackingKind::Bounced) {
+            event.class = ReplyClass::of(&event.reason).name().to_owned();
+        }
     }
     Ok(events)
 }

@@ -229,6 +229,8 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
             "{event}"
         );
         assert_eq!(event["next_attempt"].is_string(), kind == "deferred");
+        assert_eq!(event["class"].is_string(), kind != "delivered");
+        assert_eq!(event["class"] == "bad_mailbox", kind == "bounced");
     }
     Ok(())
 }

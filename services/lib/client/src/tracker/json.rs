@@ -31,6 +31,8 @@ pub struct EventJson<'a> {
     stage: &'a str,
     reason: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
+    class: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
     authentication: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
     spam: &'a str,
@@ -81,6 +83,7 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             message_id: &event.message_id,
             stage: &event.stage,
             reason: &event.reason,
+            class: &event.class,
             authentication: &event.authentication,
             spam: &event.spam,
             rules: Vec::from_iter(event.rules.iter().map(|rule| RuleJson {
