@@ -17,7 +17,7 @@ use postino_store_request::pages::Pages;
 use postino_store_request::{body, convert, required};
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self as rows, LeaseRow, LetterRow};
-use postino_store_state::model::{Flow, Rows, quarantine};
+use postino_store_state::model::{Flow, Rows, pending_events, quarantine};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tokio::time::Instant;
@@ -82,7 +82,7 @@ impl Spool for SpoolService {
             taken.source,
             taken.octets,
         )?;
-        let tracked = self.records_events(id.shard());
+        let tracked = self.records_events(id.shard(), id.unix_millis())?;
         if tracked {
             command.event = finish.event;
         }
@@ -123,7 +123,7 @@ impl Spool for SpoolService {
         let group = self.shards.mail(id.shard().get())?;
         // An older letter's mark may be gone, and would seem not to have been accepted.
         self.check_minted(&id)?;
-        let tracked = self.records_events(id.shard());
+        let tracked = self.records_events(id.shard(), id.unix_millis())?;
         let committed = self
             .shards
             .propose(&group, Kind::ResolveAccept(command), None);
@@ -143,7 +143,7 @@ impl Spool for SpoolService {
         let group = self.shards.mail(request.shard)?;
         let mut bodies = BytesMut::new();
         let mut letters = Vec::with_capacity(request.letters.len());
-        let tracked = self.records_events(group.shard());
+        let tracked = self.records_events(group.shard(), made_ms(&request.letters))?;
         for mut letter in request.letters {
             if !tracked {
                 letter.events.clear();
@@ -374,6 +374,16 @@ fn read_lease(snapshot: &Snapshot<'_>, space: Space) -> Result<LeaseRow, Status>
     Ok(row.map_err(broken)?.unwrap_or_default())
 }
 
+/// The time of a request's first event, which a repetition keeps; 0 if it has none.
+fn made_ms(letters: &[LetterOutcome]) -> u64 {
+    let own = letters.iter().flat_map(|it| &it.events).map(|it| &it.event);
+    let spooled = letters.iter().flat_map(|it| &it.notifications);
+    let mut events = own.chain(spooled.map(|it| &it.event));
+    let first = events.find(|event| !event.is_empty());
+    let first = first.and_then(|event| TrackingEvent::decode(event.clone()).ok());
+    first.map_or(0, |event| event.at_ms)
+}
+
 fn accept_response(accepted: Accepted, tracked: bool) -> AcceptResponse {
     AcceptResponse {
         filed: accepted.filed,
@@ -387,8 +397,10 @@ fn accept_response(accepted: Accepted, tracked: bool) -> AcceptResponse {
 impl SpoolService {
     /// Whether commands carry their callers' events. If not, they must carry none, since the level may rise
     /// before they are applied.
-    fn records_events(&self, shard: ShardId) -> bool {
-        self.shards.level(shard) >= levels::PENDING_EVENTS
+    fn records_events(&self, shard: ShardId, began_ms: u64) -> Result<bool, Status> {
+        let db = self.shards.db();
+        let space = db.space(shard).map_err(broken)?;
+        pending_events::are_recorded(db, space, began_ms).map_err(broken)
     }
 
     fn check_hint(&self, size_hint: u64) -> Result<(), Status> {

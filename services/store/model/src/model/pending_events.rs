@@ -8,7 +8,10 @@
 
 use bytes::Bytes;
 use postino_proto::store::v1::AttemptEnd;
-use postino_store_db::{Key, Space};
+use postino_store_db::{DbError, Family, Key, Space};
+
+use super::{Rows, spool};
+use crate::levels::PENDING_EVENTS;
 
 pub(super) const PENDING: u8 = 12;
 
@@ -52,4 +55,14 @@ pub struct Filed {
 /// The key of a row.
 pub fn key(space: Space, number: u64) -> Key {
     space.key().u8(PENDING).u64(number)
+}
+
+/// Whether the commit records the events of a request that its caller made at `began_ms`. It does not if an
+/// earlier copy may have been committed below the level, since a repetition records nothing.
+pub fn are_recorded(rows: &impl Rows, space: Space, began_ms: u64) -> Result<bool, DbError> {
+    let Some(row) = rows.get(Family::Spool, spool::shard(space))? else {
+        return Ok(false);
+    };
+    let (shard, extension) = spool::decode_shard(row)?;
+    Ok(shard.level() >= PENDING_EVENTS && began_ms >= extension.events_from_ms)
 }

@@ -209,6 +209,10 @@ pub struct ShardExtension {
     #[prost(message, optional, tag = "621")]
     #[doc(hidden)]
     pub published: Option<postino_proto::store::v1::PendingPlace>,
+    /// The callers of requests that began before this time store their own events. Unix milliseconds.
+    #[prost(uint64, tag = "622")]
+    #[doc(hidden)]
+    pub events_from_ms: u64,
 }
 
 /// Encodes both parts of the shard's row.

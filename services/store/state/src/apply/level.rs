@@ -45,6 +45,7 @@ pub(super) fn raise(commit: &mut Commit<'_>, command: &RaiseLevelCommand) -> Out
         super::records::put(commit, created)?;
     }
     if command.level > commit.shard.level() {
+        super::pending_events::before_rise(commit, command.level);
         commit.shard.feature_level = command.level;
     }
     Ok(Answer::Done(Done {}))

@@ -15,6 +15,18 @@ use crate::model::Rows;
 use crate::model::pending_events::{self, Filed, PendingRow};
 use crate::model::spool::{self, LetterRow};
 
+/// Milliseconds for a rise to commit, and by which the clocks of callers may be ahead.
+const RISE_MS: u64 = 10_000;
+
+/// Notes from when on commits record events, if a shard that is in use rises to their level.
+pub(super) fn before_rise(commit: &mut Commit<'_>, level: u32) {
+    // A new shard rises straight from the first level.
+    let is_in_use = (levels::MARKS..levels::PENDING_EVENTS).contains(&commit.shard.level());
+    if is_in_use && level >= levels::PENDING_EVENTS {
+        commit.extension.events_from_ms = commit.stamp_ms() + RISE_MS;
+    }
+}
+
 /// Records an acceptance, and the deliveries to `filed`, if the command has an event.
 pub(super) fn accepted(
     commit: &mut Commit<'_>,

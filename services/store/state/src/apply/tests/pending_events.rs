@@ -88,6 +88,18 @@ fn level_10_records_nothing() {
 }
 
 #[test]
+fn requests_from_before_the_rise_leave_their_events_to_the_caller() {
+    let recorded = |bench: &Bench, began_ms| {
+        pending_events::are_recorded(&bench.db, bench.space, began_ms).unwrap()
+    };
+    let mut bench = at_level(10);
+    assert!(!recorded(&bench, u64::MAX));
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 11 }));
+    assert!(!recorded(&bench, START_MS));
+    assert!(recorded(&bench, START_MS + 60_000));
+}
+
+#[test]
 fn rows_and_commands_are_golden() {
     let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     let row = PendingRow {
@@ -106,6 +118,10 @@ fn rows_and_commands_are_golden() {
         hex(&row.encode_to_vec()),
         "08011201651a05080212016d22002a01763201713a0174"
     );
+    let mut shard = crate::model::spool::ShardExtension::default();
+    (shard.pending_rows, shard.events_from_ms) = (1, 4);
+    shard.published = Some(PendingPlace { rows: 2, events: 3 });
+    assert_eq!(hex(&shard.encode_to_vec()), "e02601ea260408021003f02604");
     let space = Space::new(SHARD, 1);
     let key = pending_events::key(space, 3);
     assert!(hex(key.as_slice()).ends_with("0c0000000000000003"));
