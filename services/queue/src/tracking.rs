@@ -16,6 +16,10 @@ use crate::settle::{NotSettled, Settler};
 use crate::spans::spooled_span;
 use crate::treatment::is_handed_on;
 
+/// Bytes of one attempt's events that its commit records. The store refuses a command that is too large,
+/// and the attempt would then be repeated.
+const COMMITTED_BYTES: usize = 2 << 20;
+
 /// One event for each recipient of an attempt, with its index.
 pub(crate) fn attempted(
     letter: &Letter,
@@ -92,6 +96,11 @@ pub(crate) async fn settle(
             event: event.to_bytes(),
         });
     }
+    let bytes: usize = outcome.events.iter().map(|it| it.event.len()).sum();
+    let is_too_large = bytes > COMMITTED_BYTES;
+    if is_too_large {
+        outcome.events.clear();
+    }
     let mut notices = Vec::new();
     for notification in &mut outcome.notifications {
         if let Some(notice) = Notice::new(id, notification) {
@@ -102,9 +111,13 @@ pub(crate) async fn settle(
     let span = tracing::info_span!("settle mail.queue", mail.queue_id = %id);
     let settled = settler.settle(outcome).instrument(span).await?;
     let spooled: Vec<_> = notices.into_iter().flat_map(Notice::report).collect();
+    if !settled.tracked || is_too_large {
+        for (_, event) in events {
+            tracker.store(event);
+        }
+    }
     if !settled.tracked {
-        let all = events.into_iter().map(|(_, event)| event).chain(spooled);
-        all.for_each(|event| tracker.store(event));
+        spooled.into_iter().for_each(|event| tracker.store(event));
     }
     Ok(())
 }
