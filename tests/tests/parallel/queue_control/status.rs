@@ -27,6 +27,10 @@ async fn operators_see_limits_replies_waiting_messages_and_missing_processes() -
     let builder = builder
         .set("store.shards", 2)
         .set("routing.routes", json!(routes))
+        // One refused greeting pauses a site, for longer than the test waits.
+        .set("queue.remote.site_initial", 1)
+        .set("queue.remote.site_min_pause", "10m")
+        .set("queue.min_backoff", "10m")
         .set("queue.remote.destinations", limits);
     let cluster = builder.start().await?;
     let submission = cluster.address("ingress-1", "submission")?;
