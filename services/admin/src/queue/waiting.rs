@@ -123,7 +123,7 @@ impl Waits {
         }
     }
 
-    /// Removes and returns the waits of a message: one for each domain that waits.
+    /// Removes and returns the waits of a message: one for each site.
     pub(crate) fn take(&mut self, queue_id: &str) -> Vec<Wait> {
         self.by_id.remove(queue_id).unwrap_or_default()
     }
