@@ -66,7 +66,8 @@ pub(super) enum Answer {
 /// Why a call gave no response.
 enum NoResponse {
     /// The peer does not know the call.
-    Refused,
+    Unsupported,
+    /// It is unreachable, or refused the call.
     NotReached(String),
     /// The call broke or was withdrawn, and no final dot can have been sent.
     NothingSent(String),
@@ -101,16 +102,16 @@ impl Remote {
     ) -> Answer {
         let parcel = request.parcel;
         let mut answer = match self.old_peers.contains(endpoint) {
-            true => Err(NoResponse::Refused),
+            true => Err(NoResponse::Unsupported),
             false => self.call(endpoint, request, tenure).await,
         };
-        if matches!(answer, Err(NoResponse::Refused)) {
+        if matches!(answer, Err(NoResponse::Unsupported)) {
             answer = Box::pin(self.call_old_peer(endpoint, request, tenure)).await;
         }
         match answer {
             Ok(response) if response.stopping => self.peer_stops(endpoint, request, tenure).await,
             Ok(response) => Answer::End(end_of(parcel, response)),
-            Err(NoResponse::Refused) => Answer::NotReached,
+            Err(NoResponse::Unsupported) => Answer::NotReached,
             Err(NoResponse::NotReached(why)) => {
                 tracing::debug!(endpoint, why, "a peer cannot be reached");
                 Answer::NotReached
@@ -151,12 +152,12 @@ impl Remote {
         let exchange = async {
             let mut responses = match self.queue.attempt_acknowledged(endpoint, steps).await {
                 Ok(responses) => responses,
-                Err(Failure::Unavailable(why)) => return Err(NoResponse::NotReached(why)),
                 Err(Failure::Unknown(why)) => return Err(broken(&why)),
-                Err(Failure::Fault(_) | Failure::Refused { .. }) => {
+                Err(failure) if failure.is_unknown_method() => {
                     self.old_peers.insert(endpoint);
-                    return Err(NoResponse::Refused);
+                    return Err(NoResponse::Unsupported);
                 }
+                Err(failure) => return Err(NoResponse::NotReached(failure.to_string())),
             };
             loop {
                 let progress = match responses.message().await {
@@ -206,9 +207,8 @@ impl Remote {
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
         };
         answer.map_err(|failure| match failure {
-            Failure::Unavailable(why) => NoResponse::NotReached(why),
-            Failure::Fault(_) | Failure::Refused { .. } => NoResponse::Refused,
             Failure::Unknown(why) => NoResponse::Unknown(why),
+            other => NoResponse::NotReached(other.to_string()),
         })
     }
 
