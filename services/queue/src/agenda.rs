@@ -112,11 +112,30 @@ impl Agenda {
 
     /// Takes the next letter that is due by `now_ms` and marks it as worked on.
     pub fn take_due(&mut self, now_ms: u64) -> Option<QueueId> {
-        let &(at_ms, letter) = self.by_time.first().filter(|(at_ms, _)| *at_ms <= now_ms)?;
-        self.by_time.remove(&(at_ms, letter));
+        let letter = self.first_due(now_ms)?;
+        self.by_time.pop_first();
         self.times.remove(&letter);
         self.working.insert(letter, None);
         Some(letter)
+    }
+
+    /// The next message that is due by `now_ms`.
+    pub(crate) fn first_due(&self, now_ms: u64) -> Option<QueueId> {
+        let &(at_ms, letter) = self.by_time.first()?;
+        (at_ms <= now_ms).then_some(letter)
+    }
+
+    /// Whether a message is waiting.
+    pub(crate) fn has(&self, letter: QueueId) -> bool {
+        self.times.contains_key(&letter)
+    }
+
+    /// Removes a waiting message, and returns its time.
+    pub(crate) fn remove(&mut self, letter: QueueId) -> Option<u64> {
+        let at_ms = self.times.remove(&letter)?;
+        self.by_time.remove(&(at_ms, letter));
+        self.asked.remove(&letter);
+        Some(at_ms)
     }
 
     /// Ends the work on a letter. Its next time, if it has one, is noted by the caller.

@@ -1,6 +1,6 @@
 //! Which recipients of a letter are tried together, and how that ended.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::mail::v1::{Recipient, TreatmentKind};
 use postino_proto::store::v1::{Cause, FilterReport, Letter, RecipientState, RecipientStatus};
@@ -39,6 +39,10 @@ impl Group {
             | Self::Broken { recipients }
             | Self::Cancelled { recipients } => recipients,
         }
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        matches!(self, Self::Remote { .. })
     }
 
     pub(crate) fn destination(&self) -> String {
@@ -156,8 +160,13 @@ fn is_rejected(letter: &Letter, index: u32) -> bool {
 }
 
 /// The due recipients of a letter, grouped; `transaction` is how many a server gets at once. Each group
-/// is settled by itself, so that a crash repeats no transaction that had ended.
-pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group> {
+/// is settled by itself, so that a crash repeats no transaction that had ended. Recipients in flight are left out.
+pub(crate) fn groups(
+    letter: &Letter,
+    now: u64,
+    transaction: usize,
+    in_flight: &BTreeSet<u32>,
+) -> Vec<Group> {
     let mut local: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     // Addresses that need SMTPUTF8 go by themselves: a server without it would get none of the others.
     // So do those at an old server, and those that it has returned.
@@ -165,7 +174,8 @@ pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group
     let mut treated: BTreeMap<Treatments, Vec<u32>> = BTreeMap::new();
     let (mut broken, mut cancelled, mut released) = (Vec::new(), Vec::new(), Vec::new());
     let pending = letter.recipients.iter().filter(is_pending);
-    for state in pending.filter(|state| is_due(state, now)) {
+    for state in pending.filter(|state| is_due(state, now) && !in_flight.contains(&state.recipient))
+    {
         let index = state.recipient;
         if state.cancelled {
             cancelled.push(index);
@@ -311,7 +321,7 @@ mod tests {
         );
         let domain: Domain = "remote.example".parse().expect("domain");
         assert_eq!(
-            groups(&letter, 10, 2),
+            groups(&letter, 10, 2, &BTreeSet::new()),
             [
                 Group::Local {
                     shard: 3,
@@ -340,10 +350,13 @@ mod tests {
         let mut letter = letter(&to, &[(RecipientStatus::Pending, 20); 3]);
         letter.recipients[1].cancelled = true;
         let recipients = vec![1];
-        assert_eq!(groups(&letter, 10, 100), [Group::Cancelled { recipients }]);
+        assert_eq!(
+            groups(&letter, 10, 100, &BTreeSet::new()),
+            [Group::Cancelled { recipients }]
+        );
         assert_eq!(later(&letter, 10), Next::Scheduled(20));
         letter.recipients[1].set_status(RecipientStatus::Removed);
-        assert_eq!(groups(&letter, 10, 100), []);
+        assert_eq!(groups(&letter, 10, 100, &BTreeSet::new()), []);
     }
 
     #[test]
@@ -361,7 +374,7 @@ mod tests {
         letter.recipients[3].released_ms = 1;
         let expected =
             [vec![3], vec![0, 1], vec![2]].map(|recipients| Group::Treated { recipients });
-        assert_eq!(groups(&letter, 0, 100), expected);
+        assert_eq!(groups(&letter, 0, 100, &BTreeSet::new()), expected);
     }
 
     #[test]
@@ -371,7 +384,7 @@ mod tests {
         for (days, expected) in [(7, vec![]), (8, vec![1, 2]), (30, vec![1, 2])] {
             let envelope = letter.envelope.as_mut().unwrap();
             envelope.release_ms = envelope.accepted_ms + days * 86_400_000;
-            let groups = groups(&letter, 0, 100);
+            let groups = groups(&letter, 0, 100, &BTreeSet::new());
             let treated = groups
                 .iter()
                 .filter(|it| matches!(it, Group::Treated { .. }));
@@ -386,7 +399,7 @@ mod tests {
         let addresses = ["a@remote.example", "ü@remote.example", "b@remote.example"];
         let to = addresses.map(|address| (address, 0));
         let letter = letter(&to, &[(RecipientStatus::Pending, 0); 3]);
-        let groups = groups(&letter, 0, 100);
+        let groups = groups(&letter, 0, 100, &BTreeSet::new());
         let recipients: Vec<&[u32]> = groups.iter().map(Group::recipients).collect();
         assert_eq!(recipients, [&[0, 2][..], &[1]]);
     }

@@ -6,7 +6,8 @@
 //! [`rendezvous`] (who works what), [`agenda`] (what comes next), [`lease`] (how long one may work).
 //! The rest carries it out: `leases` take shards, `shard` starts what is due, `work` tries a letter's
 //! recipients through `local` and `remote`, `untried` says what becomes of those that were left out,
-//! `notify` tells senders, `settle` records outcomes.
+//! `notify` tells senders, `settle` records outcomes. `plans`, `flight` and `lines` decide which message is read
+//! next, and which waits for its site.
 //!
 //! Deliveries into mailboxes happen exactly once; deliveries to other servers at least once: if the
 //! process or the connection is lost between the final dot and our commit, the letter is sent again.
@@ -26,10 +27,13 @@ mod dkim;
 mod evaluation;
 mod fan_out;
 pub mod feedback;
+mod flight;
 mod group;
 mod journal;
 pub mod lease;
 mod leases;
+mod lines;
+mod listing;
 mod local;
 mod metrics;
 mod notify;
@@ -37,6 +41,7 @@ mod options;
 pub mod outcome;
 mod overdue;
 pub mod peers;
+mod plans;
 pub mod ports;
 mod proxy;
 mod reclaim;

@@ -2,7 +2,7 @@
 
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
-    Bounced, Cause, Deferred, Delivered, Letter, RecipientOutcome, RecipientState,
+    Bounced, Cause, Deferred, Delivered, Letter, RecipientOutcome, RecipientState, RecipientStatus,
 };
 
 use crate::outcome::{Attempted, Decision};
@@ -13,6 +13,15 @@ use crate::state::{Commit, Event, State};
 pub(crate) fn state_of(letter: &Letter, recipient: u32) -> Option<&RecipientState> {
     let mut states = letter.recipients.iter();
     states.find(|state| state.recipient == recipient)
+}
+
+/// Whether a recipient is still to be sent to by this next hop: it was not held, suspended, rerouted or removed.
+pub(crate) fn is_wanted(letter: &Letter, recipient: u32, next_hop: &str) -> bool {
+    state_of(letter, recipient).is_some_and(|state| {
+        state.status() == RecipientStatus::Pending
+            && !(state.held || state.suspended || state.cancelled)
+            && state.next_hop == next_hop
+    })
 }
 
 /// Whether the sender has had any DSN for this outcome: it is the success of a recipient that a restore or

@@ -20,6 +20,7 @@ use crate::backlog::Backlog;
 use crate::config::QueueConfig;
 use crate::dkim::{Keyring, Signer};
 use crate::leases::{Leases, Work};
+use crate::lines::{self, Lines};
 use crate::local::Local;
 use crate::metrics::Metrics;
 use crate::notify::Notifier;
@@ -30,6 +31,7 @@ use crate::remote::{
     KEEP_SITES, OldPeers, OldRouting, PeerAttempts, Remote, SessionSettings, check_passwords,
 };
 use crate::reports::Reporter;
+use crate::schedule::millis;
 use crate::service::QueueService;
 use crate::settle::SettleSettings;
 use crate::shaping::Shaping;
@@ -130,6 +132,12 @@ impl DeliveryQueue {
             })),
             shaping: Shaping::new(&section)?,
             peers: view.subscribe(),
+            lines: Lines::new(lines::Limits {
+                places: config.remote.site_waiting,
+                active: config.active_letters,
+                entries: lines::ENTRIES_PER_WAITING.saturating_mul(config.waiting_letters),
+                grace_ms: millis(config.max_backoff.get()),
+            }),
             queue: QueueClient::new(clients.channels.clone()),
             old_peers: OldPeers::default(),
             for_peers: PeerAttempts::default(),

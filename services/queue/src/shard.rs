@@ -4,25 +4,22 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
 use postino_clock::now_ms;
-use postino_proto::store::v1::{DueLetter, FollowRequest, ListDueRequest};
 use postino_types::QueueId;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::{self, JoinError, JoinSet};
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::agenda::Agenda;
-use crate::asked::Asked;
 use crate::lease::Lease;
-use crate::ports::{CallError, Store};
+use crate::listing::{Listed, News, Part, Reader};
+use crate::plans::Plans;
 use crate::schedule::millis;
 use crate::settle::{SettleSettings, Settler};
-use crate::work::{Desk, Next, Scope};
+use crate::work::{Desk, Holder, Next, Scope};
 
-/// How long nothing may come from a stream that gives a sign of life every 2 s.
-const SILENCE: Duration = Duration::from_secs(5);
+/// While many messages are parked, the whole index is listed only once in this many horizons.
+const FULL_LISTING_HORIZONS: u64 = 10;
 
 /// Settings of a shard's work.
 #[derive(Debug, Clone, Copy)]
@@ -67,32 +64,45 @@ pub(crate) async fn work_shard(
     let reader = Arc::new(reader);
     let following = Arc::clone(&reader).follow(news);
     let following = side_tasks.spawn(postino_telemetry::in_current_role(following));
+    let lines = Arc::clone(&desk.remote.lines);
+    let woken = lines.open(lease.shard, lease.epoch.get());
+    let horizon_ms = millis(settings.horizon);
+    let plans = Plans::new(
+        lease.shard,
+        lines,
+        desk.schedule,
+        settings.waiting,
+        horizon_ms,
+    );
+    let (planner, planned) = mpsc::unbounded_channel();
+    let holder = Holder {
+        lease: lease.clone(),
+        settler,
+        planner,
+    };
     let mut shard = Shard {
         desk,
         active,
         settings,
         lease,
-        settler,
+        holder: Arc::new(holder),
         reader,
-        agenda: Agenda::new(settings.waiting),
+        plans,
+        planned,
         letters: JoinSet::new(),
         tasks: HashMap::new(),
         counted: (0, 0),
+        blocked_ms: None,
+        covered: None,
+        needs_hints: true,
         handover: None,
     };
-    shard.run(events, &leave).await;
+    shard.run(events, &woken, &leave).await;
+    shard.close_lines();
     following.abort();
     shard.finish().await;
     drop(shard);
     while side_tasks.join_next().await.is_some() {}
-}
-
-/// What the store says of a shard.
-enum News {
-    /// Letters came, or their plan changed.
-    Letters(Vec<DueLetter>),
-    /// Events may have been lost: the index has to be read again.
-    Gap,
 }
 
 struct Shard {
@@ -100,15 +110,31 @@ struct Shard {
     active: Arc<Semaphore>,
     settings: ShardSettings,
     lease: Lease,
-    settler: Settler,
+    holder: Arc<Holder>,
     reader: Arc<Reader>,
-    agenda: Agenda,
+    plans: Plans,
+    /// The next times of groups whose tasks still run.
+    planned: mpsc::UnboundedReceiver<(QueueId, Next)>,
     letters: JoinSet<Next>,
     /// Which letter each task of `letters` works on: one that panics cannot say it itself.
     tasks: HashMap<task::Id, QueueId>,
     /// What the gauges were told: waiting and working letters.
     counted: (i64, i64),
+    /// Since when there has been work of which none could start, in Unix milliseconds.
+    blocked_ms: Option<u64>,
+    covered: Option<Covered>,
+    /// Whether events may have been lost since the last listing from the start.
+    needs_hints: bool,
     handover: Option<Handover>,
+}
+
+/// The last listing, if it and those before it have covered the whole index. Times are Unix milliseconds.
+#[derive(Clone, Copy)]
+struct Covered {
+    began_ms: u64,
+    until_ms: u64,
+    /// When the whole index is listed again.
+    full_again_ms: u64,
 }
 
 /// The shard is being given back. Local deliveries go on while earlier attempts finish.
@@ -119,11 +145,17 @@ struct Handover {
 }
 
 impl Shard {
-    async fn run(&mut self, mut events: mpsc::Receiver<News>, leave: &CancellationToken) {
+    async fn run(
+        &mut self,
+        mut events: mpsc::Receiver<News>,
+        woken: &Notify,
+        leave: &CancellationToken,
+    ) {
         let mut listing: Option<task::JoinHandle<Option<Listed>>> = None;
         let mut list_again = Instant::now();
         // After a failure, not at once.
         let mut list_not_before = list_again;
+        let mut is_following = false;
         let lost = self.lease.tenure.lost().clone();
         let activity = self.lease.tenure.activity().clone();
         while self
@@ -135,34 +167,54 @@ impl Shard {
             if room == Room::Free && self.letters.is_empty() {
                 activity.end_work();
             }
+            self.blocked_ms = match room {
+                Room::Free => None,
+                Room::Full | Room::AfterRenewal => self.blocked_ms.or(Some(now_ms())),
+            };
             self.count();
-            let may_list = listing.is_none() && Instant::now() >= list_not_before;
-            if may_list && self.wants_listing(list_again) {
+            let may_list = listing.is_none() && self.handover.is_none();
+            if may_list && Instant::now() >= list_not_before && self.wants_listing(list_again) {
                 listing = Some(self.list());
                 list_again = Instant::now() + self.settings.horizon / 2;
             }
-            let due = self.agenda.next_due_ms().filter(|_| room == Room::Free);
+            let awaits_listing = listing.is_none() && self.handover.is_none();
+            let awaits_permit = room == Room::Full || self.plans.has_reviews();
+            let due = self.plans.next_due_ms().filter(|_| room == Room::Free);
             let deadline = self.handover.as_ref().map(|it| it.deadline);
             tokio::select! {
                 () = leave.cancelled(), if deadline.is_none() => self.begin_handover(),
                 () = sleep_until(deadline.unwrap_or(list_again)), if deadline.is_some() => break,
                 () = lost.cancelled() => break,
                 () = until_ms(due) => {}
-                () = sleep_until(list_again) => {}
+                () = sleep_until(list_again.max(list_not_before)), if awaits_listing => {}
                 // Room for another letter may be made by another shard.
-                () = sleep(Duration::from_millis(50)), if room == Room::Full => {}
+                () = sleep(Duration::from_millis(50)), if awaits_permit => {}
                 () = activity.awake(), if room == Room::AfterRenewal => {}
+                () = woken.notified() => {}
+                Some((id, next)) = self.planned.recv() => self.plans.plan(id, next),
                 Some(ended) = self.letters.join_next_with_id() => self.ended(ended),
                 Some(news) = events.recv() => match news {
                     News::Letters(letters) => {
                         let now = now_ms();
-                        parsed(&letters).for_each(|(id, due_ms)| self.agenda.told(id, due_ms, now));
+                        for due in letters {
+                            self.plans.told(due.id, due.due_ms, now);
+                        }
                     }
-                    News::Gap => list_again = Instant::now(),
+                    News::Gap => {
+                        // The first listing began before the events did, and would only be repeated.
+                        if let Some(first) = listing.take_if(|_| !is_following) {
+                            first.abort();
+                        }
+                        is_following = true;
+                        self.covered = None;
+                        self.needs_hints = true;
+                        list_again = Instant::now();
+                    }
                 },
                 listed = finished(&mut listing) => {
                     listing = None;
-                    if !self.listed(listed) {
+                    if self.handover.is_none() && !self.listed(listed) {
+                        self.needs_hints = true;
                         list_not_before = Instant::now() + self.settings.retry;
                         list_again = list_not_before;
                     }
@@ -174,7 +226,15 @@ impl Shard {
         }
     }
 
+    fn close_lines(&self) {
+        let lines = &self.desk.remote.lines;
+        lines.close(self.lease.shard, self.lease.epoch.get());
+    }
+
     fn begin_handover(&mut self) {
+        // First, so that no parked message of this shard gets the places that are freed next.
+        self.close_lines();
+        self.lease.tenure.leaving().cancel();
         self.handover = Some(Handover {
             deadline: Instant::now() + self.settings.handover,
             earlier: self.tasks.keys().copied().collect(),
@@ -183,11 +243,7 @@ impl Shard {
 
     /// Starts the letters that are due, as far as there is room.
     fn start_due(&mut self) -> Room {
-        while self
-            .agenda
-            .next_due_ms()
-            .is_some_and(|due_ms| due_ms <= now_ms())
-        {
+        while self.plans.has_work(now_ms()) {
             if !self.lease.tenure.activity().begin_work() {
                 return Room::AfterRenewal;
             }
@@ -197,18 +253,18 @@ impl Shard {
             let Ok(permit) = Arc::clone(&self.active).try_acquire_owned() else {
                 return Room::Full;
             };
-            let Some(id) = self.agenda.take_due(now_ms()) else {
+            let Some(wake) = self.plans.next_wake(now_ms()) else {
                 break;
             };
-            let asked = self.agenda.take_asked(id).map(Asked::at);
-            let (desk, lease) = (Arc::clone(&self.desk), self.lease.clone());
-            let settler = self.settler.clone();
+            self.blocked_ms = None;
+            let id = wake.id;
+            let (desk, holder) = (Arc::clone(&self.desk), Arc::clone(&self.holder));
             let scope = match self.handover {
                 Some(_) => Scope::Local,
                 None => Scope::All,
             };
             let work = postino_telemetry::in_current_role(async move {
-                let next = desk.work(id, asked, scope, &lease, &settler).await;
+                let next = desk.work(wake, scope, &holder).await;
                 drop(permit);
                 next
             });
@@ -229,49 +285,75 @@ impl Shard {
         let Some(id) = self.tasks.remove(&task) else {
             return;
         };
-        self.agenda.done(id);
-        match next {
-            Ok(Next::Done) => {}
-            Ok(Next::Scheduled(at_ms)) => self.agenda.note(id, at_ms),
-            Ok(Next::Postponed(at_ms)) => self.agenda.postpone(id, at_ms),
-            // What had no outcome recorded is due in the store as before, and is tried again.
-            Err(error) => {
-                tracing::error!(queue_id = %id, %error, "processing of a message was aborted");
-                let wait = millis(self.desk.schedule.min_backoff);
-                self.agenda.postpone(id, now_ms().saturating_add(wait));
-            }
-        }
+        let now = now_ms();
+        // What had no outcome recorded is due in the store as before, and is tried again.
+        let next = next.unwrap_or_else(|error| {
+            tracing::error!(queue_id = %id, %error, "processing of a message was aborted");
+            Next::Postponed(now.saturating_add(millis(self.desk.schedule.min_backoff)))
+        });
+        self.plans.ended(id, next, now);
     }
 
     fn wants_listing(&self, list_again: Instant) -> bool {
-        let half_empty = self.agenda.waiting() < self.settings.waiting / 2;
+        let agenda = &self.plans.agenda;
+        let half_empty = agenda.waiting() < self.settings.waiting / 2;
         let half = millis(self.settings.horizon / 2);
-        let near = self.agenda.horizon_ms() < now_ms().saturating_add(half);
+        let near = agenda.horizon_ms() < now_ms().saturating_add(half);
         Instant::now() >= list_again || (half_empty && near)
     }
 
+    /// Starts a listing. Parked messages stay due in the index; if there are many, it begins behind them.
     fn list(&mut self) -> task::JoinHandle<Option<Listed>> {
-        let now = now_ms();
-        let until_ms = now.saturating_add(millis(self.settings.horizon));
-        let from_ms = self.agenda.read_from_ms(now);
+        let (now, horizon_ms) = (now_ms(), millis(self.settings.horizon));
+        self.plans.review_late(now);
+        let until_ms = now.saturating_add(horizon_ms);
+        let resume_ms = self.plans.agenda.read_from_ms(now);
+        let parked = self.plans.parked();
+        let covered = self.covered.filter(|it| {
+            resume_ms == 0
+                && it.until_ms == self.plans.agenda.horizon_ms()
+                && now < it.full_again_ms
+                && parked >= self.settings.page as usize
+        });
+        let full_again_ms = now.saturating_add(horizon_ms.saturating_mul(FULL_LISTING_HORIZONS));
+        self.covered = (resume_ms == 0).then_some(Covered {
+            began_ms: now,
+            until_ms,
+            full_again_ms: covered.map_or(full_again_ms, |it| it.full_again_ms),
+        });
         // Events that come while the index is read must not be taken for distant ones.
-        self.agenda.extend(until_ms);
+        self.plans.agenda.extend(until_ms);
+        let describe = self.needs_hints || resume_ms != 0;
+        self.needs_hints &= resume_ms != 0;
+        let free = match describe {
+            true => self.desk.remote.lines.free_entries(),
+            false => 0,
+        };
         // Letters that are worked on stand in the index, too.
-        let most = self.settings.waiting + self.agenda.working();
+        let known = self.plans.active() + parked;
+        let part = Part {
+            from_ms: covered.map_or(resume_ms, |it| it.began_ms.saturating_sub(horizon_ms)),
+            until_ms,
+            most: self
+                .settings
+                .waiting
+                .saturating_add(known)
+                .saturating_add(free),
+            describe,
+        };
         let reader = Arc::clone(&self.reader);
-        let listing = async move { reader.list(from_ms, until_ms, most).await };
+        let listing = async move { reader.list(part).await };
         tokio::spawn(postino_telemetry::in_current_role(listing))
     }
 
     /// Takes in what was read; false if it has to be read again.
     fn listed(&mut self, listed: Option<Listed>) -> bool {
         let Some(listed) = listed else {
-            self.agenda.retract(0);
+            self.plans.agenda.retract(0);
             return false;
         };
-        self.agenda.retract(listed.complete_until_ms);
-        let now = now_ms();
-        parsed(&listed.letters).for_each(|(id, due_ms)| self.agenda.note_listed(id, due_ms, now));
+        self.plans.agenda.retract(listed.complete_until_ms);
+        self.plans.listed(listed.letters, now_ms());
         listed.failed.is_none()
     }
 
@@ -295,15 +377,16 @@ impl Shard {
 
     fn count(&mut self) {
         let now = (
-            as_gauge(self.agenda.waiting()),
-            as_gauge(self.agenda.working()),
+            as_gauge(self.plans.agenda.waiting() + self.plans.parked()),
+            as_gauge(self.plans.active()),
         );
         self.desk.metrics.waiting.inc_by(now.0 - self.counted.0);
         self.desk.metrics.active.inc_by(now.1 - self.counted.1);
         self.counted = now;
         // Without a letter that is due, this comes round for the next listing.
         let listing_ms = now_ms().saturating_add(millis(self.settings.horizon));
-        let next_ms = self.agenda.next_due_ms().unwrap_or(u64::MAX);
+        let next_ms = self.plans.next_due_ms().unwrap_or(u64::MAX);
+        let next_ms = next_ms.min(self.blocked_ms.unwrap_or(u64::MAX));
         let next_times = &self.desk.metrics.next_times;
         next_times.set(self.lease.shard, next_ms.min(listing_ms));
     }
@@ -311,6 +394,7 @@ impl Shard {
 
 impl Drop for Shard {
     fn drop(&mut self) {
+        self.close_lines();
         self.desk.metrics.waiting.inc_by(-self.counted.0);
         self.desk.metrics.active.inc_by(-self.counted.1);
         self.desk.metrics.next_times.remove(self.lease.shard);
@@ -341,105 +425,5 @@ async fn finished(listing: &mut Option<task::JoinHandle<Option<Listed>>>) -> Opt
     match listing {
         Some(listing) => listing.await.ok().flatten(),
         None => std::future::pending().await,
-    }
-}
-
-fn parsed(letters: &[DueLetter]) -> impl Iterator<Item = (QueueId, u64)> {
-    letters
-        .iter()
-        .filter_map(|letter| match letter.queue_id.parse() {
-            Ok(id) => Some((id, letter.due_ms)),
-            Err(error) => {
-                tracing::error!(queue_id = letter.queue_id, %error, "the store returned an invalid queue id");
-                None
-            }
-        })
-}
-
-/// What was read of the due-time index.
-struct Listed {
-    letters: Vec<DueLetter>,
-    /// All letters due before this time are among them.
-    complete_until_ms: u64,
-    failed: Option<CallError>,
-}
-
-/// Reads a shard's index and events.
-struct Reader {
-    store: Arc<dyn Store>,
-    lease: Lease,
-    settings: ShardSettings,
-}
-
-impl Reader {
-    /// Reads the letters due between two times, page by page, up to `most` of them, or all that are due
-    /// at the first time: the next reading would not get past them. `None` if nothing could be read.
-    async fn list(&self, from_ms: u64, until_ms: u64, most: usize) -> Option<Listed> {
-        let mut listed = Listed {
-            letters: Vec::new(),
-            complete_until_ms: until_ms,
-            failed: None,
-        };
-        let mut request = ListDueRequest {
-            shard: self.lease.shard.get(),
-            lease_epoch: self.lease.epoch.get(),
-            until_ms,
-            cursor: Default::default(),
-            limit: self.settings.page,
-            from_ms,
-            describe: false,
-        };
-        loop {
-            match self.store.list_due(request.clone()).await {
-                Ok(page) => {
-                    listed.letters.extend(page.letters);
-                    if page.next_cursor.is_empty() {
-                        return Some(listed);
-                    }
-                    request.cursor = page.next_cursor;
-                }
-                Err(error) => {
-                    if error == CallError::LeaseLost {
-                        self.lease.tenure.lose();
-                    }
-                    tracing::debug!(%error, from_ms, "the due-time index cannot be read yet");
-                    listed.failed = Some(error);
-                }
-            }
-            let last_ms = listed.letters.last().map(|last| last.due_ms);
-            let is_enough = listed.letters.len() >= most && last_ms > Some(from_ms);
-            if listed.failed.is_some() || is_enough {
-                listed.complete_until_ms = last_ms?;
-                return Some(listed);
-            }
-        }
-    }
-
-    /// Passes the shard's events on; after each interruption the index is to be read again.
-    async fn follow(self: Arc<Self>, news: mpsc::Sender<News>) {
-        let request = FollowRequest {
-            shard: self.lease.shard.get(),
-            lease_epoch: self.lease.epoch.get(),
-        };
-        loop {
-            match self.store.follow(request).await {
-                Ok(mut events) => {
-                    if news.send(News::Gap).await.is_err() {
-                        return;
-                    }
-                    while let Ok(Some(Ok(event))) = timeout(SILENCE, events.next()).await {
-                        if event.letters.is_empty() {
-                            continue;
-                        }
-                        if news.send(News::Letters(event.letters)).await.is_err() {
-                            return;
-                        }
-                    }
-                }
-                Err(CallError::LeaseLost) => return self.lease.tenure.lose(),
-                Err(error) => tracing::debug!(%error, "a shard cannot be followed yet"),
-            }
-            sleep(self.settings.retry).await;
-        }
     }
 }

@@ -17,6 +17,9 @@
 //! | pending | it is restored from a backup, or made from a message that was | pending; no remote attempt until its release, when its lifetime starts again | the restore; `Admin/ReleaseQueue`, `QueueControl/ReleaseMessages` |
 //! | pending | an operator reroutes it | pending with a next hop, due at once unless held or suspended | `QueueControl/RerouteMessages` |
 //! | pending | postponed | pending, unchanged | none: a plan in the holder's memory |
+//! | pending | parked in its lane's line | pending, unchanged | none: an entry in the holder's memory |
+//! | pending | parked, and its sender is to hear of the delay | pending and still due, one attempt more, with the notice | `Spool/Settle` |
+//! | pending | parked beyond its lifetime, or the lines are full | as one that failed for now | `Spool/Settle` |
 //! | pending | postponed by a dead site, and nothing said so far or its sender is to hear of the delay | as one that failed for now, with the site's last reply and the notice | `Spool/Settle` |
 //! | pending | postponed by a dead site, and the backlog is large | as one that failed for now, with a wait that grows with the backlog | `Spool/Settle` |
 //! | pending | postponed since its mailbox's shard does not answer, and its sender is to hear of the delay | as one that failed for now, with the notice | `Spool/Settle` |

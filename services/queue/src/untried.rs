@@ -111,6 +111,25 @@ pub(crate) fn suspended(
         .collect()
 }
 
+/// Parked recipients whose sender is to hear of the delay. They stay due, and keep their position in the line.
+pub(crate) fn parked(
+    schedule: &Schedule,
+    letter: &Letter,
+    group: &Group,
+    reason: &Reply,
+    now: u64,
+) -> Vec<(Attempted, Decision)> {
+    let late = |&recipient: &u32| {
+        let notice = schedule.notice(history(letter, recipient), now);
+        let decision = Decision::Deferred {
+            next_attempt_ms: state_of(letter, recipient)?.next_attempt_ms,
+            notice,
+        };
+        (notice == Notice::Due).then(|| (Attempted::ours(recipient, reason), decision))
+    };
+    group.recipients().iter().filter_map(late).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;

@@ -12,23 +12,27 @@ use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
 use postino_telemetry::mark;
 use postino_types::{EnhancedStatus, QueueId, Reply};
+use tokio::sync::mpsc;
 use tracing::{Instrument, Span};
 
 use crate::asked::Asked;
 use crate::backlog::Backlog;
 use crate::cancelled;
 use crate::derived::Parent;
+use crate::flight::{Claim, Loader, Withdrawal};
 use crate::group::{Group, GroupEnd, groups, later, recipient};
 use crate::journal;
-use crate::lease::Lease;
+use crate::lease::{Lease, Tenure};
+use crate::lines::{Place, Turn};
 use crate::local::{Local, NodeCall};
 use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
+use crate::plans::Wake;
 use crate::ports::Store;
 use crate::reclaim;
-use crate::record::{all_legal, history, is_reported, outcome_of};
-use crate::remote::{Prefetched, Remote};
+use crate::record::{all_legal, history, is_reported, is_wanted, outcome_of, state_of};
+use crate::remote::{Delivery, Prefetched, Remote};
 use crate::resubmit::resubmit;
 use crate::schedule::{Notice, Schedule, millis};
 use crate::settle::{NotSettled, Settler};
@@ -36,7 +40,7 @@ use crate::sites::Postponed;
 use crate::spans::{attempt_span, record_failure, record_outcome, record_postponed};
 use crate::tracking;
 use crate::treatment::{is_handed_on, is_reportable};
-use crate::untried::{expired, suspended, unanswered};
+use crate::untried::{expired, parked, suspended, unanswered};
 use crate::whole::Reserved;
 
 /// When a letter comes up again.
@@ -56,6 +60,23 @@ pub(crate) enum Scope {
     All,
     /// The shard is about to pass to another process, which a new remote attempt would delay.
     Local,
+}
+
+/// What the tasks of one shard share.
+pub(crate) struct Holder {
+    pub(crate) lease: Lease,
+    pub(crate) settler: Settler,
+    /// Takes the next time of a group while other groups of its message still run.
+    pub(crate) planner: mpsc::UnboundedSender<(QueueId, Next)>,
+}
+
+impl Holder {
+    fn plan(&self, id: QueueId, next: Next) {
+        if next != Next::Done {
+            // The receiver ends only with the shard.
+            let _ = self.planner.send((id, next));
+        }
+    }
 }
 
 /// What works letters needs; shared by all shards of the process.
@@ -85,64 +106,131 @@ pub(crate) struct Desk {
 }
 
 impl Desk {
-    /// Works a letter once; `asked` if an operator may have asked for that.
-    pub(crate) async fn work(
-        &self,
-        id: QueueId,
-        asked: Option<Asked>,
-        scope: Scope,
-        lease: &Lease,
-        settler: &Settler,
-    ) -> Next {
-        let (letter, content) = match self.store.due(id).await {
+    /// Reads a message, and tries the due recipients that are neither in flight nor parked. Each group plans its
+    /// next time when it ends; that of the last one is returned.
+    pub(crate) async fn work(&self, wake: Wake, scope: Scope, holder: &Holder) -> Next {
+        let Wake {
+            id,
+            flight,
+            asked,
+            place,
+            is_review,
+            reading,
+        } = wake;
+        let loader = flight.load(is_review || place.is_some()).await;
+        let read = self.store.due(id).await;
+        drop(reading);
+        let (letter, content) = match read {
             Ok(Some(due)) => due,
-            Ok(None) => return Next::Done,
+            Ok(None) => {
+                self.remote.lines.forget(id);
+                loader.withdraw_unless(|_, _| false);
+                return Next::Done;
+            }
             Err(error) => {
                 tracing::debug!(queue_id = %id, %error, "a due message cannot be read yet");
+                if is_review {
+                    // The next read is no review, and would pass over the parked groups.
+                    self.remote.lines.forget(id);
+                }
                 return Next::Postponed(now_ms() + millis(self.internal_retry));
             }
         };
+        loader.withdraw_unless(|recipient, next_hop| is_wanted(&letter, recipient, next_hop));
         let now = now_ms();
         let transaction = self.remote.config.recipients;
-        let mut groups = groups(&letter, now, transaction);
+        let mut groups = groups(&letter, now, transaction, &loader.in_flight);
         let job = Job {
             id,
             letter: &letter,
             prefetched: content.map(Prefetched::new),
             node_calls: self.local.node_calls(&letter, &groups),
             asked,
-            lease,
-            settler,
+            is_review,
+            lease: &holder.lease,
+            settler: &holder.settler,
         };
         let mut next = later(&letter, now);
-        let is_remote = |group: &Group| matches!(group, Group::Remote { .. });
-        if scope == Scope::Local && groups.iter().any(is_remote) {
-            groups.retain(|group| !is_remote(group));
+        if scope == Scope::Local && groups.iter().any(Group::is_remote) {
+            groups.retain(|group| !group.is_remote());
             next = next.earlier(Next::Postponed(now + millis(self.schedule.min_backoff)));
         }
-        let mut ends: FuturesUnordered<_> = groups
-            .into_iter()
-            .map(|group| self.group_alone(&job, group))
-            .collect();
-        while let Some(end) = ends.next().await {
-            next = next.earlier(end);
+        let mut ends = FuturesUnordered::new();
+        for claimed in self.claim(&job, loader, groups, place) {
+            ends.push(self.group_alone(&job, claimed));
+        }
+        while !ends.is_empty() {
+            holder.plan(id, next);
+            next = ends.next().await.unwrap_or(Next::Done);
         }
         next
     }
 
+    /// Claims the groups that this task tries, and lets the next task load the message.
+    fn claim<'a>(
+        &self,
+        job: &Job<'_>,
+        loader: Loader<'a>,
+        groups: Vec<Group>,
+        place: Option<Place>,
+    ) -> Vec<Claimed<'a>> {
+        let remote = groups.iter().filter(|group| group.is_remote());
+        let remote: Vec<&[u32]> = remote.map(Group::recipients).collect();
+        let lines = &self.remote.lines;
+        let turns = lines.turns(job.id, place, &remote, &loader.in_flight);
+        let mut turns = turns.into_iter();
+        let mut claimed = Vec::with_capacity(groups.len());
+        for group in groups {
+            let (turn, tenure, withdrawal) = if group.is_remote() {
+                let turn = turns.next().unwrap_or(Turn::New);
+                if matches!(turn, Turn::Waiting(_)) && !job.is_review {
+                    continue;
+                }
+                let tenure = job.lease.tenure.clone();
+                let tenure = tenure.leaving_with(job.lease.tenure.leaving());
+                let first = group.recipients().first();
+                let state = first.and_then(|first| state_of(job.letter, *first));
+                let withdrawal = Withdrawal {
+                    token: tenure.leaving().clone(),
+                    next_hop: state.map(|it| it.next_hop.clone()).unwrap_or_default(),
+                };
+                (turn, tenure, Some(withdrawal))
+            } else {
+                (Turn::New, job.lease.tenure.clone(), None)
+            };
+            claimed.push(Claimed {
+                claim: loader.claim(group.recipients(), withdrawal),
+                group,
+                turn,
+                tenure,
+            });
+        }
+        claimed
+    }
+
     /// Tries one group. If that panics, the other groups must not go with it: an outcome that is being
     /// recorded would be forgotten here, and its recipients tried, and their sender told, again.
-    async fn group_alone(&self, job: &Job<'_>, group: Group) -> Next {
-        let attempt = AssertUnwindSafe(self.group(job, group)).catch_unwind();
-        attempt.await.unwrap_or_else(|_| {
+    async fn group_alone(&self, job: &Job<'_>, claimed: Claimed<'_>) -> Next {
+        let Claimed {
+            group,
+            turn,
+            tenure,
+            claim,
+        } = claimed;
+        let attempt = AssertUnwindSafe(self.group(job, group, turn, &tenure)).catch_unwind();
+        let next = attempt.await.unwrap_or_else(|_| {
             tracing::error!(queue_id = %job.id, "processing of part of a message was aborted");
             Next::Postponed(now_ms() + millis(self.schedule.min_backoff))
-        })
+        });
+        match claim.release() {
+            true => next.earlier(Next::Postponed(now_ms())),
+            false => next,
+        }
     }
 
     /// Tries one group and records its outcome, under its own span.
-    async fn group(&self, job: &Job<'_>, group: Group) -> Next {
-        if job.letter.remote_held && matches!(group, Group::Remote { .. }) {
+    async fn group(&self, job: &Job<'_>, group: Group, turn: Turn, tenure: &Tenure) -> Next {
+        if job.letter.remote_held && group.is_remote() {
             // Nor does its time run out. Whoever releases it has the queue told.
             return Next::Postponed(now_ms() + millis(self.schedule.min_backoff));
         }
@@ -167,7 +255,12 @@ impl Desk {
                     Box::pin(self.treat(job.id, job.letter, recipients)).await
                 }
                 group => {
-                    let mut end = self.attempt(job, group).await;
+                    let mut end = match self.attempt(job, group, turn, tenure).await {
+                        Delivery::Ended(end) => end,
+                        Delivery::Parked(reason) => {
+                            return Box::pin(self.wait_in_line(job, group, &reason)).await;
+                        }
+                    };
                     let mut child = None;
                     if reclaim::applies(job.letter, group) {
                         let parent = self.parent(job.id, job.letter);
@@ -205,6 +298,19 @@ impl Desk {
         attempt.instrument(span).await
     }
 
+    /// Records a delay notice for a parked group, if one is due. Its line wakes it.
+    async fn wait_in_line(&self, job: &Job<'_>, group: &Group, reason: &Reply) -> Next {
+        let now = now_ms();
+        let decided = parked(&self.schedule, job.letter, group, reason, now);
+        if decided.is_empty() {
+            record_postponed(None, now);
+            mark::text(&Span::current(), "mail.reason", reason);
+            return Next::Done;
+        }
+        let end = GroupEnd::results(Vec::new());
+        self.conclude(job, end, decided, None).await
+    }
+
     pub(crate) fn parent<'a>(&self, id: QueueId, letter: &'a Letter) -> Parent<'a> {
         Parent {
             id,
@@ -235,8 +341,8 @@ impl Desk {
         }
     }
 
-    async fn attempt(&self, job: &Job<'_>, group: &Group) -> GroupEnd {
-        match group {
+    async fn attempt(&self, job: &Job<'_>, group: &Group, turn: Turn, tenure: &Tenure) -> Delivery {
+        let end = match group {
             Group::Local { shard, recipients } => {
                 let calls = &job.node_calls;
                 self.local
@@ -244,11 +350,11 @@ impl Desk {
                     .await
             }
             Group::Remote { domain, recipients } => {
-                let tenure = &job.lease.tenure;
                 let letter = (job.letter, job.prefetched.clone());
-                self.remote
-                    .deliver(job.id, letter, domain, recipients, tenure, job.asked)
-                    .await
+                let (remote, turn) = (&self.remote, (turn, job.asked));
+                return remote
+                    .deliver(job.id, letter, domain, recipients, tenure, turn)
+                    .await;
             }
             // `group` has passed them to `treat`.
             Group::Treated { .. } => GroupEnd::postponed(Postponed::briefly(self.internal_retry)),
@@ -262,7 +368,8 @@ impl Desk {
                     .map(|&one| cancelled::result(job.letter, one));
                 GroupEnd::results(results.collect())
             }
-        }
+        };
+        Delivery::Ended(end)
     }
 
     /// Decides what the results mean and records it, and what is decided of others.
@@ -352,8 +459,10 @@ impl Desk {
                 }
                 next_of(&decisions)
             }
-            Err(NotSettled::LeaseLost) => Next::Done,
-            Err(NotSettled::Refused) => Next::Postponed(now + millis(self.schedule.min_backoff)),
+            // A late renewal can revive a lease that has only run out.
+            Err(NotSettled::LeaseLost | NotSettled::Refused) => {
+                Next::Postponed(now + millis(self.schedule.min_backoff))
+            }
         }
     }
 
@@ -441,8 +550,17 @@ struct Job<'a> {
     prefetched: Option<Prefetched>,
     node_calls: Vec<NodeCall>,
     asked: Option<Asked>,
+    is_review: bool,
     lease: &'a Lease,
     settler: &'a Settler,
+}
+
+/// A group that one task tries.
+struct Claimed<'a> {
+    group: Group,
+    turn: Turn,
+    tenure: Tenure,
+    claim: Claim<'a>,
 }
 
 impl Next {

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use postino_proto::routing::v1::Route;
-use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
+use postino_proto::store::v1::Letter;
 use postino_types::EmailAddress;
 use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
 use crate::asked::Asked;
-use crate::record::state_of;
+use crate::record::{is_wanted, state_of};
 use crate::shaping::{Destination, Pool};
 use crate::sites::{Configured, Connection, Postponed, Slot};
 
@@ -118,12 +118,7 @@ impl Remote {
         let Ok(Some(letter)) = self.store.letter(parcel.id).await else {
             return false;
         };
-        let is_wanted = |state: &RecipientState| {
-            state.status() == RecipientStatus::Pending
-                && !(state.held || state.suspended || state.cancelled)
-                && state.next_hop == parcel.next_hop
-        };
         let mut recipients = parcel.recipients.iter();
-        recipients.all(|(index, _)| state_of(&letter, *index).is_some_and(is_wanted))
+        recipients.all(|(index, _)| is_wanted(&letter, *index, &parcel.next_hop))
     }
 }

@@ -6,6 +6,7 @@ mod conversion;
 mod course;
 mod folding;
 mod for_peer;
+mod gate;
 mod handover;
 mod opening;
 mod options;
@@ -37,6 +38,7 @@ use tokio::time::Instant;
 use tracing::Span;
 
 pub(crate) use for_peer::PeerAttempts;
+pub(crate) use gate::Delivery;
 pub(crate) use handover::KEEP_SITES;
 pub(crate) use options::PASSED_ON;
 pub(crate) use peer::OldPeers;
@@ -54,6 +56,7 @@ use crate::config::RemoteConfig;
 use crate::dkim::{Sender, Signer};
 use crate::group::GroupEnd;
 use crate::lease::{Tenure, Terms};
+use crate::lines::{Lines, Turn};
 use crate::metrics::Metrics;
 use crate::outcome::Attempted;
 use crate::peers::{Peers, SiteOwner};
@@ -79,6 +82,8 @@ pub(crate) struct Remote {
     pub(crate) old_routing: OldRouting,
     /// Sites that this process works.
     pub(crate) sites: Arc<Sites<Session>>,
+    /// The messages of this process's shards that wait for a site.
+    pub(crate) lines: Arc<Lines>,
     /// Limits per destination, and source address pools.
     pub(crate) shaping: Shaping,
     /// Who works the others.
@@ -208,7 +213,7 @@ impl Parcel {
 }
 
 impl Remote {
-    /// Sends a letter to recipients of one domain, from the process that works their site.
+    /// Sends a letter to recipients of one domain, from the process that works their site, or parks it.
     pub(crate) async fn deliver(
         &self,
         id: QueueId,
@@ -216,17 +221,16 @@ impl Remote {
         domain: &Domain,
         recipients: &[u32],
         tenure: &Tenure,
-        asked: Option<Asked>,
-    ) -> GroupEnd {
-        let told = asked.filter(|asked| asked.is_about(letter, recipients));
-        let parcel = match Parcel::new(id, letter, recipients) {
+        (turn, asked): (Turn, Option<Asked>),
+    ) -> Delivery {
+        let mut parcel = match Parcel::new(id, letter, recipients) {
             Ok(parcel) => Parcel {
                 prefetched,
                 ..parcel
             },
             Err(reply) => {
                 let result = |&recipient: &u32| Attempted::ours(recipient, &reply);
-                return GroupEnd::results(recipients.iter().map(result).collect());
+                return Delivery::Ended(GroupEnd::results(recipients.iter().map(result).collect()));
             }
         };
         let route = match self
@@ -234,30 +238,35 @@ impl Remote {
             .await
         {
             Ok(route) => route,
-            Err(end) => return end,
+            Err(end) => return Delivery::Ended(end),
         };
-        let owner = self.peers.borrow().site_owner(&route.site);
+        let lane = self.lane(&parcel, &route);
+        let place = match self.gate(&parcel, letter, domain, &lane, turn) {
+            Ok(place) => place,
+            Err(delivery) => return *delivery,
+        };
+        parcel.started = Started::new(place.releaser());
+        let request = peer::Request {
+            parcel: &parcel,
+            domain,
+            letter,
+            route: &route,
+        };
+        let told = asked.filter(|asked| asked.is_about(letter, recipients));
+        let asked = told.max(Asked::of(letter, recipients, &self.schedule));
+        let owner = self.peers.borrow().site_owner(lane.owner_key());
         if let SiteOwner::There(endpoint) = owner {
-            let request = peer::Request {
-                parcel: &parcel,
-                domain,
-                letter,
-                route: &route,
-            };
             match self.ask_peer(&endpoint, &request, tenure).await {
                 // Who asked for it does not wait for what the peer knows of the site.
                 // A configured limit is kept by one process, though.
                 peer::Answer::End(end)
-                    if told.is_some()
-                        && end.is_postponed()
-                        && self.shaping.destination(domain).is_none() => {}
-                peer::Answer::End(end) => return end,
+                    if told.is_some() && end.is_postponed() && !lane.is_limited() => {}
+                peer::Answer::End(end) => return Delivery::Ended(end),
                 // Nobody is there: better two processes at a site than a letter that waits.
                 peer::Answer::NotReached => {}
             }
         }
-        let asked = told.max(Asked::of(letter, recipients, &self.schedule));
-        self.deliver_here(&parcel, &route, asked, tenure).await
+        Delivery::Ended(self.deliver_here(&parcel, &route, asked, tenure).await)
     }
 
     /// When something is tried again that failed inside the cluster.

@@ -60,6 +60,8 @@ pub(crate) struct State {
     pub(crate) panicking_reads: u32,
     /// How often each letter was read.
     pub(crate) reads: HashMap<QueueId, u32>,
+    /// Pages of listings that did not begin at the start of the index.
+    pub(crate) partial_listings: u32,
     /// No letter can be read, as on a damaged disk.
     pub(crate) unreadable: bool,
     /// Letters come from a restored shard.
@@ -344,7 +346,8 @@ impl Store for MemoryStore {
 
     /// In pages of at most two, so that paging is tested all the time.
     async fn list_due(&self, request: ListDueRequest) -> Result<ListDueResponse, CallError> {
-        let state = self.state();
+        let mut state = self.state();
+        state.partial_listings += u32::from(request.from_ms > 0);
         let mut due: Vec<(u64, QueueId)> = state
             .letters
             .iter()

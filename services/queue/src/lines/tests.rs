@@ -1,0 +1,162 @@
+use super::board::HEADS;
+use super::*;
+
+const SHARD: ShardId = ShardId::new(1);
+const NEWS: Flow = Flow {
+    sender: 1,
+    bulk: true,
+};
+const RESETS: Flow = Flow {
+    sender: 2,
+    bulk: false,
+};
+const DEADLINES: Deadlines = Deadlines {
+    notice_ms: 500,
+    expiry_ms: 1_000,
+};
+
+fn board(places: usize, entries: usize) -> Board {
+    let mut board = Board::new(Limits {
+        places,
+        active: 4_000,
+        entries,
+        grace_ms: 100,
+    });
+    board.open(SHARD, 1);
+    board
+}
+
+fn id(n: u64) -> QueueId {
+    QueueId::mint(SHARD, n, 0).expect("fits")
+}
+
+fn arrival(n: u64, flow: Flow) -> Arrival<'static> {
+    Arrival {
+        id: id(n),
+        recipient: 0,
+        flow,
+        lane: "site",
+        is_limited: true,
+        route_key: 7,
+        deadlines: DEADLINES,
+    }
+}
+
+/// Lets messages arrive at time 0, and returns the places that they get.
+fn fill(board: &mut Board, ids: std::ops::Range<u64>, flow: Flow) -> Vec<Ticket> {
+    let verdicts = ids.map(|n| board.arrive(&arrival(n, flow), Standing::New, 0));
+    let placed = verdicts.filter_map(|verdict| match verdict {
+        Verdict::Placed(ticket) => Some(ticket),
+        _ => None,
+    });
+    placed.collect()
+}
+
+/// Reads a message with one recipient, which then arrives.
+fn read(board: &mut Board, n: u64, own: Option<Ticket>, now: u64) -> Verdict<Ticket> {
+    let standings = board.standings(id(n), own, &[&[0]], &BTreeSet::new(), now);
+    board.arrive(&arrival(n, NEWS), standings[0], now)
+}
+
+#[test]
+fn a_new_flow_passes_a_long_line() {
+    let mut board = board(200, 100_000);
+    assert_eq!(fill(&mut board, 0..1_000, NEWS).len(), HEADS);
+    assert_eq!(board.parked(SHARD), 1_000 - HEADS);
+    assert_eq!(fill(&mut board, 1_000..1_001, RESETS).len(), 1);
+    let waits = board.waits(id(999));
+    assert_eq!((waits[0].same_flow, waits[0].all), (999, 1_001));
+}
+
+#[test]
+fn in_a_full_lane_the_next_place_goes_by_turns() {
+    let mut board = board(2, 1_000);
+    let places = fill(&mut board, 0..100, NEWS);
+    assert!(fill(&mut board, 100..101, RESETS).is_empty());
+    for (place, expected) in places.into_iter().zip([100, 2]) {
+        assert_eq!(board.next_woken(SHARD), None);
+        board.release(place, 0);
+        board.release(place, 0);
+        let woken = board.next_woken(SHARD).expect("woken");
+        assert_eq!(woken.id, id(expected));
+    }
+}
+
+#[test]
+fn only_a_fast_lane_gives_a_flow_more_places() {
+    let mut board = board(200, 1_000);
+    let arrive = |n| {
+        let unlimited = Arrival {
+            is_limited: false,
+            ..arrival(n, NEWS)
+        };
+        board.arrive(&unlimited, Standing::New, 0)
+    };
+    let verdicts: Vec<_> = (0..200).map(arrive).collect();
+    assert_eq!(board.parked(SHARD), 50);
+    let (Verdict::Placed(first), Verdict::Placed(second)) = (verdicts[0], verdicts[1]) else {
+        panic!("parked");
+    };
+    board.release(first, 999);
+    assert!(board.next_woken(SHARD).is_some());
+    board.release(second, 1_000);
+    assert_eq!(board.next_woken(SHARD), None);
+}
+
+#[test]
+fn a_listed_backlog_joins_its_lane_unread() {
+    let mut board = board(200, 100_000);
+    for n in 0..1_000 {
+        assert!(board.park_unread(id(n), (NEWS, 7), DEADLINES, 0));
+    }
+    let mut reads = 0;
+    while let Some(ticket) = board.next_woken(SHARD) {
+        read(&mut board, ticket.id.unix_millis(), Some(ticket), 0);
+        reads += 1;
+    }
+    assert_eq!(reads, 2 * HEADS);
+    assert_eq!(board.lengths(), [("site".to_owned(), 1_000)]);
+}
+
+#[test]
+fn a_parked_message_expires_only_after_it_has_waited_here() {
+    let mut board = board(1, 1_000);
+    fill(&mut board, 0..2, NEWS);
+    assert!(board.due_for_review(SHARD, 499).is_empty());
+    assert_eq!(board.due_for_review(SHARD, 500), [id(1)]);
+    assert_eq!(read(&mut board, 1, None, 999), Verdict::Parked);
+    assert_eq!(read(&mut board, 1, None, 1_000), Verdict::Expired);
+    assert_eq!(read(&mut board, 2, None, 5_000), Verdict::Parked);
+    assert_eq!(read(&mut board, 2, None, 5_099), Verdict::Parked);
+    assert_eq!(read(&mut board, 2, None, 5_100), Verdict::Expired);
+    assert_eq!(board.parked(SHARD), 0);
+}
+
+#[test]
+fn full_lines_refuse_long_flows_first() {
+    let mut board = board(1, 40);
+    fill(&mut board, 0..40, NEWS);
+    assert_eq!(read(&mut board, 40, None, 0), Verdict::Full);
+    assert!(!board.park_unread(id(40), (NEWS, 7), DEADLINES, 0));
+    fill(&mut board, 100..200, RESETS);
+    assert_eq!(board.lengths(), [("site".to_owned(), 50)]);
+}
+
+#[test]
+fn a_leaving_shard_passes_its_places_on() {
+    let mut board = board(1, 1_000);
+    let other = ShardId::new(2);
+    board.open(other, 1);
+    let first = fill(&mut board, 0..3, NEWS)[0];
+    let waiting = Arrival {
+        id: QueueId::mint(other, 9, 0).expect("fits"),
+        ..arrival(9, NEWS)
+    };
+    assert_eq!(board.arrive(&waiting, Standing::New, 0), Verdict::Parked);
+    board.release(first, 0);
+    board.close(SHARD, 0, 0);
+    assert_eq!(board.parked(SHARD), 2, "that was an earlier lease");
+    board.close(SHARD, 1, 0);
+    assert_eq!(read(&mut board, 1, None, 0), Verdict::Closed);
+    assert_eq!(board.next_woken(other).map(|it| it.id), Some(waiting.id));
+}

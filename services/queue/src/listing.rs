@@ -1,0 +1,166 @@
+//! Reads a shard's due-time index and its events.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use postino_proto::Flow;
+use postino_proto::store::v1::{DueLetter, FollowRequest, ListDueRequest};
+use postino_types::QueueId;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use crate::lease::Lease;
+use crate::ports::{CallError, Store};
+use crate::shard::ShardSettings;
+
+/// How long nothing may come from a stream that gives a sign of life every 2 s.
+const SILENCE: Duration = Duration::from_secs(5);
+
+/// The most messages in one event. The store drops any further ones.
+const FULL_EVENT: usize = 10_000;
+
+/// What the store says of a shard.
+pub(crate) enum News {
+    /// Letters came, or their plan changed.
+    Letters(Vec<Due>),
+    /// Events may have been lost: the index has to be read again.
+    Gap,
+}
+
+/// A row of the index.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Due {
+    pub(crate) id: QueueId,
+    pub(crate) due_ms: u64,
+    /// The flow and the route key, if the store has described the message.
+    pub(crate) hints: Option<(Flow, u64)>,
+}
+
+fn parsed(letters: &[DueLetter]) -> impl Iterator<Item = Due> {
+    letters.iter().filter_map(|letter| {
+        let id = match letter.queue_id.parse() {
+            Ok(id) => id,
+            Err(error) => {
+                tracing::error!(queue_id = letter.queue_id, %error, "the store returned an invalid queue id");
+                return None;
+            }
+        };
+        let (sender, bulk, route_key) = (letter.sender, letter.bulk, letter.route_key);
+        let is_described = sender != 0 || route_key != 0;
+        Some(Due {
+            id,
+            due_ms: letter.due_ms,
+            hints: is_described.then_some((Flow { sender, bulk }, route_key)),
+        })
+    })
+}
+
+/// The part of the index that a listing reads.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Part {
+    pub(crate) from_ms: u64,
+    pub(crate) until_ms: u64,
+    pub(crate) most: usize,
+    /// Whether to ask for hints, which cost the store a read of each message.
+    pub(crate) describe: bool,
+}
+
+/// What was read of the due-time index.
+pub(crate) struct Listed {
+    pub(crate) letters: Vec<Due>,
+    /// All letters due before this time are among them.
+    pub(crate) complete_until_ms: u64,
+    pub(crate) failed: Option<CallError>,
+}
+
+/// Reads a shard's index and events.
+pub(crate) struct Reader {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) lease: Lease,
+    pub(crate) settings: ShardSettings,
+}
+
+impl Reader {
+    /// Reads the letters due between two times, page by page, up to `most` of them, or all that are due
+    /// at the first time: the next reading would not get past them. `None` if nothing could be read.
+    pub(crate) async fn list(&self, part: Part) -> Option<Listed> {
+        let Part {
+            from_ms,
+            until_ms,
+            most,
+            describe,
+        } = part;
+        let mut listed = Listed {
+            letters: Vec::new(),
+            complete_until_ms: until_ms,
+            failed: None,
+        };
+        let mut request = ListDueRequest {
+            shard: self.lease.shard.get(),
+            lease_epoch: self.lease.epoch.get(),
+            until_ms,
+            cursor: Default::default(),
+            limit: self.settings.page,
+            from_ms,
+            describe,
+        };
+        loop {
+            match self.store.list_due(request.clone()).await {
+                Ok(page) => {
+                    listed.letters.extend(parsed(&page.letters));
+                    if page.next_cursor.is_empty() {
+                        return Some(listed);
+                    }
+                    request.cursor = page.next_cursor;
+                }
+                Err(error) => {
+                    if error == CallError::LeaseLost {
+                        self.lease.tenure.lose();
+                    }
+                    tracing::debug!(%error, from_ms, "the due-time index cannot be read yet");
+                    listed.failed = Some(error);
+                }
+            }
+            let last_ms = listed.letters.last().map(|last| last.due_ms);
+            let is_enough = listed.letters.len() >= most && last_ms > Some(from_ms);
+            if listed.failed.is_some() || is_enough {
+                listed.complete_until_ms = last_ms?;
+                return Some(listed);
+            }
+        }
+    }
+
+    /// Passes the shard's events on; after each interruption the index is to be read again.
+    pub(crate) async fn follow(self: Arc<Self>, news: mpsc::Sender<News>) {
+        let request = FollowRequest {
+            shard: self.lease.shard.get(),
+            lease_epoch: self.lease.epoch.get(),
+        };
+        loop {
+            match self.store.follow(request).await {
+                Ok(mut events) => {
+                    if news.send(News::Gap).await.is_err() {
+                        return;
+                    }
+                    while let Ok(Some(Ok(event))) = timeout(SILENCE, events.next()).await {
+                        if event.letters.is_empty() {
+                            continue;
+                        }
+                        let letters = parsed(&event.letters).collect();
+                        if news.send(News::Letters(letters)).await.is_err() {
+                            return;
+                        }
+                        if event.letters.len() >= FULL_EVENT && news.send(News::Gap).await.is_err()
+                        {
+                            return;
+                        }
+                    }
+                }
+                Err(CallError::LeaseLost) => return self.lease.tenure.lose(),
+                Err(error) => tracing::debug!(%error, "a shard cannot be followed yet"),
+            }
+            sleep(self.settings.retry).await;
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Messages that wait for their turn at a site, and the schedules of one message's domains.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+
+use postino_config::Duration;
+use postino_proto::store::v1::RecipientStatus::{Bounced, Delivered, Pending};
+use postino_queue::{DestinationConfig, QueueConfig};
+use postino_types::QueueId;
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::LETTER;
+use crate::support::server::{MailServer, Manners};
+use crate::support::store::{MemoryRouting, MemoryStore};
+use crate::support::{config, start_one, until};
+
+/// One connection to remote.example, and `per_hour` messages.
+fn limited(per_hour: Option<u32>) -> QueueConfig {
+    let limits = DestinationConfig {
+        recipients: vec!["remote.example".to_owned()],
+        connections: Some(1),
+        messages: per_hour,
+        period: per_hour.map(|_| Duration::secs(3600)),
+    };
+    let mut config = config();
+    let destinations = &mut config.remote.destinations;
+    destinations.insert("limited".to_owned(), limits);
+    config
+}
+
+/// Spools bulk messages that were accepted a second ago. Returns their ids in the order of the index.
+fn newsletter(store: &MemoryStore, count: usize) -> Vec<QueueId> {
+    let spool = |_| store.spool("sender@example.org", &["reader@remote.example"], LETTER);
+    let mut ids: Vec<QueueId> = (0..count).map(spool).collect();
+    for (letter, _) in store.state().letters.values_mut() {
+        let envelope = letter.envelope.as_mut().expect("an envelope");
+        envelope.bulk = true;
+        envelope.accepted_ms -= 1_000;
+    }
+    ids.sort_unstable();
+    ids
+}
+
+/// Passes connections on. Until this runs, they wait for a greeting.
+async fn forward(listener: TcpListener, server: SocketAddr) {
+    while let Ok((mut client, _)) = listener.accept().await {
+        tokio::spawn(async move {
+            let mut server = TcpStream::connect(server).await?;
+            client.set_nodelay(true)?;
+            server.set_nodelay(true)?;
+            tokio::io::copy_bidirectional(&mut client, &mut server).await
+        });
+    }
+}
+
+#[tokio::test]
+async fn a_message_passes_a_newsletter_whose_lease_has_just_moved() {
+    let server = MailServer::start(Manners::default()).await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("bound");
+    let hosts = [silent.local_addr().expect("an address")];
+    let routing = MemoryRouting::to(&[("remote.example", &hosts[..])]);
+    let store = MemoryStore::new();
+    let ids = newsletter(&store, 120);
+    let config = || QueueConfig {
+        horizon: Duration::secs(60),
+        ..limited(None)
+    };
+    let has_line = || store.state().reads.len() > 17;
+    let first = start_one(config(), &store, &routing);
+    until("a line has formed", has_line).await;
+    first.stop().await;
+    assert_eq!(store.lease_holder(), None, "the handover has stalled");
+
+    store.state().reads.clear();
+    let second = start_one(config(), &store, &routing);
+    until("the line has formed again", has_line).await;
+    let reset = store.spool("sender@example.org", &["reset@remote.example"], LETTER);
+    let is_read = || store.state().reads.contains_key(&reset);
+    until("the reset is read", is_read).await;
+    assert!(store.state().reads.len() < 50, "only the heads are read");
+
+    tokio::spawn(forward(silent, server.address));
+    until("all are settled", || store.state().letters.is_empty()).await;
+    let received = server.received();
+    assert_eq!(received.len(), ids.len() + 1);
+    let mut first_ones = received.iter().take(3);
+    assert!(first_ones.any(|it| it.recipients == ["reset@remote.example"]));
+    let attempts = |id: &QueueId| store.letter_of(*id).recipients[0].attempts;
+    assert!(ids.iter().all(|id| attempts(id) == 1));
+    second.stop().await;
+}
+
+#[tokio::test]
+async fn messages_that_wait_for_a_rate_are_not_read_but_obey_an_operator() {
+    let server = MailServer::start(Manners::default()).await;
+    let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
+    let store = MemoryStore::new();
+    let ids = newsletter(&store, 120);
+    let config = QueueConfig {
+        horizon: Duration::millis(200),
+        page: 10,
+        ..limited(Some(1))
+    };
+    let queue = start_one(config, &store, &routing);
+    until("one is delivered", || store.state().gone.len() == 1).await;
+    let has_listed = || store.state().partial_listings >= 5;
+    until("listings leave the line out", has_listed).await;
+    let reads: u32 = store.state().reads.values().sum();
+    assert!(reads < 80, "{reads} reads");
+
+    // One waits at the site, and the other is parked.
+    let head = ids.iter().find(|id| !store.is_settled(**id));
+    for id in [*head.expect("one waits"), ids[119]] {
+        store.cancel(id);
+        until("it is settled", || store.is_settled(id)).await;
+        assert_eq!(store.letter_of(id).recipients[0].status(), Bounced);
+    }
+    assert_eq!(server.received().len(), 1);
+    queue.stop().await;
+}
+
+#[tokio::test]
+async fn a_parked_message_gets_its_delay_notice_and_expires() {
+    let server = MailServer::start(Manners::default()).await;
+    let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
+    let store = MemoryStore::new();
+    // One is delivered, and 16 wait at the site.
+    let ids = newsletter(&store, 20);
+    let config = QueueConfig {
+        lifetime: Duration::millis(2),
+        delay_notice: Some(Duration::millis(1)),
+        horizon: Duration::millis(200),
+        ..limited(Some(1))
+    };
+    let queue = start_one(config, &store, &routing);
+    let bounced = || {
+        let states = ids.iter().flat_map(|id| store.letter_of(*id).recipients);
+        Vec::from_iter(states.filter(|state| state.status() == Bounced))
+    };
+    until("the parked ones expire", || bounced().len() >= 3).await;
+    for state in bounced() {
+        let reason = "451 4.4.5 the message did not get its turn at remote.example";
+        assert_eq!(state.last_reply, reason);
+        assert!(state.delay_notified);
+    }
+    queue.stop().await;
+}
+
+#[tokio::test]
+async fn each_domain_of_a_message_keeps_its_own_schedule() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("bound");
+    let server = MailServer::start(Manners {
+        recipients: HashMap::from([
+            ("x@grey.example", vec!["450 4.2.0 grey", "250 ok"]),
+            ("c@few.example", vec!["452 4.5.3 too many", "250 ok"]),
+            ("d@few.example", vec!["452 4.5.3 too many", "250 ok"]),
+        ]),
+        ..Manners::default()
+    })
+    .await;
+    let (never, hosts) = ([silent.local_addr().expect("an address")], [server.address]);
+    let routing = MemoryRouting::to(&[
+        ("silent.example", &never[..]),
+        ("grey.example", &hosts[..]),
+        ("few.example", &hosts[..]),
+    ]);
+    let store = MemoryStore::new();
+    let queue = start_one(config(), &store, &routing);
+    let to = [
+        "x@silent.example",
+        "x@grey.example",
+        "a@few.example",
+        "b@few.example",
+        "c@few.example",
+        "d@few.example",
+    ];
+    let id = store.spool("a@example.org", &to, LETTER);
+    let states = || store.letter_of(id).recipients;
+    let are_delivered = || states().iter().skip(1).all(|it| it.status() == Delivered);
+    until("the other domains have the message", are_delivered).await;
+    assert_eq!((states()[0].status(), states()[0].attempts), (Pending, 0));
+    let received = server.received();
+    let copies: usize = received.iter().map(|it| it.recipients.len()).sum();
+    assert_eq!(copies, 5);
+    queue.stop().await;
+}
