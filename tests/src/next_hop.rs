@@ -34,6 +34,8 @@ pub struct Arrival {
     pub client: IpAddr,
     /// The client's name in EHLO.
     pub helo: String,
+    /// The argument of its MAIL command.
+    pub mail: String,
     /// When it came.
     pub at: Instant,
 }
@@ -127,6 +129,7 @@ async fn serve(
     }
     stream.write_all(b"220 next-hop.test\r\n").await?;
     let (mut line, mut helo, mut in_data) = (Vec::new(), String::new(), false);
+    let mut mail = String::new();
     loop {
         line.clear();
         if stream.read_until(b'\n', &mut line).await? == 0 {
@@ -135,8 +138,13 @@ async fn serve(
         let reply = match (in_data, line.trim_ascii_end()) {
             (true, b".") => {
                 in_data = false;
-                let (helo, at) = (helo.clone(), Instant::now());
-                seen.send_modify(|seen| seen.arrivals.push(Arrival { client, helo, at }));
+                let arrival = Arrival {
+                    client,
+                    helo: helo.clone(),
+                    mail: std::mem::take(&mut mail),
+                    at: Instant::now(),
+                };
+                seen.send_modify(|seen| seen.arrivals.push(arrival));
                 let decided = *mode.wait_for(|mode| *mode != Mode::Stall).await?;
                 if decided == Mode::Accept {
                     seen.send_modify(|seen| seen.accepted += 1);
@@ -151,6 +159,10 @@ async fn serve(
             (false, b"DATA") => {
                 in_data = true;
                 "354 go on\r\n"
+            }
+            (false, [b'M', b'A', b'I', b'L', b' ', argument @ ..]) => {
+                mail = String::from_utf8_lossy(argument).into_owned();
+                "250 ok\r\n"
             }
             (false, b"QUIT") => return Ok(stream.write_all(b"221 bye\r\n").await?),
             (false, command) => match command.strip_prefix(b"EHLO ") {

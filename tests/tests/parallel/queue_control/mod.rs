@@ -4,6 +4,7 @@ mod commands;
 mod rollout;
 mod shaping;
 mod status;
+mod turns;
 
 use anyhow::Result;
 use postino_tests::letter::{fresh_id, letter};
