@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::sync::Arc;
-use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_proto::queue::v1::queue_status_server::{QueueStatus, QueueStatusServer};
@@ -13,6 +12,7 @@ use postino_types::QueueId;
 use tonic::{Request, Response, Status};
 
 use crate::remote::Remote;
+use crate::schedule::millis;
 use crate::sites::SiteReport;
 
 /// Sites, and lines, in one answer.
@@ -77,7 +77,6 @@ impl QueueStatus for StatusService {
 }
 
 fn site(report: SiteReport, now_ms: u64) -> SiteStatus {
-    let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let reasons = report.reasons.into_iter().map(|learnt| LimitReason {
         limit: learnt.limit.to_owned(),
         reply: learnt.reply,

@@ -3,7 +3,7 @@
 //! Senders take turns within a class, and each flow is first in, first out. While both classes wait, bulk mail
 //! gets one turn in five. A flow that starts to wait joins at the back, so it gains nothing by leaving.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use postino_proto::Flow;
 
@@ -17,7 +17,6 @@ pub(crate) struct Turns<T> {
     flows: BTreeMap<Flow, Line<T>>,
     /// The flows by ticket, for other mail and for bulk mail. The lowest ticket is next.
     rounds: [BTreeMap<u64, Flow>; 2],
-    by_length: BTreeSet<(usize, Flow)>,
     last_ticket: u64,
     /// The turns that bulk mail has waited through since its last one.
     yielded: u8,
@@ -35,7 +34,6 @@ impl<T> Default for Turns<T> {
         Self {
             flows: BTreeMap::new(),
             rounds: Default::default(),
-            by_length: BTreeSet::new(),
             last_ticket: 0,
             yielded: 0,
             len: 0,
@@ -87,12 +85,6 @@ impl<T> Turns<T> {
         Some((flow, item))
     }
 
-    /// Removes the last item of the longest flow. This uses up no turn.
-    pub(crate) fn pop_longest(&mut self) -> Option<(Flow, T)> {
-        let &(_, flow) = self.by_length.last()?;
-        Some((flow, self.edit(flow, VecDeque::pop_back)?))
-    }
-
     /// Keeps the items that `keep` accepts, in their order. Visits every item.
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(Flow, &mut T) -> bool) {
         let flows: Vec<Flow> = self.flows.keys().copied().collect();
@@ -135,13 +127,11 @@ impl<T> Turns<T> {
         let result = change(&mut line.items);
         let after = line.items.len();
         self.len = self.len - before + after;
-        self.by_length.remove(&(before, flow));
         if after == 0 {
             round.remove(&line.ticket);
             self.flows.remove(&flow);
             return result;
         }
-        self.by_length.insert((after, flow));
         if after < line.items.capacity() / 4 {
             line.items.shrink_to(2 * after);
         }
@@ -221,21 +211,13 @@ mod tests {
                     turns.push_front(chosen, item);
                     model.entry(chosen).or_default().push_front(item);
                 }
-                55..90 => match turns.pop_where(|flow| flow != chosen) {
+                55..99 => match turns.pop_where(|flow| flow != chosen) {
                     Some((flow, item)) => {
                         assert_ne!(flow, chosen);
                         assert_eq!(model.entry(flow).or_default().pop_front(), Some(item));
                     }
                     None => assert_eq!(turns.len(), turns.len_of(chosen)),
                 },
-                90..99 => {
-                    let longest = model.values().map(VecDeque::len).max();
-                    if let Some((flow, item)) = turns.pop_longest() {
-                        let items = model.entry(flow).or_default();
-                        assert_eq!(Some(items.len()), longest);
-                        assert_eq!(items.pop_back(), Some(item));
-                    }
-                }
                 _ => {
                     turns.retain(|_, item| *item < 100 || *item & 1 == 0);
                     for items in model.values_mut() {
@@ -250,7 +232,6 @@ mod tests {
                 turns.len(),
                 model.values().map(VecDeque::len).sum::<usize>()
             );
-            assert_eq!(turns.by_length.len(), model.len());
             assert_eq!(turns.rounds[0].len() + turns.rounds[1].len(), model.len());
         }
     }
@@ -268,6 +249,6 @@ mod tests {
         assert_eq!(turns.flows.len(), 1);
         assert!(turns.flows[&flow(0, false)].items.capacity() < 50);
         turns.retain(|_, _| false);
-        assert!(turns.is_empty() && turns.flows.is_empty() && turns.by_length.is_empty());
+        assert!(turns.is_empty() && turns.flows.is_empty());
     }
 }
