@@ -94,6 +94,11 @@ impl Peers {
         }
     }
 
+    /// The number of processes, this one included.
+    pub(crate) fn count(&self) -> usize {
+        self.instances.len()
+    }
+
     /// Whether a shard is this process's to work, as far as hashing suggests.
     pub fn suggests_shard(&self, shard: u32) -> bool {
         let owner = rendezvous::owner(&rendezvous::shard_key(shard), &self.instances);

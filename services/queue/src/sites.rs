@@ -70,7 +70,7 @@ pub(crate) struct SiteSettings {
     pub(crate) limits: Limits,
     /// Deliveries to all sites at once.
     pub(crate) connections: usize,
-    /// Messages of one flow, or of one lease holder, that wait for one site.
+    /// Messages of one lease holder that wait for one site.
     pub(crate) waiting: usize,
     /// How long an unused connection is kept.
     pub(crate) idle: Duration,
@@ -194,16 +194,18 @@ impl<C> Sites<C> {
     }
 
     /// Waits for the flow's turn at a site. A message that an operator asked for ends a pause. The future
-    /// may be dropped at any time.
+    /// may be dropped at any time. `holders` is the number of processes that may bring messages.
     pub(crate) async fn enter(
         &self,
         name: &str,
         configured: Configured,
         flow: Flow,
         asked: Option<Asked>,
+        holders: usize,
     ) -> Result<Slot<C>, Postponed> {
         let entry = self.entry(name, configured);
-        let turn = entry.gate.enter(flow, asked).await?;
+        let room = self.settings.waiting.saturating_mul(holders);
+        let turn = entry.gate.enter(flow, asked, room).await?;
         Ok(Slot { turn, entry })
     }
 
@@ -367,7 +369,7 @@ mod tests {
         asked: Option<Asked>,
     ) -> Result<Slot<u32>, Postponed> {
         let (configured, flow) = (Configured::default(), Flow::default());
-        sites.enter(name, configured, flow, asked).await
+        sites.enter(name, configured, flow, asked, 1).await
     }
 
     fn sites(most: u32, waiting: usize) -> Sites<u32> {
@@ -476,6 +478,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_waiting_room_fits_the_places_of_every_lease_holder() {
+        let sites = sites(1, 2);
+        let _first = slot(enter(&sites, "a", None).now_or_never());
+        let arrive = || sites.enter("a", Configured::default(), Flow::default(), None, 3);
+        let mut waiting = [(); 6].map(|()| Box::pin(arrive()));
+        for message in &mut waiting {
+            assert!(message.now_or_never().is_none());
+        }
+        assert!(matches!(arrive().now_or_never(), Some(Err(_))));
+    }
+
+    #[tokio::test]
     async fn a_message_that_stops_waiting_leaves_the_room() {
         let sites = sites(1, 1);
         let _first = slot(enter(&sites, "a", None).now_or_never());
@@ -516,7 +530,7 @@ mod tests {
         };
         let began = Instant::now();
         for _ in 0..3 {
-            let entered = sites.enter("a", configured, Flow::default(), None).await;
+            let entered = sites.enter("a", configured, Flow::default(), None, 1).await;
             assert_eq!(slot(Some(entered)).take_idle(|_| true), None);
         }
         assert!(began.elapsed() >= interval * 2);
@@ -530,7 +544,7 @@ mod tests {
             interval: None,
         };
         for source in 1..=4 {
-            let entered = sites.enter("a", configured, Flow::default(), None).await;
+            let entered = sites.enter("a", configured, Flow::default(), None, 1).await;
             let slot = slot(Some(entered));
             assert_eq!(slot.take_idle(|&idle| idle == source), None);
             assert!(slot.entry.idle().len() < 2, "room for the new one");

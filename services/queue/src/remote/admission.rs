@@ -98,7 +98,11 @@ impl Remote {
             connections: lane.destination.and_then(|limits| limits.connections),
             interval: lane.destination.and_then(|limits| limits.interval),
         };
-        let mut entering = pin!(self.sites.enter(&lane.name, configured, parcel.flow, asked));
+        let holders = self.peers.borrow().count();
+        let entering = self
+            .sites
+            .enter(&lane.name, configured, parcel.flow, asked, holders);
+        let mut entering = pin!(entering);
         let slot = loop {
             if let Ok(entered) = timeout(RECHECK, &mut entering).await {
                 break entered?;

@@ -21,7 +21,6 @@ pub(super) struct Gate {
     timer: Mutex<Option<Instant>>,
     /// The connections to all sites.
     all: Arc<Semaphore>,
-    room: usize,
 }
 
 /// A delivery's place among those that run at a site; dropping it lets the next one in.
@@ -44,7 +43,6 @@ impl Gate {
             site: Mutex::new(Site::new(settings.limits, configured, Instant::now())),
             timer: Mutex::new(None),
             all,
-            room: settings.waiting,
         }
     }
 
@@ -57,8 +55,9 @@ impl Gate {
         self: &Arc<Self>,
         flow: Flow,
         asked: Option<Asked>,
+        room: usize,
     ) -> Result<Turn, Postponed> {
-        let mut waiting = self.join(flow, asked)?;
+        let mut waiting = self.join(flow, asked, room)?;
         self.wake();
         let answer = (&mut waiting.turn).await;
         waiting.is_answered = true;
@@ -73,14 +72,19 @@ impl Gate {
         Ok(turn)
     }
 
-    fn join(&self, flow: Flow, asked: Option<Asked>) -> Result<Waiting<'_>, Postponed> {
+    fn join(
+        &self,
+        flow: Flow,
+        asked: Option<Asked>,
+        room: usize,
+    ) -> Result<Waiting<'_>, Postponed> {
         let (waiter, turn) = oneshot::channel();
         let mut site = self.site();
         let now = Instant::now();
         if let Some(asked) = asked {
             site.ask(flow, asked.instant(now_ms(), now), now);
         }
-        site.enter(flow, waiter, self.room, now)?;
+        site.enter(flow, waiter, room, now)?;
         Ok(Waiting {
             gate: self,
             turn,

@@ -14,8 +14,8 @@ use super::{Cause, Configured, FORGET, FULL, Learnt, Postponed, Refusal, Retry, 
 use crate::feedback::{Concurrency, Limits, Signal};
 use crate::turns::Turns;
 
-/// The waiting room holds the messages of this many lease holders.
-const HOLDERS: usize = 8;
+/// The waiting room holds this many flows of the greatest length.
+const LONG_FLOWS: usize = 2;
 /// A flow with fewer waiting messages is admitted to a full room.
 const FEW: usize = 2;
 /// A site that answered within this time counts as working.
@@ -120,8 +120,8 @@ impl<W> Site<W> {
         self.senders.ask(flow.sender, asked, now);
     }
 
-    /// Adds a waiting message, unless it is paused or finds no room. A lease holder brings at most `room`
-    /// messages; only one of release 0.3.0 or older brings more.
+    /// Adds a waiting message, unless it is paused or finds no room. All lease holders together bring at most
+    /// `room` messages; only one of release 0.3.0 or older brings more.
     pub(super) fn enter(
         &mut self,
         flow: Flow,
@@ -134,7 +134,7 @@ impl<W> Site<W> {
             return Err(postponed);
         }
         let own = self.waiting.len_of(flow);
-        let is_full = self.waiting.len() >= room.saturating_mul(HOLDERS);
+        let is_full = self.waiting.len() >= room.saturating_mul(LONG_FLOWS);
         if own >= room.max(1) || (is_full && own >= FEW) {
             return Err(Postponed::briefly(self.stay_away(now)));
         }
