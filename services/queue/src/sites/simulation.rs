@@ -215,7 +215,7 @@ fn an_unknown_rate_is_used_with_few_refusals() {
                     run.data_sent = data_sent;
                     // When such a window closes, many deliveries are already under way.
                     let is_abrupt = data_sent && matches!(limit, Limit::Window(50));
-                    run.meets_targets(600, f64::from(rate), if is_abrupt { 20 } else { 10 });
+                    run.meets_targets(600, f64::from(rate), if is_abrupt { 12 } else { 10 });
                 }
             }
         }

@@ -235,7 +235,9 @@ impl<W> Site<W> {
 
     /// Deliveries that may run at once.
     fn window(&self, now: Instant) -> u32 {
-        let most = match self.throttle.is_probing() {
+        // A refusal at the final dot comes late, when every other running delivery has sent its data too.
+        let is_late = self.slowed.as_ref().is_some_and(|slowed| slowed.data_sent);
+        let most = match self.throttle.is_probing() || (is_late && self.throttle.streak() > 1) {
             true => 1,
             false => self.connection_limit().unwrap_or(u32::MAX),
         };

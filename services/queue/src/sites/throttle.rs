@@ -12,7 +12,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A start that is late by at most this does not delay the next one: timers are coarse.
 const SLACK: Duration = Duration::from_millis(20);
 /// The shortest wait after a refusal. It doubles with each further refusal in a row.
-const MIN_HOLD: Duration = Duration::from_millis(20);
+const MIN_HOLD: Duration = Duration::from_millis(100);
 /// After this many refusals in a row, one delivery runs at a time.
 const PROBING: u32 = 4;
 /// The lowest learnt rate, per second. A site that takes less is paused from time to time.
@@ -181,7 +181,12 @@ impl Throttle {
 
     /// Whether the site keeps refusing, so that one delivery at a time is enough to find out.
     pub(super) fn is_probing(&self) -> bool {
-        self.learnt.as_ref().is_some_and(|it| it.streak >= PROBING)
+        self.streak() >= PROBING
+    }
+
+    /// Refusals in a row.
+    pub(super) fn streak(&self) -> u32 {
+        self.learnt.as_ref().map_or(0, |it| it.streak)
     }
 
     pub(super) fn has_learnt(&self) -> bool {
