@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
-use postino_types::EmailAddress;
+use postino_types::{EmailAddress, EnhancedStatus, Reply};
 use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
@@ -107,8 +107,16 @@ impl Remote {
             if let Ok(entered) = timeout(RECHECK, &mut entering).await {
                 break entered?;
             }
-            if began.elapsed() > LONGEST || !self.is_unchanged(parcel).await {
+            if !self.is_unchanged(parcel).await {
                 return Err(self.soon());
+            }
+            if began.elapsed() > LONGEST {
+                // Only a message with a reason gets its delay notice, or expires, without an attempt.
+                let text = "waiting for its turn at the site";
+                return Err(Postponed {
+                    reason: Some(Reply::new(451, EnhancedStatus::temporary(4, 5), text)),
+                    ..self.soon()
+                });
             }
         };
         if began.elapsed() > STALE && !self.is_unchanged(parcel).await {
