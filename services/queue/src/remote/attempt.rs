@@ -3,11 +3,12 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::time::Duration;
 
 use postino_proto::routing::v1::{Hop, Route};
 use postino_telemetry::mark;
 use postino_types::{EmailAddress, Reply};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tracing::{Instrument, Span};
 
 use super::course::{Course, Failure, Verdict};
@@ -32,6 +33,10 @@ const FIRST: usize = 2;
 
 /// How often a message waits for another turn after the site has lowered a limit. Then it is deferred.
 const REPEATS: u32 = 5;
+
+/// The longest wait for each turn after the first. Meanwhile earlier results are not settled, and a call from
+/// a peer must end within an hour.
+const FURTHER_TURN: Duration = Duration::from_secs(120);
 
 /// A host's address to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,8 +127,11 @@ impl Remote {
         let most = relay.map_or(usize::MAX, |relay| relay.max_recipients);
         let mut batches = parcel.recipients.chunks(most.min(self.config.recipients));
         let (mut batch, mut repeats) = (batches.next(), 0);
+        let mut longest = Duration::MAX;
         while let Some(recipients) = batch {
-            match self.await_turn(parcel, &lane, asked, tenure).await {
+            let admitted = timeout(longest, self.await_turn(parcel, &lane, asked, tenure)).await;
+            longest = FURTHER_TURN;
+            match admitted.unwrap_or_else(|_| Err(self.soon())) {
                 Ok(slot) => {
                     let sent = self
                         .send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
