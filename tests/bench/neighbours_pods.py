@@ -20,7 +20,7 @@ from lab import TOP, Lab, run
 from neighbours_wire import Site
 from office_sides import proc_field
 
-NODES = ("store-1", "store-2", "store-3", "routing-1", "queue-1", "ingress-1", "access-1")
+NODES = ("store-1", "store-2", "store-3", "routing-1", "ingress-1", "access-1")
 ROLES = ("store", "routing", "queue", "ingress", "access")
 UNITS = {"Mi": 1 << 20, "Gi": 1 << 30}
 
@@ -62,8 +62,11 @@ def pods_of(chart: Path) -> dict[str, Pod]:
     return pods
 
 
-def start(lab: Lab, settings: list[str], accounts: int, hosts: Path | None = None) -> tuple[Deployment, Site]:
-    cluster = Deployment(lab, servers.flags(["listen.web=127.0.0.1:0", *settings]), hosts=hosts)
+def start(
+    lab: Lab, settings: list[str], accounts: int, hosts: Path | None = None, queues: int = 1
+) -> tuple[Deployment, Site]:
+    flags = servers.flags(["listen.web=127.0.0.1:0", *settings])
+    cluster = Deployment(lab, flags, hosts=hosts, options=["--queues", str(queues)])
     servers.add_accounts(lab, *cluster.target, count=accounts)
     cluster.settle()
     ingress = (cluster.address("ingress", name) for name in ("smtp", "submission"))
@@ -73,16 +76,16 @@ def start(lab: Lab, settings: list[str], accounts: int, hosts: Path | None = Non
 class Pods:
     """Starts a process again when it has been killed, as the kubelet does."""
 
-    def __init__(self, lab: Lab, pods: dict[str, Pod], settings: list[str], accounts: int) -> None:
+    def __init__(self, lab: Lab, pods: dict[str, Pod], settings: list[str], accounts: int, queues: int = 1) -> None:
         caps, lines = MemoryCaps(lab), ""
         chosen = {setting.partition("=")[0] for setting in settings}
-        for name in NODES:
+        for name in (*NODES, *(f"queue-{n + 1}" for n in range(queues))):
             pod = pods[name.partition("-")[0]]
             flags = shlex.join(f"--set={each}" for each in pod.settings if each.partition("=")[0] not in chosen)
             # A process joins before it starts: memory that it already has would not move with it.
             script = f'set -e\necho $$ >{shlex.quote(str(caps.add(name, pod.limit)))}\nexec "$@" {flags}\n'
             lines += f"{name} 127.0.0.1 sh {lab.write(f'{name}.sh', script)}\n"
-        self.cluster, self.site = start(lab, settings, accounts, lab.write("hosts", lines))
+        self.cluster, self.site = start(lab, settings, accounts, lab.write("hosts", lines), queues)
         self.processes = self.cluster.processes()
         self.killed: list[str] = []
         self.peak_mib: Counter[str] = Counter()

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from mail import Round
 
 
-def alternate(row: str, sides: Mapping[str, Callable[[], Round]], count: int) -> None:
-    """Prints the speed of the first side over that of the second, as the median of `count` rounds."""
+def alternate(row: str, sides: Mapping[str, Callable[[], Round]], count: int) -> float:
+    """Prints and returns the speed of the first side over that of the second, as the median of `count` rounds."""
     measures = list(sides.values())
     # The first round only warms up. The sides take turns at going first.
     rounds = [[measure() for measure in measures[::order]][::order] for order in ([1, -1] * count)[: count + 1]][1:]
@@ -19,3 +19,4 @@ def alternate(row: str, sides: Mapping[str, Callable[[], Round]], count: int) ->
     ]
     spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"
     print(f"{row:11} {statistics.median(ratios):.2f} x ({spread})  {', '.join(each)}", flush=True)
+    return statistics.median(ratios)
