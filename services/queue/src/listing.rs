@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
+use postino_clock::now_ms;
 use postino_proto::Flow;
 use postino_proto::store::v1::{DueLetter, FollowRequest, ListDueRequest};
 use postino_types::QueueId;
@@ -20,10 +21,15 @@ const SILENCE: Duration = Duration::from_secs(5);
 /// The most messages in one event. The store drops any further ones.
 const FULL_EVENT: usize = 10_000;
 
+/// The ages up to which due messages are handed over ahead of a long listing, step by step.
+const RECENT_MS: [u64; 3] = [2_000, 15_000, 60_000];
+
 /// What the store says of a shard.
 pub(crate) enum News {
     /// Letters came, or their plan changed.
     Letters(Vec<Due>),
+    /// A page from the recent end of the index, ahead of a long listing.
+    Recent(Vec<Due>),
     /// Events may have been lost: the index has to be read again.
     Gap,
 }
@@ -79,6 +85,7 @@ pub(crate) struct Reader {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) lease: Lease,
     pub(crate) settings: ShardSettings,
+    pub(crate) news: mpsc::Sender<News>,
 }
 
 impl Reader {
@@ -112,6 +119,9 @@ impl Reader {
                     if page.next_cursor.is_empty() {
                         return Some(listed);
                     }
+                    if describe && from_ms == 0 && request.cursor.is_empty() {
+                        self.list_recent(request.clone()).await;
+                    }
                     request.cursor = page.next_cursor;
                 }
                 Err(error) => {
@@ -131,8 +141,33 @@ impl Reader {
         }
     }
 
+    /// Hands over the messages that have just become due, which come last in the index. Their events may be lost,
+    /// and they must not wait until a backlog is listed. After a failure, the whole listing finds them.
+    async fn list_recent(&self, mut request: ListDueRequest) {
+        let now = now_ms();
+        request.until_ms = now;
+        for age_ms in RECENT_MS {
+            request.from_ms = now.saturating_sub(age_ms);
+            loop {
+                let Ok(page) = self.store.list_due(request.clone()).await else {
+                    return;
+                };
+                let letters = parsed(&page.letters).collect();
+                if self.news.send(News::Recent(letters)).await.is_err() {
+                    return;
+                }
+                request.cursor = page.next_cursor;
+                if request.cursor.is_empty() {
+                    break;
+                }
+            }
+            request.until_ms = request.from_ms;
+        }
+    }
+
     /// Passes the shard's events on; after each interruption the index is to be read again.
-    pub(crate) async fn follow(self: Arc<Self>, news: mpsc::Sender<News>) {
+    pub(crate) async fn follow(self: Arc<Self>) {
+        let news = &self.news;
         let request = FollowRequest {
             shard: self.lease.shard.get(),
             lease_epoch: self.lease.epoch.get(),

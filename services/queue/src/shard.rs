@@ -60,9 +60,10 @@ pub(crate) async fn work_shard(
         store: Arc::clone(&desk.store),
         lease: lease.clone(),
         settings,
+        news,
     };
     let reader = Arc::new(reader);
-    let following = Arc::clone(&reader).follow(news);
+    let following = Arc::clone(&reader).follow();
     let following = side_tasks.spawn(postino_telemetry::in_current_role(following));
     let lines = Arc::clone(&desk.remote.lines);
     let woken = lines.open(lease.shard, lease.epoch.get());
@@ -200,6 +201,7 @@ impl Shard {
                             self.plans.told(due.id, due.due_ms, now);
                         }
                     }
+                    News::Recent(letters) => self.plans.listed(letters, now_ms()),
                     News::Gap => {
                         // The first listing began before the events did, and would only be repeated.
                         if let Some(first) = listing.take_if(|_| !is_following) {

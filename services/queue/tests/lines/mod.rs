@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::LETTER;
 use crate::support::server::{MailServer, Manners};
-use crate::support::store::{MemoryRouting, MemoryStore};
+use crate::support::store::{MemoryRouting, MemoryStore, now_ms};
 use crate::support::{config, start_one, until};
 
 /// One connection to remote.example, and `per_hour` messages.
@@ -88,6 +88,22 @@ async fn a_message_passes_a_newsletter_whose_lease_has_just_moved() {
     let attempts = |id: &QueueId| store.letter_of(*id).recipients[0].attempts;
     assert!(ids.iter().all(|id| attempts(id) == 1));
     second.stop().await;
+}
+
+#[tokio::test]
+async fn a_new_holder_starts_recent_messages_before_the_backlog_is_listed() {
+    let server = MailServer::start(Manners::default()).await;
+    let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
+    let store = MemoryStore::new();
+    newsletter(&store, 10);
+    let recent = store.spool("sender@example.org", &["7:x@example.org"], LETTER);
+    if let Some((letter, _)) = store.state().letters.get_mut(&recent) {
+        letter.recipients[0].next_attempt_ms = now_ms() - 1;
+    }
+    store.state().fails_long_listings = true;
+    let queue = start_one(limited(Some(1)), &store, &routing);
+    until("it is settled", || store.is_settled(recent)).await;
+    queue.stop().await;
 }
 
 #[tokio::test]

@@ -60,8 +60,10 @@ pub(crate) struct State {
     pub(crate) panicking_reads: u32,
     /// How often each letter was read.
     pub(crate) reads: HashMap<QueueId, u32>,
-    /// Pages of listings that did not begin at the start of the index.
+    /// Pages of listings without hints that did not begin at the start of the index.
     pub(crate) partial_listings: u32,
+    /// Listings from the start of the index fail after their first page.
+    pub(crate) fails_long_listings: bool,
     /// No letter can be read, as on a damaged disk.
     pub(crate) unreadable: bool,
     /// Letters come from a restored shard.
@@ -347,7 +349,10 @@ impl Store for MemoryStore {
     /// In pages of at most two, so that paging is tested all the time.
     async fn list_due(&self, request: ListDueRequest) -> Result<ListDueResponse, CallError> {
         let mut state = self.state();
-        state.partial_listings += u32::from(request.from_ms > 0);
+        state.partial_listings += u32::from(request.from_ms > 0 && !request.describe);
+        if state.fails_long_listings && request.from_ms == 0 && !request.cursor.is_empty() {
+            return Err(CallError::Unavailable("no leader".into()));
+        }
         let mut due: Vec<(u64, QueueId)> = state
             .letters
             .iter()
