@@ -408,7 +408,7 @@ impl Desk {
                 // The notice was all there was to record: it comes with a later try.
                 tracing::debug!(queue_id = %job.id, %error, "a delay notification is deferred");
                 Span::current().record("mail.outcome", "postponed");
-                return Next::Done;
+                return Next::Postponed(now + millis(self.schedule.min_backoff));
             }
             Err(error) => {
                 tracing::warn!(queue_id = %job.id, %error, "a delivery result is waiting for its DSN");
