@@ -10,6 +10,8 @@ ten                      100 KiB to ten accounts on different shards, over 20 co
 six                      all of the above, and their geometric mean
 fresh                    bytes that a store of a new cluster writes per byte, for 3 MiB to 50 accounts
 plain                    10k-20 without the slower syncs
+
+With --baseline, a second cluster runs another build in the same rounds. It takes the same load, from the same `load`.
 """
 
 import argparse
@@ -19,13 +21,14 @@ import signal
 import statistics
 import subprocess
 import time
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import servers
 from lab import Lab, run, until
-from office_report import costs_of_postino, report, say
+from office_report import costs_of_postino, report, report_baseline, say
 from office_sides import Mail, Peer, Postino, Round, Side
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -65,45 +68,57 @@ class Bench(contextlib.ExitStack):
         self.options = options
         self.sync_us: int | None = None
 
-    def start(self, sync_us: int, *, with_peer: bool) -> None:
+    def start(self, sync_us: int, *, compared: bool) -> None:
         self.close()
         self.lab, self.sync_us = self.enter_context(Lab(self.options.programs)), sync_us
         shards = [f"store.shards={self.options.shards}"] if self.options.shards else []
         self.postino = Postino(self.lab, sync_us, shards + self.options.set, self.options.delay)
-        self.sides: list[Side] = [self.postino, Peer(self.lab, sync_us)] if with_peer else [self.postino]
+        self.sides: dict[str, Side] = {"Postino": self.postino}
+        if compared and self.options.baseline:
+            baseline = Postino(self.enter_context(Lab(self.options.baseline)), sync_us, shards, None)
+            baseline.load = self.postino.load
+            self.sides["baseline"] = baseline
+        if compared and not self.options.no_peer:
+            self.sides["Postfix"] = Peer(self.lab, sync_us)
         self.warm_for: Mail | None = None
 
-    def prepare(self, mail: Mail, sync_us: int) -> list[list[int]]:
-        """Gets the servers ready for a round. Returns its lists of recipients."""
+    def lists(self, side: Side, mail: Mail) -> list[list[int]]:
+        """The recipients of a round. Each cluster places the accounts on shards in its own way."""
+        return (side if isinstance(side, Postino) else self.postino).recipient_lists(mail.recipients)
+
+    def prepare(self, mail: Mail, sync_us: int) -> None:
+        """Gets the servers ready for a round."""
         if sync_us != self.sync_us or self.disk_use() > DISK_LIMIT:
-            self.start(sync_us, with_peer=self.options.rounds > 0 and not self.options.no_peer)
+            self.start(sync_us, compared=self.options.rounds > 0)
             # Dovecot creates a mailbox's files at its first delivery.
-            for side in self.sides:
+            for side in self.sides.values():
                 side.deliver(Mail(10 * KIB, 20, servers.ACCOUNTS), self.postino.recipient_lists(1))
-        lists = self.postino.recipient_lists(mail.recipients)
         if self.warm_for != mail:
             # Postfix starts a process for each concurrent connection.
-            for side in self.sides:
-                side.deliver(replace(mail, messages=max(mail.connections, mail.messages // 8)), lists)
+            for side in self.sides.values():
+                side.deliver(replace(mail, messages=max(mail.connections, mail.messages // 8)), self.lists(side, mail))
                 side.rest()
             self.warm_for = mail
-        return lists
 
     def disk_use(self) -> int:
+        directories = {side.lab.directory for side in self.sides.values()}
         # The status is ignored: files vanish while du runs.
-        return int(subprocess.run(["du", "-sB1", self.lab.directory], capture_output=True).stdout.split()[0])
+        return int(subprocess.run(["du", "-csB1", *directories], capture_output=True).stdout.split()[-2])
 
     def compare(self, row: str, mail: Mail, sync_us: int) -> float | None:
-        rounds: tuple[list[Round], list[Round]] = ([], [])
+        rounds: dict[str, list[Round]] = defaultdict(list)
         for number in range(self.options.rounds):
-            lists = self.prepare(mail, sync_us)
-            turns = list(zip(self.sides, rounds, strict=False))
-            for side, results in reversed(turns) if number % 2 else turns:
-                results.append(side.measure(mail, lists))
-        return report(row, mail, *rounds)
+            self.prepare(mail, sync_us)
+            turns = list(self.sides.items())
+            for name, side in reversed(turns) if number % 2 else turns:
+                rounds[name].append(side.measure(mail, self.lists(side, mail)))
+        ratio = report(row, mail, rounds["Postino"], rounds["Postfix"])
+        if rounds["baseline"]:
+            report_baseline(row, mail, rounds["Postino"], rounds["baseline"])
+        return ratio
 
     def fresh(self, row: str, mail: Mail, sync_us: int) -> None:
-        self.start(sync_us, with_peer=False)
+        self.start(sync_us, compared=False)
         result = self.postino.measure(mail, self.postino.recipient_lists(mail.recipients))
         written = result.costs["written"] / mail.size
         flushed = written + self.postino.written_by_restart() / mail.messages / mail.size
@@ -113,7 +128,8 @@ class Bench(contextlib.ExitStack):
         costs_of_postino(row, mail, [result])
 
     def profile(self, row: str, mail: Mail, sync_us: int) -> None:
-        lists, path = self.prepare(mail, sync_us), Path(f"{self.options.profile}-{row}.perf")
+        self.prepare(mail, sync_us)
+        lists, path = self.lists(self.postino, mail), Path(f"{self.options.profile}-{row}.perf")
         with recording(path, self.options.perf_flags):
             self.postino.deliver(mail, lists)
         self.postino.rest()
@@ -143,7 +159,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--shards", type=int, help="mail shards, instead of the default")
     parser.add_argument("--delay", type=float, metavar="MS", help="round-trip time between stores; 0: only the proxy")
     parser.add_argument("--plain-disk", action="store_true", help="no row has slower syncs")
-    parser.add_argument("--no-peer", action="store_true", help="measure only Postino")
+    parser.add_argument("--no-peer", action="store_true", help="leave out Postfix and Dovecot")
+    parser.add_argument("--baseline", type=Path, metavar="DIR", help="has another postino; --set does not apply to it")
     parser.add_argument("--profile", metavar="PREFIX", help="record one more round of Postino in PREFIX-ROW.perf")
     parser.add_argument("--perf-flags", default="", metavar="FLAGS", help="for perf record, such as --perf-flags=-g")
     options = parser.parse_intermixed_args()
@@ -154,15 +171,20 @@ def parse() -> argparse.Namespace:
         parser.error("--rounds and --scale must be positive")
     if (options.shards is not None and options.shards < 1) or (options.delay or 0) < 0:
         parser.error("--shards must be positive, and --delay must not be negative")
+    if options.baseline and options.delay is not None:
+        parser.error("--delay works with only one cluster, so not with --baseline")
     options.programs = options.programs.resolve()
+    options.baseline = options.baseline and options.baseline.resolve()
     return options
 
 
 def describe(options: argparse.Namespace) -> None:
-    program = options.programs / "postino"
-    version = run("env", program, "--version").strip()
-    built = time.strftime("%Y-%m-%d %H:%M", time.gmtime(program.stat().st_mtime))
-    say("build", f"{version} in {options.programs}, of {built} UTC")
+    for name, directory in (("build", options.programs), ("baseline", options.baseline)):
+        if directory:
+            program = directory / "postino"
+            version = run("env", program, "--version").strip()
+            built = time.strftime("%Y-%m-%d %H:%M", time.gmtime(program.stat().st_mtime))
+            say(name, f"{version} in {directory}, of {built} UTC")
     setup = [f"rounds {options.rounds}", f"scale {options.scale:g}", f"shards {options.shards or 'default'}"]
     setup.append("plain disk" if options.plain_disk else f"syncs {SYNC_US / 1000:g} ms longer")
     if options.delay is not None:

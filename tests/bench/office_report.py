@@ -21,26 +21,26 @@ def cost(rounds: list[Round], name: str) -> float:
     return statistics.median(each.costs[name] for each in rounds)
 
 
-def rates(row: str, what: str, ours: list[float], theirs: list[float]) -> float | None:
+def rates(row: str, what: str, ours: list[float], theirs: list[float], other: str = "Postfix") -> float | None:
     """Returns the median ratio, if the peer was measured."""
     line = f"Postino {spread(ours, 1, '/s')}"
     if not theirs:
         say(row, f"{what:9} {line}")
         return None
-    ratios = [one / other for one, other in zip(ours, theirs, strict=True)]
-    say(row, f"{what:9} {spread(ratios, 2, ' x')}  {line}, Postfix {spread(theirs, 1, '/s')}")
+    ratios = [one / another for one, another in zip(ours, theirs, strict=True)]
+    say(row, f"{what:9} {spread(ratios, 2, ' x')}  {line}, {other} {spread(theirs, 1, '/s')}")
     return statistics.median(ratios)
 
 
-def costs_of_postino(row: str, mail: Mail, rounds: list[Round]) -> None:
+def costs_of_postino(row: str, mail: Mail, rounds: list[Round], name: str = "Postino") -> None:
     roles = [role for role in ROLES if role in rounds[0].peak_mib]
     cpu = ", ".join(f"{role} {cost(rounds, f'cpu {role}') / 1000:.2f}" for role in roles)
-    say(row, f"  Postino CPU ms per message: {cost(rounds, 'cpu') / 1000:.2f} ({cpu})")
+    say(row, f"  {name} CPU ms per message: {cost(rounds, 'cpu') / 1000:.2f} ({cpu})")
     counts = f"{cost(rounds, 'raft'):.1f} Raft messages, {cost(rounds, 'entries'):.1f} log entries"
     written = f"{cost(rounds, 'written') / mail.size:.1f} bytes written per byte and store"
-    say(row, f"  Postino per message: {counts}, {cost(rounds, 'syncs'):.2f} syncs; {written}")
+    say(row, f"  {name} per message: {counts}, {cost(rounds, 'syncs'):.2f} syncs; {written}")
     peaks = ", ".join(f"{role} {max(each.peak_mib[role] for each in rounds)}" for role in roles)
-    say(row, f"  Postino peak MiB per process: {peaks}")
+    say(row, f"  {name} peak MiB per process: {peaks}")
 
 
 def costs_of_peer(row: str, mail: Mail, rounds: list[Round]) -> None:
@@ -60,3 +60,11 @@ def report(row: str, mail: Mail, ours: list[Round], theirs: list[Round]) -> floa
         if deferred := sum(each.deferred for each in rounds):
             say(row, f"  {name} deferred {deferred} attempts")
     return ratio
+
+
+def report_baseline(row: str, mail: Mail, ours: list[Round], theirs: list[Round]) -> None:
+    rates(row, "accepted", [each.accepted for each in ours], [each.accepted for each in theirs], "baseline")
+    rates(row, "delivered", [each.delivered for each in ours], [each.delivered for each in theirs], "baseline")
+    costs_of_postino(row, mail, theirs, "baseline")
+    if deferred := sum(each.deferred for each in theirs):
+        say(row, f"  baseline deferred {deferred} attempts")

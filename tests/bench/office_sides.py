@@ -49,7 +49,7 @@ def proc_field(pid: int, file: str, name: str) -> int:
 
 class Side(ABC):
     def __init__(self, lab: Lab, smtp: str, imap: str) -> None:
-        self.lab, self.smtp = lab, smtp
+        self.lab, self.smtp, self.load = lab, smtp, lab.programs / "load"
         self.inboxes = Inboxes(lab, imap, servers.ACCOUNTS)
 
     @abstractmethod
@@ -68,7 +68,7 @@ class Side(ABC):
         """Returns the figures of `load`, and the seconds from the first connection to the last delivery."""
         flags = [f"--size={mail.size}", f"--connections={mail.connections}", f"--messages={mail.messages}"]
         flags += ["--to=" + ",".join(f"u{account}@peer.test" for account in each) for each in lists]
-        figures = figures_of(run(self.lab.programs / "load", "office", self.smtp, *flags))
+        figures = figures_of(run(self.load, "office", self.smtp, *flags))
         accepted = time.monotonic()
         self.inboxes.wait_for(Counter(account for n in range(mail.messages) for account in lists[n % len(lists)]))
         return figures, figures["seconds"] + time.monotonic() - accepted
