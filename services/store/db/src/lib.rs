@@ -35,6 +35,7 @@ mod batch;
 mod bodies;
 mod budget;
 mod deleted;
+mod direct;
 mod encryption;
 mod error;
 mod family;
@@ -364,6 +365,9 @@ fn open_rocks(
     encryption: Option<&Encryption>,
 ) -> Result<rocksdb::DB, DbError> {
     let mut options = settings.database_options();
+    if merging == Merging::Automatic {
+        options.set_use_direct_io_for_flush_and_compaction(direct::is_supported(directory));
+    }
     #[cfg(any(test, feature = "faults"))]
     if merging == Merging::Never {
         // A simulation opens thousands of databases on tmpfs, where each would fill 70 MB.
