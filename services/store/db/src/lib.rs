@@ -47,6 +47,7 @@ mod journal;
 mod lookup;
 mod number;
 mod overlay;
+mod prefetch;
 mod range;
 mod read;
 mod read_errors;
