@@ -1,4 +1,4 @@
-//! Whether flushes and compactions can bypass the page cache.
+//! Whether the writes of flushes and compactions can bypass the page cache. All reads still use it.
 //!
 //! The kernel clears each page that the page cache takes. For large mail, that is most of the cost of a flush.
 
@@ -41,6 +41,7 @@ mod tests {
     use std::fs;
 
     use super::*;
+    use crate::tests::noise;
     use crate::{Db, DbSettings, Family, Read};
 
     #[test]
@@ -52,8 +53,7 @@ mod tests {
 
         let open = || Db::open(&directory, &DbSettings::default()).unwrap();
         // Longer than RocksDB's write buffer, and no multiple of a page.
-        let mut body = vec![0_u8; (1 << 20) + 4097];
-        fastrand::Rng::with_seed(1).fill(&mut body);
+        let body = noise((1 << 20) + 4097);
         let db = open();
         let mut batch = db.batch();
         batch.put(Family::Log, b"key", &body);
