@@ -16,7 +16,7 @@
 #        bench.sh encryption [--messages N]            three stores with and without a key: see bench/encryption.py
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
-#        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot: see bench/imap.py
+#        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot or --baseline DIR: see bench/imap.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
 #        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py

@@ -9,10 +9,13 @@ restart    the rows once each, in order, right after a restart of both; the page
 idle       Postino's memory per connection in IDLE on that mailbox, without TLS
 mixed      `load imap` with 20 and 200 clients
 replicas   the rows with three stores and mTLS
+baseline   the same beside the postino in --baseline instead of Dovecot, in alternating rounds, with CPU time;
+           also first-sort, right after access restarts. With --baseline, it is the default part.
 """
 
 import argparse
 import contextlib
+import functools
 import os
 import re
 import resource
@@ -23,10 +26,13 @@ import urllib.request
 from pathlib import Path
 
 import servers
+from deployment import CpuMeter, Deployment
 from imap_workload import MAILBOX, Client, Workload
 from lab import TOP, Lab, listens, run, until
+from mail import Round
+from rounds import alternate
 
-PARTS = ("node", "xapian", "restart", "idle", "mixed", "replicas")
+PARTS = ("node", "xapian", "restart", "idle", "mixed", "replicas", "baseline")
 ROUNDS = 3
 # Postino answers these rows from its full-text index, while Dovecot scans.
 INDEXED = ("search-subject", "search-body")
@@ -207,30 +213,101 @@ def replicas(lab: Lab, bench: Bench) -> None:
     bench.measure("replicas", clients, ROUNDS, bench.fill(clients))
 
 
+class Side:
+    """Three stores of one build, with the mailbox. A round counts commands."""
+
+    def __init__(self, lab: Lab, workload: Workload) -> None:
+        self.workload = workload
+        self.cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES]))
+        servers.add_accounts(lab, *self.cluster.target)
+        self.cluster.settle()
+        self.client = connect(self.cluster.address("access", "imap"))
+        self.mailboxes = 0
+        self.client.run(f"CREATE {MAILBOX}")
+        self.client.fill(MAILBOX, workload.literals)
+        self.client.seconds(workload.delete_a_third())
+
+    def timed(self, commands: list[str], least_seconds: float = 0) -> Round:
+        meter = CpuMeter(self.cluster.processes())
+        seconds, count = self.client.seconds(commands), len(commands)
+        while seconds < least_seconds:
+            seconds += self.client.seconds(commands)
+            count += len(commands)
+        return Round(count / seconds, sum(meter.seconds().values()) * 1e6 / count)
+
+    def new_mailbox(self) -> str:
+        self.mailboxes += 1
+        self.client.run(f"CREATE Round{self.mailboxes}")
+        return f"Round{self.mailboxes}"
+
+    def append(self) -> Round:
+        mailbox = self.new_mailbox()
+        return self.timed([f"APPEND {mailbox} {literal}" for literal in self.workload.literals[-APPENDS:]])
+
+    def delete(self) -> Round:
+        mailbox = self.new_mailbox()
+        self.client.fill(mailbox, self.workload.literals)
+        self.client.run(f"SELECT {mailbox}")
+        return self.timed(self.workload.delete_a_third()[1:])
+
+    def first_sort(self) -> Round:
+        self.client.socket.close()
+        self.cluster.script("stop", "access-1")
+        self.cluster.script("start", "access-1")
+        self.client = Client(self.cluster.address("access", "imap"))
+        self.client.run(f"SELECT {MAILBOX}")
+        return self.timed(self.workload.rows()["sort"])
+
+
+# Rows of the part baseline that change the mailboxes or the processes. They run last.
+STEPS = {"first-sort": Side.first_sort, "append": Side.append, "delete": Side.delete}
+
+
+def beside_baseline(programs: Path, baseline: Path, bench: Bench, rows: list[str]) -> None:
+    with Lab(programs) as one, Lab(baseline) as other:
+        sides = {"this": Side(one, bench.workload), "baseline": Side(other, bench.workload)}
+        for row, commands in bench.rows.items():
+            alternate(row, {name: functools.partial(side.timed, commands, 0.5) for name, side in sides.items()}, ROUNDS)
+        for row, step in STEPS.items():
+            if not rows or row in rows:
+                alternate(row, {name: functools.partial(step, side) for name, side in sides.items()}, ROUNDS)
+            if row == "first-sort" and (not rows or row in rows):
+                ours, theirs = (hits(side.client, bench.workload.rows()["sort"][0]) for side in sides.values())
+                if ours != theirs:
+                    raise SystemExit("the builds disagree on SORT")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=Path, help="the directory with postino and load")
     parser.add_argument("parts", nargs="*", metavar="PART")
     parser.add_argument("--messages", type=int, default=6000, help="before a third is expunged")
-    parser.add_argument("--row", action="append", default=[], choices=Workload(0).rows(), help="only these rows")
+    rows = [*Workload(0).rows(), *STEPS]
+    parser.add_argument("--row", action="append", default=[], choices=rows, help="only these rows")
+    parser.add_argument("--baseline", type=Path, metavar="DIR", help="the directory with another postino")
     parser.add_argument("--seconds", type=int, default=5, help="of each mixed load")
     arguments = parser.parse_intermixed_args()
     if unknown := set(arguments.parts) - set(PARTS):
         parser.error(f"unknown parts: {', '.join(unknown)}")
     if arguments.messages < 3:
         parser.error("--messages must be at least 3")
-    parts = arguments.parts or [part for part in PARTS if part != "xapian"]
+    usual = ["baseline"] if arguments.baseline else [part for part in PARTS if part not in ("xapian", "baseline")]
+    parts = arguments.parts or usual
+    if "baseline" in parts and not arguments.baseline:
+        parser.error("the part baseline needs --baseline")
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     with Lab(arguments.programs) as network:
         network.make_network()
         bench = Bench(Workload(arguments.messages), arguments.row)
-        if set(parts) - {"replicas"}:
+        if set(parts) - {"replicas", "baseline"}:
             with Lab(arguments.programs) as lab:
                 one_node(lab, bench, parts, arguments.seconds)
         if "replicas" in parts:
             with Lab(arguments.programs) as lab:
                 replicas(lab, bench)
+        if "baseline" in parts:
+            beside_baseline(arguments.programs, arguments.baseline.resolve(), bench, arguments.row)
 
 
 if __name__ == "__main__":
