@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use super::loads::{LARGE, Load, in_task};
 use super::open::Uids;
 use super::rows::Rows;
-use super::{Cache, Delta, Messages, Row, Subject, Want};
+use super::{Cache, Delta, Messages, Record, Row, Subject, Want};
 use crate::account::MailAccount;
 use crate::store_error::StoreError;
 
@@ -91,6 +91,14 @@ impl Mailbox {
         self.cache.get(self.account.id(), Subject::Email(email))
     }
 
+    /// Whether the row and the record of a message are cached.
+    pub(crate) fn has_record(&self, uid: u32) -> bool {
+        let uids: RoaringBitmap = std::iter::once(uid).collect();
+        let rows = self.derived::<Rows>().and_then(|all| all.page(&uids, uid));
+        let email = rows.and_then(|rows| rows.first().map(|row| row.email));
+        email.is_some_and(|email| self.of_email::<Record>(email).is_some())
+    }
+
     /// Caches a value that takes `octets` of memory for an email.
     pub(crate) fn keep_of_email<T: Any + Send + Sync>(
         &self,
@@ -110,7 +118,7 @@ impl Mailbox {
         uids: RoaringBitmap,
         want: Want,
     ) -> Result<Messages, StoreError> {
-        let rows = match want.bodies || uids.is_empty() {
+        let rows = match want.bodies || want.sent_dates || uids.is_empty() {
             true => None,
             false => self.rows(uids.len(), want).await?,
         };
@@ -124,7 +132,7 @@ impl Mailbox {
     pub(crate) fn changed(&self, delta: &Delta, uids: &RoaringBitmap, want: Want) -> Messages {
         let uids = uids & &delta.changed;
         match &delta.rows {
-            Some(changed) if !want.bodies => {
+            Some(changed) if !want.bodies && !want.sent_dates => {
                 let mut rows = Rows::new(delta.highest);
                 rows.append(changed);
                 Messages::of_rows(self.clone(), Arc::new(rows), uids, want)

@@ -25,16 +25,20 @@ const PAUSE_AFTER: Duration = Duration::from_millis(100);
 pub(crate) struct Want {
     pub(crate) records: bool,
     pub(crate) bodies: bool,
+    /// Not together with `records` or `bodies`.
+    pub(crate) sent_dates: bool,
     /// Flags and mod-sequences are not used, so cached rows need no call to the store.
     pub(crate) stale: bool,
 }
 
-/// Some messages in order of UID. `records` and `bodies` are parallel to `rows`, or empty if not wanted.
+/// Some messages in order of UID. The other lists are parallel to `rows`, or empty if not wanted.
 pub(crate) struct Page {
     pub(crate) rows: Arc<[Row]>,
     pub(crate) records: Vec<Arc<Record>>,
     /// `None`: the message is large; [`crate::account::MailAccount::read_message`] streams it.
     pub(crate) bodies: Vec<Option<Bytes>>,
+    /// The Date fields in Unix seconds.
+    pub(crate) sent_dates: Vec<Option<i64>>,
 }
 
 /// A read in progress. Messages that no longer exist are left out.
@@ -50,7 +54,7 @@ impl Messages {
         Self(Source::Store(Box::new(Pages::new(mailbox, uids, want, 0))))
     }
 
-    /// `want` must not ask for bodies.
+    /// `want` must not ask for bodies or sent dates.
     pub(super) fn of_rows(
         mailbox: Mailbox,
         rows: Arc<Rows>,
@@ -123,6 +127,7 @@ impl Cached {
                 rows,
                 records: Vec::new(),
                 bodies: Vec::new(),
+                sent_dates: Vec::new(),
             };
             if self.want.records {
                 self.add_records(&mut page).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use postino_proto::store::v1::{FetchPage, FetchRequest};
+use postino_proto::store::v1::{FetchPage, FetchRequest, FetchedEmail};
 use postino_proto::uid_set;
 use roaring::RoaringBitmap;
 
@@ -95,7 +95,8 @@ impl Pages {
         let request = FetchRequest {
             mailbox: self.mailbox.id(),
             uids,
-            content: self.want.records,
+            content: self.want.records || self.want.sent_dates,
+            only_sent_dates: self.want.sent_dates,
             max_header: if self.want.records { SHORT_HEADER } else { 0 },
             max_body: if self.want.bodies { INLINE_BODY } else { 0 },
             ..FetchRequest::default()
@@ -116,8 +117,15 @@ impl Pages {
 
     fn decode(&mut self, page: FetchPage) -> Result<Page, StoreError> {
         let broken = || StoreError::Broken("a message row has no email".to_owned());
+        let sent_dates = match self.want.sent_dates {
+            true => sent_dates(&page),
+            false => Vec::new(),
+        };
         let rows = Row::unpack(&page.rows.unwrap_or_default())?;
         if (self.want.records || self.want.bodies) && page.emails.len() != rows.len() {
+            return Err(broken());
+        }
+        if self.want.sent_dates && sent_dates.len() != rows.len() {
             return Err(broken());
         }
         let (mut records, mut bodies) = (Vec::new(), Vec::new());
@@ -141,6 +149,46 @@ impl Pages {
             rows: rows.into(),
             records,
             bodies,
+            sent_dates,
         })
+    }
+}
+
+/// A store before 0.4.0 sends whole records instead of the dates.
+fn sent_dates(page: &FetchPage) -> Vec<Option<i64>> {
+    let of_email = |email: &FetchedEmail| email.content.as_ref()?.sent_seconds;
+    let known = |seconds: &i64| (*seconds != i64::MIN).then_some(*seconds);
+    match page.emails.is_empty() {
+        true => page.sent_seconds.iter().map(known).collect(),
+        false => page.emails.iter().map(of_email).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::EmailContent;
+
+    use super::*;
+
+    #[test]
+    fn old_and_new_stores_give_the_same_sent_dates() {
+        let dates = [Some(-5), None, Some(0)];
+        let email = |sent_seconds| FetchedEmail {
+            content: Some(EmailContent {
+                sent_seconds,
+                ..EmailContent::default()
+            }),
+            ..FetchedEmail::default()
+        };
+        let old = FetchPage {
+            emails: dates.map(email).into(),
+            ..FetchPage::default()
+        };
+        let new = FetchPage {
+            sent_seconds: vec![-5, i64::MIN, 0],
+            ..FetchPage::default()
+        };
+        assert_eq!(sent_dates(&old), dates);
+        assert_eq!(sent_dates(&new), dates);
     }
 }

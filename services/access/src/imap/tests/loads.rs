@@ -50,3 +50,21 @@ async fn a_truncated_load_is_not_cached() {
         assert_eq!(count_rows(&mailbox).await, 8);
     }
 }
+
+#[tokio::test]
+async fn sent_dates_come_in_one_call_without_records() {
+    let (stage, mailbox) = inbox().await;
+    stage.happens("calls are counted from here");
+    let want = Want {
+        sent_dates: true,
+        ..Want::default()
+    };
+    let messages = mailbox.messages((2..=7).collect(), want).await;
+    let (mut messages, mut dates) = (messages.expect("messages"), Vec::new());
+    while let Some(page) = messages.next().await.expect("a page") {
+        assert!(page.records.is_empty());
+        dates.extend(page.sent_dates);
+    }
+    assert_eq!(dates, [None::<i64>; 6]);
+    assert_eq!(stage.store.faults.reads(), "Fetch 1");
+}

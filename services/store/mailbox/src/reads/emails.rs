@@ -22,6 +22,9 @@ const MAX_INLINE: u64 = 1 << 20;
 /// Email rows that are read together.
 const BATCH: usize = 32;
 
+/// Messages in a page of sent dates.
+const DATES: usize = 2048;
+
 /// A page takes no further batch after this time. Each batch can wait for object storage, and the client
 /// takes a node for silent if the first page is late.
 const PAGE_TIME: Duration = Duration::from_millis(500);
@@ -139,6 +142,55 @@ pub(super) fn page(
     let page = FetchPage {
         rows: Some(rows.finish()),
         emails,
+        ..FetchPage::default()
+    };
+    Ok((page, next))
+}
+
+/// The field of `EmailContent` that SORT DATE needs.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Sent {
+    #[prost(int64, optional, tag = "13")]
+    seconds: Option<i64>,
+}
+
+/// Like [`page`], with only the sent date of each email. It reads no body.
+pub(super) fn date_page(
+    mailbox: &Mailbox<'_>,
+    wanted: Option<&RoaringBitmap>,
+    from: u32,
+) -> Result<(FetchPage, Option<u32>), DbError> {
+    let mut messages: Vec<(u32, MessageRow)> = Vec::new();
+    let began = Instant::now();
+    let mut next = mailbox.visit(wanted, from, |uid, row| {
+        if messages.len() == DATES {
+            return Flow::Break(());
+        }
+        messages.push((uid, row));
+        Flow::Continue(())
+    })?;
+    let mut rows = RowPage::new(&mailbox.row);
+    let mut sent_seconds = Vec::with_capacity(messages.len());
+    for batch in messages.chunks(BATCH) {
+        for ((uid, row), stored) in batch.iter().zip(email_rows(mailbox, batch)?) {
+            if rows.is_full() {
+                break;
+            }
+            let stored = stored.ok_or_else(|| DbError::corrupt("a message without its email"))?;
+            let stored: EmailRow = decode(stored)?;
+            let sent = Sent::decode(stored.content).map_err(DbError::corrupt)?;
+            sent_seconds.push(sent.seconds.unwrap_or(i64::MIN));
+            rows.push(*uid, row);
+        }
+        if rows.is_full() || began.elapsed() >= PAGE_TIME {
+            let unread = messages.get(sent_seconds.len());
+            next = unread.map(|(uid, _)| *uid).or(next);
+            break;
+        }
+    }
+    let page = FetchPage {
+        rows: Some(rows.finish()),
+        sent_seconds,
         ..FetchPage::default()
     };
     Ok((page, next))

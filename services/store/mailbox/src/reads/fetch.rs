@@ -35,6 +35,7 @@ struct Fetch {
     /// `None`: all messages.
     wanted: Option<RoaringBitmap>,
     parts: Parts,
+    only_sent_dates: bool,
 }
 
 /// Where a page starts.
@@ -62,6 +63,7 @@ async fn begin(
         mailbox: request.mailbox,
         wanted,
         parts: Parts::of(&request),
+        only_sent_dates: request.only_sent_dates,
     });
     let start = match request.changes_since {
         Some(since) => Cursor::Changes {
@@ -180,6 +182,7 @@ impl Fetch {
         let wanted = self.wanted.as_ref();
         let (page, next) = match self.parts.is_empty() {
             true => row_page(mailbox, wanted, from)?,
+            false if self.only_sent_dates => emails::date_page(mailbox, wanted, from)?,
             false => emails::page(mailbox, wanted, from, self.parts)?,
         };
         Ok((page, next.map(|from| Cursor::Messages { from })))

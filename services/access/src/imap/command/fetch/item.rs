@@ -75,6 +75,7 @@ impl Plan {
             want: Want {
                 records: any(&[Needs::Record, Needs::RecordAndBody]),
                 bodies: any(&[Needs::Body, Needs::RecordAndBody]),
+                sent_dates: false,
                 stale: !shows_state && !sets_seen,
             },
             sets_seen,

@@ -32,6 +32,16 @@ pub(super) fn of(row: &Row, record: &Record, header: &[u8]) -> Keys {
     }
 }
 
+/// Enough for ARRIVAL, DATE and SIZE.
+pub(super) fn without_texts(row: &Row, sent: Option<i64>) -> Keys {
+    Keys {
+        arrival: row.internal_date().unix(),
+        sent,
+        size: row.size,
+        ..Keys::default()
+    }
+}
+
 fn of_header(header: &[u8]) -> Keys {
     let mut first: [Option<Field<'_>>; NAMES.len()] = [None; NAMES.len()];
     for field in fields(header) {
