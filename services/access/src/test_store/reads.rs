@@ -212,6 +212,18 @@ async fn long_answers_come_in_pages_from_new_and_old_stores() {
     }
     inbox.tag(&[5, 8_000].into(), "$Junk").await;
     inbox.expunge(&[2, 7_000].into()).await;
+    let only_dates = |request: &mut FetchRequest| {
+        (request.all_uids, request.content) = (true, true);
+        request.only_sent_dates = true;
+    };
+    let mut dated: Vec<u32> = Vec::new();
+    for page in inbox.fetch(only_dates).await {
+        let rows = page.rows.unwrap_or_default();
+        assert_eq!(page.sent_seconds, vec![i64::MIN; rows.iter().count()]);
+        dated.extend(rows.iter().map(|row| row.uid));
+    }
+    let kept = (1..=8_192_u32).filter(|uid| ![2, 7_000].contains(uid));
+    assert!(dated.into_iter().eq(kept));
     let mut answers = Vec::new();
     for trouble in [None, Some(Trouble::OldStore)] {
         inbox.store.faults.inject(trouble);
