@@ -1,9 +1,10 @@
 //! Drives domain renames. The leader of the control group completes those that it finds.
 
-use postino_proto::store::v1::RenameDomainCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{DomainRename, DomainRenameStage, RecordKind, RenameDomainCommand};
 use postino_store_cluster::shards::broken;
-use postino_store_state::model::names;
+use postino_store_request::lookup::in_force;
+use postino_store_state::model::{names, records};
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -38,6 +39,7 @@ pub async fn advance(context: &Accounts, domain: &str) -> Result<(), Status> {
         let Some(rename) = found.await? else {
             return Ok(());
         };
+        wait_for_scripts(context, &rename).await?;
         let page = Kind::RenameDomain(RenameDomainCommand {
             from: rename.from,
             to: rename.to,
@@ -45,4 +47,20 @@ pub async fn advance(context: &Accounts, domain: &str) -> Result<(), Status> {
         });
         context.shards.propose(&group, page, None).await?;
     }
+}
+
+/// Before the first account moves, waits until every store knows the scripts that were copied to the new
+/// domain. A store with an older answer in its cache would deliver that account's mail without them.
+async fn wait_for_scripts(context: &Accounts, rename: &DomainRename) -> Result<(), Status> {
+    if rename.stage() != DomainRenameStage::Addresses || !rename.after.is_empty() {
+        return Ok(());
+    }
+    let domain = rename.to.clone();
+    let scripts = context.shards.look(ShardId::CONTROL, move |rows, space| {
+        records::find(rows, space, (RecordKind::Sieve, &domain), 0).map_err(broken)
+    });
+    if scripts.await?.is_some() {
+        in_force().await;
+    }
+    Ok(())
 }

@@ -195,7 +195,10 @@ impl Library {
         domain: &str,
     ) -> Result<Option<Arc<Compiled>>, Status> {
         if reads_by_client(shards, shard) {
-            return self.by_client(store, domain, Compiled::of_domain).await;
+            let level = shards.level(shard);
+            return self
+                .by_client(store, level, domain, Compiled::of_domain)
+                .await;
         }
         let known = self.domains.get(domain);
         if matches!(known, Some(None)) || shards.level(shard) < levels::SIEVE {
@@ -217,7 +220,10 @@ impl Library {
         shard: ShardId,
     ) -> Result<Option<Arc<Compiled>>, Status> {
         if reads_by_client(shards, shard) {
-            return self.by_client(store, global::KEY, Compiled::of_site).await;
+            let level = shards.level(shard);
+            return self
+                .by_client(store, level, global::KEY, Compiled::of_site)
+                .await;
         }
         if let Some(known) = self.domains.get(global::KEY) {
             return Ok(known);
@@ -232,10 +238,15 @@ impl Library {
     async fn by_client<T: Message + Default + 'static>(
         &self,
         store: &StoreClient,
+        level: u32,
         key: &str,
         compile: fn(&T) -> Compiled,
     ) -> Result<Option<Arc<Compiled>>, Status> {
-        let Some(record) = store.cached_record(RecordKind::Sieve, key).await? else {
+        let record = match level >= levels::LEASED_SCRIPTS {
+            true => store.leased_record(RecordKind::Sieve, key).await?,
+            false => store.cached_record(RecordKind::Sieve, key).await?,
+        };
+        let Some(record) = record else {
             return Ok(None);
         };
         let scripts = T::decode(record.value.clone()).map_err(internal)?;

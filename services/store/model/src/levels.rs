@@ -230,6 +230,9 @@ pub const METADATA: u32 = 8;
 const ALIAS_MEMBERS: u32 = 9;
 /// The level that brings the index of aliases, `DirectoryReads`, and imports of accounts in bulk.
 pub const LARGE_DIRECTORY: u32 = 9;
+/// The level at which a domain rename waits until no store has cached the absence of the copied scripts.
+#[doc(hidden)]
+pub const LEASED_SCRIPTS: u32 = 11;
 /// The level at which the targets of aliases and forwarding follow their account or group.
 #[doc(hidden)]
 pub const FOLLOWING_TARGETS: u32 = 10;

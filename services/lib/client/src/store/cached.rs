@@ -32,7 +32,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::{Limits, StoreClient, StoreClientConfig, timed};
-use crate::{CallError, Channel};
+use crate::{CallError, Channel, DIRECTORY_MEMORY};
 pub use colleagues::Colleagues;
 use known::{Answer, Cached, Known};
 use outage::Outage;
@@ -113,6 +113,29 @@ impl StoreClient {
         let now_ms = postino_clock::now_ms();
         let record = answer.record.map(Arc::unwrap_or_clone);
         Ok(record.filter(|record| record.expires_ms == 0 || record.expires_ms > now_ms))
+    }
+
+    /// The same, but an absence is also used for the whole lease. Every writer of the record must wait for
+    /// [`DIRECTORY_MEMORY`] before anything relies on it.
+    #[doc(hidden)]
+    pub async fn leased_record(
+        &self,
+        kind: RecordKind,
+        key: &str,
+    ) -> Result<Option<Record>, CallError> {
+        let question = About::Record(GetRecordRequest {
+            kind: kind.into(),
+            key: key.to_owned(),
+        });
+        let known = &self.0.directory.known;
+        let is_absent = matches!(
+            known.get_within(&question, Instant::now(), DIRECTORY_MEMORY),
+            Cached::Current(Answer { record: None, .. })
+        );
+        match is_absent {
+            true => Ok(None),
+            false => self.cached_record(kind, key).await,
+        }
     }
 
     /// Whether `directory.account_limits` is on in this cluster, from the cache.

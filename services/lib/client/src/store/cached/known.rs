@@ -189,6 +189,16 @@ impl Known {
 
     /// The answer for a lookup that began at `now`.
     pub(super) fn get(&self, question: &About, now: Instant) -> Cached {
+        self.get_within(question, now, ABSENCE_MEMORY)
+    }
+
+    /// The same, if an absence may be used for `absence_ttl`. The lease still limits it.
+    pub(super) fn get_within(
+        &self,
+        question: &About,
+        now: Instant,
+        absence_ttl: Duration,
+    ) -> Cached {
         let Some(kept) = self.answers.get(question) else {
             return Cached::Missing;
         };
@@ -202,7 +212,7 @@ impl Known {
             confirmed = confirmed.max(changes.renewed.unwrap_or(confirmed));
         }
         let lease = match kept.answer.is_open() {
-            true => self.lease.min(ABSENCE_MEMORY),
+            true => self.lease.min(absence_ttl),
             false => self.lease,
         };
         match now.saturating_duration_since(confirmed) < lease {
@@ -313,6 +323,18 @@ mod tests {
             Cached::Missing => '-',
         };
         ["ann", "bob", "nobody"].map(state).iter().collect()
+    }
+
+    #[test]
+    fn a_long_absence_ends_with_the_lease_or_with_a_change() {
+        let (known, start) = (Known::new(100, Duration::from_millis(900)), Instant::now());
+        let at = |ms| start + Duration::from_millis(ms);
+        let get = |ms| known.get_within(&about("nobody"), at(ms), DIRECTORY_MEMORY);
+        known.learn(start, 0, &[about("nobody")], response(5, &[false], &[]));
+        assert!(matches!(get(899), Cached::Current(_)));
+        assert!(matches!(get(900), Cached::Expired));
+        known.learn(at(1000), 5, &[], response(6, &[], &["nobody"]));
+        assert!(matches!(get(1001), Cached::Missing));
     }
 
     #[test]
