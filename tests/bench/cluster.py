@@ -8,6 +8,7 @@ sessions   memory and CPU time for 1,000 different accounts in IDLE, without TLS
 commands   CPU time per command of `load imap`
 logins     CPU time per IMAP login, at the default cost of a password hash
 polling    the same for a second login after a pause, and the login cache's hit rate; runs only if it is named
+control    calls to shard 0 per second and process under steady mail, on seven stores; runs only if it is named
 forward    mail to aliases until smtp-sink has it, beside Postfix: on one node, then on three stores
 """
 
@@ -34,13 +35,16 @@ from mail import Round
 from servers import Sender, Server, Sink
 
 ROWS = ("accept", "failover", "idle", "sessions", "commands", "logins", "forward")
-SLOW_ROWS = ("polling",)
+SLOW_ROWS = ("polling", "control")
 PER_MESSAGE = {
     "Raft messages": "postino_store_raft_messages_total",
     "log entries": "postino_store_log_entries_total",
     "syncs": "postino_store_sync_duration_seconds_count",
 }
 CACHE_HITS, CACHE_MISSES = "postino_password_cache_hits_total", "postino_password_cache_misses_total"
+CONTROL_CALLS = "postino_client_control_shard_calls_total"
+# Shard 0 is on five stores, so two of these have no replica of it.
+CONTROL_STORES = 7
 # Sessions that are opened before the measurement, so that costs per process are not counted per session.
 WARM_SESSIONS = 50
 
@@ -58,6 +62,11 @@ def cores_at_rest(processes: list[Process], seconds: float) -> dict[str, float]:
     meter = CpuMeter(processes)
     time.sleep(seconds)
     return meter.cores()
+
+
+def directory_reads(processes: list[Process]) -> int:
+    sample = r'^postino_grpc_requests_total\{service="[^"]*\.DirectoryReads".*\} (\d+)$'
+    return sum(int(count) for it in processes for count in re.findall(sample, it.metrics_page(), re.MULTILINE))
 
 
 def delivered(imap: str) -> int:
@@ -124,8 +133,8 @@ class Bench:
     def peer(self) -> Server:
         return servers.postfix(self.shared, self.sender)
 
-    def start(self, lab: Lab, *settings: str, accounts: int = servers.ACCOUNTS) -> Deployment:
-        cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES, *settings, *self.options.set]))
+    def start(self, lab: Lab, *settings: str, accounts: int = servers.ACCOUNTS, stores: int = 3) -> Deployment:
+        cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES, *settings, *self.options.set]), stores)
         servers.add_accounts(lab, *cluster.target, count=accounts)
         cluster.settle()
         return cluster
@@ -256,6 +265,24 @@ class Bench:
                 hits, misses = (after[metric] - before[metric] for metric in (CACHE_HITS, CACHE_MISSES))
                 say("polling", f"hit rate: {hits / (hits + misses):.0%} of {hits + misses:.0f}")
 
+    def control(self, lab: Lab) -> None:
+        cluster = self.start(lab, stores=CONTROL_STORES)
+        processes, smtp = cluster.processes(), cluster.address("ingress", "smtp")
+        load = partial(run, lab.programs / "load", "smtp", smtp, "--rate", "100", "--messages", "1000000000")
+        # Fills the caches.
+        load("--seconds", "4")
+        start, reads, before = time.monotonic(), directory_reads(processes), [it.metrics() for it in processes]
+        load("--seconds", str(self.options.seconds))
+        seconds = time.monotonic() - start
+        say("control", f"directory reads per second, in all: {(directory_reads(processes) - reads) / seconds:.1f}")
+        calls = {
+            process.name: process.metrics()[CONTROL_CALLS] - old[CONTROL_CALLS]
+            for process, old in zip(processes, before, strict=True)
+            if CONTROL_CALLS in old
+        }
+        each = itemised(calls, 1 / seconds, 1) if calls else f"unknown (no {CONTROL_CALLS})"
+        say("control", f"calls to shard 0 per second: {each}")
+
     def forward(self, lab: Lab) -> None:
         table = "".join(f"f{n}@peer.test u{n}@far.test\n" for n in range(servers.ACCOUNTS))
         aliases, peer, sink = self.shared.write("virtual", table), self.peer, Sink(lab)
@@ -301,7 +328,7 @@ def main() -> None:
     parser.add_argument("--kills", type=int, default=6, help="of failover")
     parser.add_argument("--rate", type=int, default=100, help="other messages per second during failover; 0: none")
     parser.add_argument("--sessions", type=int, default=1000, help="accounts in IDLE")
-    parser.add_argument("--seconds", type=int, default=20, help="of each measurement of idle, sessions and commands")
+    parser.add_argument("--seconds", type=int, default=20, help="of idle, sessions, commands and control")
     parser.add_argument("--pause", type=int, default=900, metavar="SECONDS", help="between the logins of polling")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting of all processes")
     parser.add_argument("--profile", type=int, metavar="SECONDS", help="no rows: print the pids, and send mail so long")

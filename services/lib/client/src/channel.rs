@@ -8,6 +8,7 @@ use std::error::Error;
 use std::future::Future;
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -105,6 +106,8 @@ struct Inner {
     known: Mutex<Known>,
     /// Notified after each failed probe.
     failures: Arc<Notify>,
+    /// Calls to shard 0, with each retry.
+    control_calls: AtomicU64,
 }
 
 /// Under one lock, since whether an endpoint is in this process decides how it is connected to.
@@ -157,6 +160,7 @@ impl Channels {
                 names: Names::default(),
                 known: Mutex::default(),
                 failures: Arc::default(),
+                control_calls: AtomicU64::new(0),
             }),
             cluster: OwnCluster::default(),
             actor: None,
@@ -195,6 +199,12 @@ impl Channels {
         separate.shared.lock().within = within;
         separate.cluster = self.cluster.clone();
         separate
+    }
+
+    /// Counts a call to shard 0.
+    #[doc(hidden)]
+    pub fn count_control_call(&self) {
+        self.shared.control_calls.fetch_add(1, Ordering::Relaxed);
     }
 
     /// The same connections for the calls of a delegate.

@@ -368,6 +368,12 @@ impl Shards {
         channel.map_err(|error| Status::unavailable(error.to_string()))
     }
 
+    /// Counts a call to shard 0 that the store client does not make.
+    #[doc(hidden)]
+    pub fn count_control_call(&self) {
+        self.inner.channels.count_control_call();
+    }
+
     /// Where the node is that leads a group.
     pub fn leader_endpoint(&self, group: &Group) -> Result<String, Status> {
         let leader = group.leader().ok_or_else(|| elsewhere(group))?;

@@ -161,6 +161,7 @@ async fn tell_leader(
         }
         let mut request = Request::new(report.clone());
         request.set_timeout(ANSWER);
+        context.shards.count_control_call();
         let answer = context.placement_at(&endpoint)?.report(request).await;
         asked.push(endpoint);
         outcome = match answer {

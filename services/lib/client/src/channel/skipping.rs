@@ -1,6 +1,7 @@
 //! What the clients of a process ask about endpoints that do not answer. `link` finds out.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use postino_telemetry::{Registry, Role};
@@ -87,11 +88,16 @@ impl Channels {
         }
     }
 
-    /// Exports `postino_client_endpoint_down`.
+    /// Exports `postino_client_endpoint_down` and `postino_client_control_shard_calls_total`.
     #[doc(hidden)]
     pub fn register(&self, registry: &Registry) {
         let channels = self.clone();
         registry.source(move |exposition| {
+            let calls = channels.shared.control_calls.load(Ordering::Relaxed);
+            let help = "Calls to shard 0 by the store client and for status reports";
+            exposition
+                .counter("postino_client_control_shard_calls", help)
+                .put(&[], calls);
             let help = "1 while this process skips an endpoint that does not answer";
             let mut samples = exposition.gauge("postino_client_endpoint_down", help);
             for (role, endpoint, link) in channels.links() {

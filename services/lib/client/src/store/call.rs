@@ -82,6 +82,9 @@ impl StoreClient {
         loop {
             let left = call.deadline.saturating_duration_since(Instant::now());
             let endpoint = call.endpoint()?;
+            if shard.is_control() {
+                self.channels().count_control_call();
+            }
             let limit = match repeat {
                 Repeat::Always => left.max(limits.answer).min(limits.attempt),
                 Repeat::Unsubmitted => left.max(limits.answer),

@@ -104,6 +104,7 @@ impl ProcessReporter {
                 stub.report_process(request).await
             }
         };
+        self.store.channels().count_control_call();
         let answer = self.store.attempt(Lane::Calls, endpoint, limit, &send);
         answer.await.map(drop)
     }
