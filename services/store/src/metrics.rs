@@ -212,7 +212,17 @@ fn health(context: &Jobs, node: &RaftNode, to: &mut Exposition) {
         "Database reads that failed with an I/O error",
         node.db().read_errors(),
     );
-    counters(to, &[read_errors]);
+    let rows_read = (
+        "postino_store_rows_read",
+        "Lookups and scan steps in the rows of shards, without logs and bodies",
+        node.db().rows_read(),
+    );
+    let rows_written = (
+        "postino_store_rows_written",
+        "Rows of shards that were set or deleted, without logs and bodies",
+        node.db().rows_written(),
+    );
+    counters(to, &[read_errors, rows_read, rows_written]);
     let verdicts = context.placement.verdicts();
     // A node that has replaced another one has the same name, and comes later.
     let healths = verdicts

@@ -5,6 +5,7 @@ mod authentication;
 mod bucket;
 mod calendars;
 mod certificates;
+mod costs;
 mod deleted_mail;
 mod directory;
 mod discovery;

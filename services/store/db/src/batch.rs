@@ -17,6 +17,8 @@ pub struct WriteBatch {
     touched: Option<Touched>,
     /// The number of single rows that it deletes, indexed by family.
     pub(super) deleted: [u64; Family::ALL.len()],
+    /// The number of single rows of shard state that it sets or deletes.
+    pub(super) state_rows: u64,
 }
 
 impl WriteBatch {
@@ -32,6 +34,7 @@ impl WriteBatch {
             rocks: rocksdb::WriteBatch::with_capacity_bytes(bytes),
             links: Vec::new(),
             deleted: [0; Family::ALL.len()],
+            state_rows: 0,
         }
     }
 
@@ -48,6 +51,7 @@ impl WriteBatch {
     }
 
     fn touch(&mut self, family: Family, key: &[u8]) {
+        self.state_rows += u64::from(Family::STATE.contains(&family));
         if let Some(touched) = &mut self.touched
             && Family::STATE.contains(&family)
         {
@@ -105,6 +109,7 @@ impl WriteBatch {
         }
         let handle = self.db.column(family.name());
         for (key, value) in rows {
+            self.state_rows += u64::from(Family::STATE.contains(&family));
             match value {
                 Some(value) => {
                     let value = self.db.seal(family, &key, &value);

@@ -53,6 +53,7 @@ mod read;
 mod read_errors;
 mod remote;
 mod room;
+mod row_counts;
 mod settings;
 mod shared;
 mod space;
@@ -91,6 +92,7 @@ pub use read::{LentRow, Read, Row, Scan, Snapshot};
 use read_errors::ReadErrors;
 pub use remote::{BodyStream, RemoteBodies};
 pub use room::{Disk, Room, RoomSettings, RoomWatch};
+use row_counts::RowCounts;
 pub use settings::DbSettings;
 #[doc(hidden)]
 pub use shared::ShareId;
@@ -127,6 +129,7 @@ struct Inner {
     synced: Synced,
     wal_cache: WalCache,
     read_errors: ReadErrors,
+    row_counts: RowCounts,
     /// Why a write or a sync failed, once one did.
     failure: watch::Sender<Option<String>>,
     #[cfg(any(test, feature = "faults"))]
@@ -191,6 +194,7 @@ impl Db {
                 synced,
                 wal_cache: WalCache::default(),
                 read_errors: ReadErrors::default(),
+                row_counts: RowCounts::default(),
                 failure: watch::Sender::new(None),
                 #[cfg(any(test, feature = "faults"))]
                 faults: Faults::default(),
@@ -223,6 +227,7 @@ impl Db {
         let _paused = self.pause_conversion();
         self.inner.wal_cache.written(batch.size());
         self.count_deleted_rows(&batch.deleted);
+        self.count_written(batch.state_rows);
         self.written(self.inner.rocks.write(batch.into_rocks()))
     }
 

@@ -21,6 +21,7 @@ impl Db {
         keys: &[impl AsRef<[u8]>],
     ) -> Result<Vec<Option<Bytes>>, DbError> {
         let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
+        self.count_read(family, keys.len());
         let mut values = self.step_through(ReadOptions::default(), family, &keys)?;
         let rest = &keys[values.len()..];
         values.extend(self.get_batched(&ReadOptions::default(), family, rest)?);

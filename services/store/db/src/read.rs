@@ -64,6 +64,8 @@ pub struct Scan<'a> {
     direction: Direction,
     state: State,
     budget: Option<&'a Budget>,
+    /// Added to the database's count when the scan is dropped.
+    steps: usize,
 }
 
 type Rows<'a> = DBRawIteratorWithThreadMode<'a, rocksdb::DB>;
@@ -93,6 +95,7 @@ impl<'a> Scan<'a> {
             current: 0,
             direction,
             state: State::Start,
+            steps: 0,
             budget: None,
         }
     }
@@ -144,6 +147,7 @@ impl<'a> Scan<'a> {
             (State::End, _) => return Ok(false),
         }
         self.state = State::End;
+        self.steps += 1;
         // One that failed looks as if it had no more rows.
         for rows in self.columns.iter().filter(|rows| !rows.valid()) {
             let status = self.db.checked(rows.status());
@@ -161,6 +165,12 @@ impl<'a> Scan<'a> {
         self.current = column;
         self.state = State::Inside;
         Ok(true)
+    }
+}
+
+impl Drop for Scan<'_> {
+    fn drop(&mut self) {
+        self.db.count_read(self.family, self.steps);
     }
 }
 
@@ -203,6 +213,7 @@ pub(super) fn once() -> ReadOptions {
 
 impl Read for Db {
     fn get(&self, family: Family, key: impl AsRef<[u8]>) -> Result<Option<Bytes>, DbError> {
+        self.count_read(family, 1);
         let handle = self.handle(family, key.as_ref());
         let opener = self.opener(family);
         let row = self.checked(self.inner.rocks.get_pinned_cf(handle, key.as_ref()))?;
@@ -226,6 +237,7 @@ impl Read for Db {
     }
 
     fn contains(&self, family: Family, key: impl AsRef<[u8]>) -> Result<bool, DbError> {
+        self.count_read(family, 1);
         let handle = self.handle(family, key.as_ref());
         let row = self.inner.rocks.get_pinned_cf(handle, key);
         Ok(self.checked(row)?.is_some())
@@ -334,6 +346,7 @@ impl<'a> Snapshot<'a> {
         key: &[u8],
     ) -> Result<Option<Bytes>, DbError> {
         self.spend(1)?;
+        self.db.count_read(family, 1);
         let handle = self.db.handle(family, key);
         self.take(
             self.db.opener(family),
@@ -387,6 +400,7 @@ impl Read for Snapshot<'_> {
             options
         };
         let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
+        self.db.count_read(family, keys.len());
         let mut values = self.db.step_through(options(), family, &keys)?;
         let rest = &keys[values.len()..];
         values.extend(self.db.get_batched(&options(), family, rest)?);
@@ -405,6 +419,7 @@ impl Read for Snapshot<'_> {
     fn contains(&self, family: Family, key: impl AsRef<[u8]>) -> Result<bool, DbError> {
         let handle = self.db.handle(family, key.as_ref());
         self.spend(1)?;
+        self.db.count_read(family, 1);
         let options = self.limited(ReadOptions::default());
         let row = self
             .db
