@@ -89,6 +89,8 @@ struct Meter {
     servers: Vec<SocketAddr>,
     scrapes: u64,
     rows_per_scrape: u64,
+    /// The last login. It keeps the shard's change stream open, which the next login would have to reopen.
+    session: Option<Imap>,
 }
 
 impl Meter {
@@ -101,6 +103,7 @@ impl Meter {
             servers,
             scrapes: 0,
             rows_per_scrape: 0,
+            session: None,
         };
         let (mut last, mut lowest) = (meter.read().await?.rows_read, u64::MAX);
         for _ in 0..20 {
@@ -145,13 +148,14 @@ impl Meter {
                 smtp::send(cluster.smtp()?, sender, &[BOB], &message).await?;
             }
             Operation::Login => {
-                Imap::login(cluster.imap()?, &user(number), PASSWORD).await?;
+                let session = Imap::login(cluster.imap()?, &user(number), PASSWORD).await?;
                 let is_reported = async || {
                     let now = self.read().await.ok()?;
                     let has_risen = |method: &&str| now.calls_of(method) > before.calls_of(method);
                     LOGIN_REPORTS.iter().all(has_risen).then_some(())
                 };
                 until("the login is reported", seconds(60), is_reported).await?;
+                drop(self.session.replace(session));
             }
         }
         let mut increase = self.read().await?.merge(&before, u64::saturating_sub);
