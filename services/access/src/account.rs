@@ -272,6 +272,7 @@ impl MailAccount {
             account: Some(self.account()),
             mailbox,
             uids,
+            max_body: 0,
         };
         Ok(Incoming(self.store.list_messages(request).await?))
     }

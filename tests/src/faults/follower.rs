@@ -98,6 +98,7 @@ impl Mailbox {
                 first: uid,
                 last: uid,
             }],
+            max_body: 0,
         };
         let mut pages = self.store.list_messages(request).await?.into_inner();
         let page = pages.message().await?.context("no answer")?;

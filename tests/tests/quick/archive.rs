@@ -150,6 +150,47 @@ async fn an_mbox_tree_goes_out_and_comes_back() -> Result<()> {
     assert_held_once(&postino, &letters).await
 }
 
+/// Enough for several pages of bodies, and for one sync at the end. Two messages are too large for a page.
+#[tokio::test]
+async fn many_small_messages_are_exported_whole_and_in_order() -> Result<()> {
+    let postino = Postino::start().await?;
+    let message = |number: usize| {
+        let lines = if number % 75 == 40 { 9000 } else { 400 };
+        format!(
+            "Subject: {number}\n\n{}",
+            format!("line {number:04}\n").repeat(lines)
+        )
+    };
+    let messages: Vec<String> = (0..150).map(message).collect();
+    let head = "From MAILER-DAEMON Tue Nov 14 22:13:20 2023\nStatus: RO\n";
+    let mbox = format!("{head}{}\n", messages.join(&format!("\n{head}")));
+    let path = |name: &str| postino.data().with_extension(name).display().to_string();
+    let (source, tree, maildir) = (path("source"), path("tree"), path("maildir"));
+    std::fs::create_dir(&source)?;
+    std::fs::write(format!("{source}/INBOX.mbox"), &mbox)?;
+    postino.done(&["import", ALICE, &source]).await?;
+
+    postino
+        .done(&["export", ALICE, &tree, "--format", "mbox"])
+        .await?;
+    let exported = std::fs::read_to_string(format!("{tree}/INBOX.mbox"))?;
+    assert_eq!(exported, mbox);
+
+    postino.done(&["export", ALICE, &maildir]).await?;
+    assert_eq!(std::fs::read_dir(format!("{maildir}/tmp"))?.count(), 0);
+    assert_eq!(std::fs::read_dir(format!("{maildir}/cur"))?.count(), 150);
+    for (uid, message) in (1..).zip(&messages) {
+        let (size, lines) = (message.len(), message.lines().count());
+        let name = format!(
+            "1700000000.M0U{uid}.postino,S={size},W={}:2,S",
+            size + lines
+        );
+        let file = std::fs::read_to_string(format!("{maildir}/cur/{name}"));
+        assert_eq!(&file.context(name)?, message);
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_foreign_mbox_is_filed_where_it_is_asked_for() -> Result<()> {
     let postino = Postino::start().await?;

@@ -24,6 +24,8 @@ use super::MailboxService;
 const ROWS_PAGE: usize = 1_000;
 /// Octets of keywords after which it ends, too; the last message may go over it.
 const KEYWORDS_PAGE: usize = 1 << 20;
+/// Bytes of bodies after which it ends, too.
+const BODIES_PAGE: usize = 256 << 10;
 /// Octets of content and headers after which a page of emails ends; the last email may go over it.
 const EMAILS_PAGE: usize = 128 << 10;
 
@@ -90,9 +92,9 @@ impl MailboxService {
             account,
             mailbox: request.mailbox,
         };
-        let uids = all_uids(request.uids);
+        let (uids, max_body) = (all_uids(request.uids), request.max_body.min(body::LARGE));
         self.paged(group, account, uids, move |snapshot, space, uids| {
-            message_page(snapshot, space, place, uids)
+            message_page(snapshot, space, place, uids, max_body)
         })
         .await
     }
@@ -197,6 +199,8 @@ impl MailboxService {
 struct Listed {
     messages: Vec<MessageRow>,
     keyword_octets: usize,
+    bodies: Vec<Bytes>,
+    body_octets: usize,
 }
 
 impl Listed {
@@ -205,8 +209,15 @@ impl Listed {
         self.messages.push(message);
     }
 
+    fn add_body(&mut self, body: Bytes) {
+        self.body_octets += body.len();
+        self.bodies.push(body);
+    }
+
     fn is_full(&self) -> bool {
-        self.messages.len() >= ROWS_PAGE || self.keyword_octets >= KEYWORDS_PAGE
+        self.messages.len() >= ROWS_PAGE
+            || self.keyword_octets >= KEYWORDS_PAGE
+            || self.body_octets >= BODIES_PAGE
     }
 }
 
@@ -215,6 +226,7 @@ fn message_page(
     space: Space,
     place: Place,
     uids: &[UidRange],
+    max_body: u64,
 ) -> Result<(MessagePage, u32), Status> {
     let mailbox = place.row(snapshot, space)?;
     let mut listed = Listed::default();
@@ -222,11 +234,36 @@ fn message_page(
         if listed.is_full() {
             return Ok(Flow::Break(()));
         }
+        if max_body > 0 {
+            // `ReadMessage` reports why a message cannot be read.
+            let body = local_body(snapshot, space, &row, max_body).ok().flatten();
+            listed.add_body(body.unwrap_or_default());
+        }
         listed.add(row.shown(uid, &mailbox));
         Ok(Flow::Continue(()))
     })?;
-    let messages = listed.messages;
-    Ok((MessagePage { messages }, next))
+    let Listed {
+        messages, bodies, ..
+    } = listed;
+    Ok((MessagePage { messages, bodies }, next))
+}
+
+/// A whole message, if it has at most `max_body` bytes and this node's database holds them.
+fn local_body(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    row: &Row,
+    max_body: u64,
+) -> Result<Option<Bytes>, DbError> {
+    if row.size > max_body {
+        return Ok(None);
+    }
+    let Some(email) = email::find(snapshot, space, row.email)? else {
+        return Ok(None);
+    };
+    let content = convert::email_content(&email.content)?.unwrap_or_default();
+    let octets = body::delivered(&content.segments, &email.body, 0, 0)?;
+    body::copy_local(snapshot, space, &octets)
 }
 
 /// Emails, with headers of up to `max_header` octets.

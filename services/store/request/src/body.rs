@@ -236,14 +236,27 @@ pub fn copy(
     octets: Vec<Octets>,
 ) -> Result<Option<Bytes>, DbError> {
     debug_assert_eq!(space.shard(), shard);
+    match copy_local(snapshot, space, &octets)? {
+        // The batch reads all remote parts with one request.
+        None => Ok(copy_all(snapshot, space, &[octets])?.pop().flatten()),
+        copy => Ok(copy),
+    }
+}
+
+/// As [`copy`], but never waits for object storage: `None` also if a part is there.
+#[doc(hidden)]
+pub fn copy_local(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    octets: &[Octets],
+) -> Result<Option<Bytes>, DbError> {
     let mut copy = Vec::new();
-    for piece in &octets {
+    for piece in octets {
         match piece {
             Octets::Literal(literal) => copy.extend_from_slice(literal),
             Octets::Stored(part) => match local(snapshot, space, part)? {
                 Some(stored) => copy.extend_from_slice(&part_of(&stored, *part)?),
-                // The batch reads all remote parts with one request.
-                None => return Ok(copy_all(snapshot, space, &[octets])?.pop().flatten()),
+                None => return Ok(None),
             },
         }
     }

@@ -195,6 +195,7 @@ impl Node {
             account: Some(account),
             mailbox,
             uids: Vec::new(),
+            max_body: 0,
         };
         let mut pages = self.mail.list_messages(request).await.unwrap().into_inner();
         let mut rows = Vec::new();

@@ -127,6 +127,7 @@ impl MailAccount {
             account: Some(self.account),
             mailbox,
             uids: Vec::new(),
+            max_body: 0,
         };
         Ok(self.mail().list_messages(request).await?.into_inner())
     }
@@ -140,6 +141,7 @@ impl MailAccount {
                 first: uid,
                 last: uid,
             }],
+            max_body: 0,
         };
         let mut pages = self.mail().list_messages(request).await?.into_inner();
         while let Some(page) = pages.message().await? {

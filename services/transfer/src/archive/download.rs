@@ -31,6 +31,7 @@ impl MailAccount {
                 first: uids.start,
                 last: uids.end - 1,
             }],
+            max_body: 0,
         };
         let listed = patiently(ANSWER, request, async |request| {
             let mut pages = self.mail().list_messages(request).await?.into_inner();

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
 use clap::Args;
 use futures::{Stream, StreamExt, stream};
@@ -15,6 +16,7 @@ use tonic::{Code, Status};
 
 use super::Format;
 use super::account::{MailAccount, unless_gone};
+use super::read_ahead::Ahead;
 use crate::output::counted;
 use crate::progress::{Progress, Unit};
 use crate::sieve::{AccountScripts, files};
@@ -185,9 +187,10 @@ async fn export_mailbox(
             exported.gone += u64::from(mailbox.exists).saturating_sub(listed);
             break;
         };
-        for row in page.messages {
+        let mut messages = pin!(account.read_ahead(mailbox.mailbox, page.messages).await);
+        while let Some((row, ahead)) = messages.next().await {
             listed += 1;
-            let written = match export_message(account, mailbox, &row, &mut sink).await {
+            let written = match export_message(account, mailbox, &row, ahead, &mut sink).await {
                 Err(error) if error.code() == Some(Code::DataLoss) => {
                     exported.lost.push(Lost {
                         mailbox: mailbox.name.clone(),
@@ -218,8 +221,17 @@ async fn export_message(
     account: &MailAccount,
     mailbox: &MailboxState,
     row: &MessageRow,
+    ahead: Result<Ahead, Status>,
     sink: &mut Sink,
 ) -> Result<Option<bool>, AdminError> {
+    match ahead? {
+        Ahead::Read(data) => {
+            let chunks = stream::iter([Ok(BodyChunk { data })]);
+            return write_message(mailbox, row, chunks, sink).await;
+        }
+        Ahead::Gone => return Ok(None),
+        Ahead::Unread => {}
+    }
     let mut chunks = None;
     if row.size > 0 {
         chunks = account.read(mailbox.mailbox, row.uid).await?;

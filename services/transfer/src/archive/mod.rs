@@ -7,6 +7,7 @@ pub mod download;
 mod export;
 mod held;
 mod import;
+mod read_ahead;
 pub mod sink;
 
 pub use export::{ExportArgs, export};

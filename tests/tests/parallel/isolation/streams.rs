@@ -86,6 +86,7 @@ async fn a_stopped_export_delays_no_call_between_stores() -> Result<()> {
             account,
             mailbox,
             uids: Vec::new(),
+            max_body: 0,
         };
         let mut export = operator(&cluster, store)?;
         stopped.push(export.list_messages(request).await?.into_inner());

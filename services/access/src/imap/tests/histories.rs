@@ -195,6 +195,7 @@ async fn stored(store: &TestStore, mailbox: u64) -> Vec<(u32, Flags)> {
         account: Some(store.account.account()),
         mailbox,
         uids: Vec::new(),
+        max_body: 0,
     };
     let mut pages = store.client.list_messages(request).await.expect("a list");
     let mut messages = Vec::new();

@@ -147,6 +147,7 @@ impl Source {
                 account,
                 mailbox,
                 uids,
+                max_body: 0,
             };
             async move { client.list_messages(request).await }
         });
