@@ -206,15 +206,41 @@ impl Folder {
             // As it is: what reads it takes CRLF, and only so can it come back unchanged.
             false => (raw, raw_path),
         };
-        let arrived = Duration::from_millis(u64::try_from(attributes.arrived_ms).unwrap_or(0));
-        file.set_modified(SystemTime::UNIX_EPOCH + arrived)?;
+        file.set_modified(SystemTime::UNIX_EPOCH + arrival(attributes))?;
         file.sync_all()?;
-        let on_disk = file.metadata()?.len();
+        let name = self.name(uid, attributes, file.metadata()?.len(), size);
+        fs::rename(path, self.path.join("cur").join(name))
+    }
+
+    /// Writes the same file as [`Folder::finish`], but does not sync it. The caller syncs the file system.
+    #[doc(hidden)]
+    pub fn add_unsynced(
+        &mut self,
+        uid: Uid,
+        message: &[u8],
+        attributes: &Attributes,
+    ) -> io::Result<()> {
+        let (mut lines, mut converted) = (ToLf::default(), Vec::with_capacity(message.len()));
+        lines.convert(message, &mut converted);
+        let content = match lines.finish(&mut converted) {
+            true => converted.as_slice(),
+            false => message,
+        };
+        let path = self.path.join("tmp").join(format!("whole.{uid}"));
+        let mut file = create(&path)?;
+        file.write_all(content)?;
+        file.set_modified(SystemTime::UNIX_EPOCH + arrival(attributes))?;
+        let name = self.name(uid, attributes, content.len() as u64, message.len() as u64);
+        fs::rename(path, self.path.join("cur").join(name))
+    }
+
+    /// The name of a file of `on_disk` bytes, whose message has `size` bytes in the store.
+    fn name(&mut self, uid: Uid, attributes: &Attributes, on_disk: u64, size: u64) -> String {
+        let arrived = arrival(attributes);
         let (letters, lost) = self.letters(&attributes.flags);
         self.lost_keywords += lost;
         let (seconds, micros) = (arrived.as_secs(), arrived.subsec_micros());
-        let name = format!("{seconds}.M{micros}U{uid}.postino,S={on_disk},W={size}:2,{letters}");
-        fs::rename(path, self.path.join("cur").join(name))
+        format!("{seconds}.M{micros}U{uid}.postino,S={on_disk},W={size}:2,{letters}")
     }
 
     fn letters(&mut self, flags: &FlagSet) -> (String, u64) {
@@ -258,6 +284,11 @@ impl Draft {
     pub fn discard(self) -> io::Result<()> {
         fs::remove_file(&self.path)
     }
+}
+
+/// A message's arrival, since the Unix epoch.
+fn arrival(attributes: &Attributes) -> Duration {
+    Duration::from_millis(u64::try_from(attributes.arrived_ms).unwrap_or(0))
 }
 
 fn create(path: &Path) -> io::Result<File> {
@@ -334,6 +365,31 @@ mod tests {
         let odd = b"a: b\r\n\r\nbare\nlf\r\n";
         let (_dir, found) = written(odd, &Attributes::default());
         assert_eq!(fs::read(&found.path).unwrap(), odd);
+    }
+
+    #[test]
+    fn an_unsynced_message_is_the_same_file() {
+        let attributes = Attributes {
+            flags: flags("\\Seen $work"),
+            arrived_ms: 1_700_000_000_123,
+        };
+        for message in ["a: b\r\n\r\nc\r\n", "bare\nlf\r\n", "last\r", ""] {
+            let (dir, synced) = written(message.as_bytes(), &attributes);
+            let other = dir.path().join("other");
+            let mut folder = Folder::create(other.clone()).unwrap();
+            let uid = Uid::new(7).unwrap();
+            folder
+                .add_unsynced(uid, message.as_bytes(), &attributes)
+                .unwrap();
+            folder.close().unwrap();
+            let found = messages(&other).unwrap().remove(0);
+            assert_eq!(found.attributes, attributes);
+            assert_eq!(found.path.file_name(), synced.path.file_name());
+            assert_eq!(
+                fs::read(found.path).unwrap(),
+                fs::read(synced.path).unwrap()
+            );
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! `postino export`: the mail of an account into files.
 
+use std::fmt::Display;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,6 +17,7 @@ use tonic::{Code, Status};
 
 use super::Format;
 use super::account::{MailAccount, unless_gone};
+use super::destination::Destination;
 use super::read_ahead::Ahead;
 use crate::output::counted;
 use crate::progress::{Progress, Unit};
@@ -85,19 +87,17 @@ pub async fn export(
     // INBOX first: it makes the top of a Maildir++.
     mailboxes.sort_by_key(|mailbox| (mailbox.name != "INBOX", mailbox.name.clone()));
     let size = mailboxes.iter().map(|mailbox| mailbox.size).sum();
+    let count = mailboxes.iter().map(|it| u64::from(it.exists)).sum();
+    let destination =
+        Destination::open(directory, format, count).map_err(|error| at(directory, &error))?;
     let progress = Progress::new(Unit::Octets, size);
     for mailbox in mailboxes {
         progress.now(&mailbox.name);
-        export_mailbox(
-            &account,
-            &mailbox,
-            directory,
-            format,
-            &mut exported,
-            &progress,
-        )
-        .await?;
+        export_mailbox(&account, &mailbox, &destination, &mut exported, &progress).await?;
     }
+    destination
+        .finish()
+        .map_err(|error| at(directory, &error))?;
     drop(progress);
     let (admin, owner) = (target.admin()?, account.address.to_string());
     let scripts = files::export(&AccountScripts::new(&admin, &owner), directory).await?;
@@ -165,11 +165,11 @@ pub fn make_empty(directory: &Path) -> io::Result<()> {
 async fn export_mailbox(
     account: &MailAccount,
     mailbox: &MailboxState,
-    directory: &Path,
-    format: Format,
+    destination: &Destination<'_>,
     exported: &mut Exported,
     progress: &Progress,
 ) -> Result<(), AdminError> {
+    let (directory, format) = (destination.directory, destination.format);
     let broken = |what: String| AdminError::Input(format!("mailbox {:?}: {what}", mailbox.name));
     let name: MailboxName = mailbox
         .name
@@ -190,7 +190,8 @@ async fn export_mailbox(
         let mut messages = pin!(account.read_ahead(mailbox.mailbox, page.messages).await);
         while let Some((row, ahead)) = messages.next().await {
             listed += 1;
-            let written = match export_message(account, mailbox, &row, ahead, &mut sink).await {
+            let written = export_message(account, mailbox, &row, ahead, destination, &mut sink);
+            let written = match written.await {
                 Err(error) if error.code() == Some(Code::DataLoss) => {
                     exported.lost.push(Lost {
                         mailbox: mailbox.name.clone(),
@@ -222,10 +223,20 @@ async fn export_message(
     mailbox: &MailboxState,
     row: &MessageRow,
     ahead: Result<Ahead, Status>,
+    destination: &Destination<'_>,
     sink: &mut Sink,
 ) -> Result<Option<bool>, AdminError> {
     match ahead? {
         Ahead::Read(data) => {
+            if let Sink::Maildir(folder) = sink
+                && destination.syncs_at_end()
+                && data.len() as u64 == row.size
+            {
+                let (uid, attributes) = parse_row(mailbox, row)?;
+                let added = folder.add_unsynced(uid, &data, &attributes);
+                added.map_err(|error| failure(mailbox, row, &error))?;
+                return Ok(Some(true));
+            }
             let chunks = stream::iter([Ok(BodyChunk { data })]);
             return write_message(mailbox, row, chunks, sink).await;
         }
@@ -249,18 +260,8 @@ async fn write_message(
     mut chunks: impl Stream<Item = Result<BodyChunk, Status>> + Unpin,
     sink: &mut Sink,
 ) -> Result<Option<bool>, AdminError> {
-    let failed = |what: &dyn std::fmt::Display| {
-        AdminError::Input(format!(
-            "mailbox {:?}, UID {}: {what}",
-            mailbox.name, row.uid
-        ))
-    };
-    let uid = Uid::new(row.uid).map_err(|error| failed(&error))?;
-    let attributes = Attributes {
-        flags: convert::flag_set(row.system_flags, &row.keywords)
-            .map_err(|error| failed(&error))?,
-        arrived_ms: row.internal_date_ms,
-    };
+    let failed = |what: &dyn Display| failure(mailbox, row, what);
+    let (uid, attributes) = parse_row(mailbox, row)?;
     let mut message = sink
         .begin(uid, &attributes)
         .map_err(|error| failed(&error))?;
@@ -283,6 +284,23 @@ async fn write_message(
     sink.finish(uid, message, &attributes)
         .map(Some)
         .map_err(|error| failed(&error))
+}
+
+fn parse_row(mailbox: &MailboxState, row: &MessageRow) -> Result<(Uid, Attributes), AdminError> {
+    let uid = Uid::new(row.uid).map_err(|error| failure(mailbox, row, &error))?;
+    let flags = convert::flag_set(row.system_flags, &row.keywords);
+    let attributes = Attributes {
+        flags: flags.map_err(|error| failure(mailbox, row, &error))?,
+        arrived_ms: row.internal_date_ms,
+    };
+    Ok((uid, attributes))
+}
+
+fn failure(mailbox: &MailboxState, row: &MessageRow, what: &dyn Display) -> AdminError {
+    AdminError::Input(format!(
+        "mailbox {:?}, UID {}: {what}",
+        mailbox.name, row.uid
+    ))
 }
 
 impl Sink {

@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod account;
+mod destination;
 #[doc(hidden)]
 pub mod download;
 mod export;

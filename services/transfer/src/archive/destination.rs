@@ -1,0 +1,57 @@
+//! The directory of an export, and when its files are synced.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use super::Format;
+
+/// A smaller export syncs each file, because `syncfs` also waits for the data of other programs.
+const MANY: u64 = 100;
+
+/// Where and how an export is written.
+pub(super) struct Destination<'a> {
+    pub(super) directory: &'a Path,
+    pub(super) format: Format,
+    /// Set if one sync at the end replaces those of small messages. It is opened first, because `syncfs`
+    /// reports the write errors since then.
+    file_system: Option<File>,
+}
+
+impl<'a> Destination<'a> {
+    /// Prepares an export of `messages` messages into an existing directory.
+    pub(super) fn open(directory: &'a Path, format: Format, messages: u64) -> io::Result<Self> {
+        let file_system = match format == Format::Maildir && messages >= MANY {
+            true => Some(File::open(directory)?).filter(honours_syncfs),
+            false => None,
+        };
+        Ok(Self {
+            directory,
+            format,
+            file_system,
+        })
+    }
+
+    pub(super) fn syncs_at_end(&self) -> bool {
+        self.file_system.is_some()
+    }
+
+    /// Makes the files durable that were not synced when they were written.
+    pub(super) fn finish(self) -> io::Result<()> {
+        if let Some(file_system) = &self.file_system {
+            rustix::fs::syncfs(file_system)?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the file system is ext4, XFS, Btrfs, tmpfs or an overlay. Others, such as FUSE, may not pass
+/// `syncfs` on to their storage.
+fn honours_syncfs(directory: &File) -> bool {
+    rustix::fs::fstatfs(directory).is_ok_and(|it| {
+        matches!(
+            it.f_type,
+            0xEF53 | 0x5846_5342 | 0x9123_683E | 0x0102_1994 | 0x794C_7630
+        )
+    })
+}
