@@ -17,6 +17,7 @@
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot or --baseline DIR: see bench/imap.py
+#        bench.sh import --baseline DIR                exports beside another build: see bench/imports.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
 #        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py
@@ -50,7 +51,7 @@ if [[ ${1:-} =~ ^(office|neighbours|providers|archive|rules|mail|cluster|tracing
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
-[ "${1:-}" != import ] || exec /usr/bin/python3 -B tests/bench/imports.py "$bin" "${@:2}"
+[ "${1:-}" != import ] || exec unshare --net --mount /usr/bin/python3 -B tests/bench/imports.py "$bin" "${@:2}"
 dir=$(mktemp -d)
 chmod 755 "$dir"
 

@@ -2,20 +2,36 @@
 
 Times are medians of three alternating rounds. Both sides sync to disk; Dovecot writes mdbox, with
 mail_fsync=optimized. Memory is the peak resident size, also for a tenth of the messages.
+
+With --baseline, it measures `postino export` of such a folder instead, on three stores with mutual TLS, beside the
+baseline's command on the baseline's stores. Each export of a format must write the same files.
+
+maildir, mbox            this command on its own stores
+maildir/old, mbox/old    this command on the baseline's stores
+
+Rates are messages per second. CPU time is that of the command and the stores.
 """
 
 import argparse
 import base64
+import hashlib
 import imaplib
 import json
 import os
+import resource
 import shutil
+import signal
 import statistics
 import time
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
+import mail
+import servers
+from deployment import CpuMeter, Deployment
 from lab import Lab, run, until
+from rounds import alternate
 
 ROUNDS = 3
 USER, PASSWORD = "bob@example.org", "postino-dev"
@@ -115,15 +131,72 @@ def compare(programs: Path, messages: int) -> None:
     )
 
 
+def digest(directory: Path) -> str:
+    """Of the names and contents of all files."""
+    files = hashlib.sha256()
+    for path in sorted(path for path in directory.rglob("*") if path.is_file()):
+        files.update(bytes(path.relative_to(directory)) + path.read_bytes())
+    return files.hexdigest()
+
+
+def children_cpu_seconds() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def filled_cluster(lab: Lab, maildir: Path) -> Deployment:
+    cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES]))
+    cluster.settle()
+    run(lab.programs / "postino", "import", USER, maildir, *cluster.target)
+    return cluster
+
+
+def compare_exports(lab: Lab, baseline: Lab, messages: int, rounds: int) -> None:
+    maildir = write_maildir(lab.directory / "Maildir", messages)
+    ours, theirs = filled_cluster(lab, maildir), filled_cluster(baseline, maildir)
+    digests: dict[str, str] = {}
+    peaks: dict[str, float] = {}
+
+    def export(name: str, programs: Path, cluster: Deployment, file_format: str) -> mail.Round:
+        directory = lab.directory / "export"
+        meter, before = CpuMeter(cluster.processes("store")), children_cpu_seconds()
+        result = timed(lab, programs / "postino", "export", USER, directory, "--format", file_format, *cluster.target)
+        cpu_seconds = children_cpu_seconds() - before + sum(meter.seconds().values())
+        files = digest(directory)
+        if digests.setdefault(file_format, files) != files:
+            raise SystemExit(f"two exports as {file_format} differ")
+        shutil.rmtree(directory)
+        peaks[name] = max(peaks.get(name, 0), result.command_mib)
+        return mail.Round(messages / result.seconds, cpu_seconds * 1e6 / messages)
+
+    for suffix, cluster in (("", ours), ("/old", theirs)):
+        for file_format in ("maildir", "mbox"):
+            sides = {"export": (lab.programs, cluster), "baseline": (baseline.programs, theirs)}
+            measures = {name: partial(export, name, *side, file_format) for name, side in sides.items()}
+            alternate(file_format + suffix, measures, rounds)
+    print("peak memory of the command:", ", ".join(f"{name} {mib:.0f} MiB" for name, mib in peaks.items()))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=Path, help="the directory with postino")
-    parser.add_argument("--messages", type=int, default=100_000)
+    parser.add_argument("--baseline", type=Path, metavar="DIR", help="has a postino to compare exports with")
+    parser.add_argument("--messages", type=int, help="100,000 by default; 20,000 for exports")
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="of each export")
     arguments = parser.parse_args()
-    if arguments.messages < 10:
-        parser.error("--messages must be at least 10")
-    for messages in (arguments.messages // 10, arguments.messages):
-        compare(arguments.programs, messages)
+    if arguments.messages is None:
+        arguments.messages = 20_000 if arguments.baseline else 100_000
+    if arguments.messages < 10 or arguments.rounds < 1:
+        parser.error("at least 10 messages and 1 round are needed")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with Lab(arguments.programs) as lab:
+        lab.make_network()
+        if arguments.baseline:
+            with Lab(arguments.baseline.resolve()) as baseline:
+                compare_exports(lab, baseline, arguments.messages, arguments.rounds)
+        else:
+            for messages in (arguments.messages // 10, arguments.messages):
+                compare(arguments.programs, messages)
 
 
 if __name__ == "__main__":
