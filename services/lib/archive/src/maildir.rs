@@ -78,10 +78,12 @@ impl Keywords {
                 text.push_str(&format!("{number} {flag}\n"));
             }
         }
-        match text.is_empty() {
-            true => Ok(()),
-            false => fs::write(folder.join(KEYWORDS), text),
+        if text.is_empty() {
+            return Ok(());
         }
+        let mut file = File::create(folder.join(KEYWORDS))?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()
     }
 
     fn flag(&self, letter: char) -> Option<Flag> {
