@@ -45,13 +45,9 @@ impl<'a> Destination<'a> {
     }
 }
 
-/// Whether the file system is ext4, XFS, Btrfs, tmpfs or an overlay. Others, such as FUSE, may not pass
-/// `syncfs` on to their storage.
+/// Whether the file system is ext4, XFS, Btrfs or tmpfs. FUSE may not pass `syncfs` on to its storage, and
+/// an overlay may not report the write errors of its upper layer.
 fn honours_syncfs(directory: &File) -> bool {
-    rustix::fs::fstatfs(directory).is_ok_and(|it| {
-        matches!(
-            it.f_type,
-            0xEF53 | 0x5846_5342 | 0x9123_683E | 0x0102_1994 | 0x794C_7630
-        )
-    })
+    rustix::fs::fstatfs(directory)
+        .is_ok_and(|it| matches!(it.f_type, 0xEF53 | 0x5846_5342 | 0x9123_683E | 0x0102_1994))
 }
