@@ -3,17 +3,21 @@
 stores     3, 6 and 9 stores; shards, accounts and connections grow in proportion
 ingress    1, 2 and 4 ingress processes in front of three stores
 
-Messages have 10 KiB, and processes use mutual TLS. Each size has the median of three rounds, after which every accepted
-message is looked up in its mailbox. Exits with 0 for a pass, 1 for a failure, and 3 if the result is inconclusive.
+Messages have 10 KiB, and processes use mutual TLS. All clusters of a series run at once, and the sizes take turns under
+load, so that the machine's drift affects them alike. Each size has the median of three rounds, after which every
+accepted message is looked up in its mailbox.
+
+Exits with 0 for a pass, 1 for a failure, and 3 if the result is inconclusive.
 """
 
 import argparse
+import contextlib
 import math
 import os
 import signal
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import scale_chart
@@ -39,6 +43,19 @@ class Round:
     point: Point
     # By process: cores used, its cap, and the share of periods in which it was throttled.
     processes: dict[str, tuple[float, float, float]]
+
+
+@dataclass
+class Size:
+    """One point of a series."""
+
+    cluster: Deployment
+    accounts: int
+    scaled: list[Process]
+    rounds: list[Round] = field(default_factory=list)
+    journals: list[Path] = field(default_factory=list)
+    # Elections and leadership transfers under load.
+    terms: int = 0
 
 
 def start(lab: Lab, stores: int, ingresses: int, settings: list[str]) -> tuple[Deployment, int]:
@@ -72,35 +89,34 @@ def one_round(caps: list[tuple[Process, Cap]], scaled: list[Process], journal: P
     return Round(Point(len(scaled), per_second, idle, scaled_use, max(use.values())), processes)
 
 
-def under_load(cluster: Deployment, accounts: int, scaled: list[Process], cores: float, seconds: float) -> list[Round]:
+def under_load(size: Size, cores: float, seconds: float) -> None:
+    """Adds a round to the size."""
+    cluster, scaled, programs = size.cluster, size.scaled, size.cluster.lab.programs
     ingresses = scaled if scaled[0].role == "ingress" else cluster.processes("ingress")
-    programs = cluster.lab.programs
-    with Lab(programs) as outer:
-        journal = outer.write("journal", "")
-        flags = ["--connections", str(CONNECTIONS * len(scaled) // len(ingresses)), "--account-count", str(accounts)]
-        flags += ["--messages", "1000000000", "--seconds", "86400", "--journal", str(journal)]
-        with Lab(programs) as lab:
-            loads = []
-            for number, ingress in enumerate(ingresses, 1):
-                pid = lab.start(f"load-{number}", programs / "load", "smtp", ingress.addresses["smtp"], *flags)
-                loads.append(Process(f"load-{number}", "load", pid, {}))
-            processes = cluster.processes("store", "routing", "queue", "access") + ingresses + loads
-            caps = [(one, Cap(lab, one.pid, cores if one in scaled else OTHER_CORES)) for one in processes]
-            until("mail is accepted", lambda: accepted(journal) > 0, 60)
-            time.sleep(seconds / 2)
-            rounds = [one_round(caps, scaled, journal, seconds) for _ in range(ROUNDS)]
-            for load in loads:
-                if os.waitid(os.P_PID, load.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
-                    raise SystemExit(f"{load.name} has ended: {(lab.directory / f'{load.name}.log').read_text()}")
-        run(programs / "load", "verify", cluster.address("access", "imap"), "--journal", journal)
-    return rounds
-
-
-def measure(series: Series, cluster: Deployment, accounts: int, scaled: list[Process], seconds: float) -> None:
-    """Adds a point to the series, and prints it."""
+    journal = cluster.lab.write(f"journal-{len(scaled)}-{len(size.journals)}", "")
+    size.journals.append(journal)
+    flags = ["--connections", str(CONNECTIONS * len(scaled) // len(ingresses)), "--account-count", str(size.accounts)]
+    flags += ["--messages", "1000000000", "--seconds", "86400", "--journal", str(journal)]
     terms = cluster.terms()
-    rounds = under_load(cluster, accounts, scaled, series.cores, seconds)
-    rounds.sort(key=lambda one: one.point.per_second)
+    with Lab(programs) as lab:
+        loads = []
+        for number, ingress in enumerate(ingresses, 1):
+            pid = lab.start(f"load-{number}", programs / "load", "smtp", ingress.addresses["smtp"], *flags)
+            loads.append(Process(f"load-{number}", "load", pid, {}))
+        processes = cluster.processes("store", "routing", "queue", "access") + ingresses + loads
+        caps = [(one, Cap(lab, one.pid, cores if one in scaled else OTHER_CORES)) for one in processes]
+        until("mail is accepted", lambda: accepted(journal) > 0, 60)
+        time.sleep(seconds / 2)
+        size.rounds.append(one_round(caps, scaled, journal, seconds))
+        for load in loads:
+            if os.waitid(os.P_PID, load.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                raise SystemExit(f"{load.name} has ended: {(lab.directory / f'{load.name}.log').read_text()}")
+    size.terms += cluster.terms() - terms
+
+
+def report(series: Series, size: Size) -> None:
+    """Adds a point to the series, and prints it."""
+    rounds = sorted(size.rounds, key=lambda one: one.point.per_second)
     median = rounds[ROUNDS // 2]
     point = median.point
     series.points.append(point)
@@ -108,34 +124,50 @@ def measure(series: Series, cluster: Deployment, accounts: int, scaled: list[Pro
     print(
         f"{series.name:9} {point.processes}: {point.per_second:.0f}/s ({spread}),"
         f" {of_linear(series.points[0], point):.2f} of linear; machine {point.idle:.0%} idle;"
-        f" {cluster.terms() - terms} elections and leadership transfers"
+        f" {size.terms} elections and leadership transfers"
     )
     for name, (used, cap, throttled) in median.processes.items():
         print(f"{'':12} {name:10} {used:.3f} of {cap:g} cores, throttled in {throttled:.0%} of its periods", flush=True)
 
 
-def stores(options: argparse.Namespace) -> Series:
-    series = Series("stores", "Stores", options.store_cores, [])
-    for count in SIZES["stores"]:
-        with Lab(options.programs) as lab:
-            cluster, accounts = start(lab, count, 1, options.set)
-            measure(series, cluster, accounts, cluster.processes("store"), options.seconds)
+def measure(series: Series, sizes: list[Size], seconds: float) -> Series:
+    for number in range(ROUNDS):
+        for size in reversed(sizes) if number % 2 else sizes:
+            under_load(size, series.cores, seconds)
+    # Only now: the stores tell an access process of changes to the accounts that it has read.
+    for size in sizes:
+        imap = size.cluster.address("access", "imap")
+        for journal in size.journals:
+            run(size.cluster.lab.programs / "load", "verify", imap, "--journal", journal)
+        report(series, size)
     return series
+
+
+def stores(options: argparse.Namespace) -> Series:
+    with contextlib.ExitStack() as labs:
+        sizes = []
+        for count in options.stores:
+            cluster, accounts = start(labs.enter_context(Lab(options.programs)), count, 1, options.set)
+            sizes.append(Size(cluster, accounts, cluster.processes("store")))
+        return measure(Series("stores", "Stores", options.store_cores, []), sizes, options.seconds)
 
 
 def ingress(options: argparse.Namespace) -> Series:
-    series = Series("ingress", "Ingress processes", options.ingress_cores, [])
     with Lab(options.programs) as lab:
         cluster, accounts = start(lab, 3, max(SIZES["ingress"]), options.set)
-        for count in SIZES["ingress"]:
-            measure(series, cluster, accounts, cluster.processes("ingress")[:count], options.seconds)
-    return series
+        sizes = [Size(cluster, accounts, cluster.processes("ingress")[:count]) for count in SIZES["ingress"]]
+        return measure(Series("ingress", "Ingress processes", options.ingress_cores, []), sizes, options.seconds)
+
+
+def counts(text: str) -> list[int]:
+    return sorted({int(count) for count in text.split(",")})
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=Path, help="the directory with postino and load")
     parser.add_argument("series", nargs="*", metavar="SERIES")
+    parser.add_argument("--stores", type=counts, default=SIZES["stores"], metavar="3,6,9", help="the cluster sizes")
     parser.add_argument(
         "--store-cores", type=float, default=0.1, help="the cap of a store; lower it if the CPU is full"
     )
@@ -148,6 +180,8 @@ def main() -> int:
         parser.error(f"unknown series: {', '.join(unknown)}")
     if not all(LEAST_CORES <= cores < math.inf for cores in (options.store_cores, options.ingress_cores)):
         parser.error(f"a cap must be at least {LEAST_CORES} cores")
+    if options.stores[0] < 3:
+        parser.error("a cluster needs at least 3 stores")
     if not 1 <= options.seconds < math.inf:
         parser.error("--seconds must be at least 1")
     if options.svg and not options.svg.parent.is_dir():
