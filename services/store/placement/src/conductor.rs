@@ -104,13 +104,14 @@ impl Conductor<'_> {
         self.context.placement.remember(facts.clone());
         self.drivers.keep_up(self.context, self.control, &facts);
         self.drivers.settle(self.context, &facts, &heard);
+        let picture = facts.picture(&heard);
         let mut news = facts.news(&heard);
         news.extend(growth::complete(self.context, &facts, &heard).await);
         news.extend(roles::news(self.context, &facts));
         // Before everybody has had the time to report, those that live look like dead ones.
         if self.began.elapsed() > self.context.silence() {
             news.extend(facts.superseded(&heard));
-            self.judge(&facts, &heard);
+            self.judge(&facts, &heard, &picture);
         }
         // At once, so that they share an entry.
         let news = news.into_iter();
@@ -126,8 +127,7 @@ impl Conductor<'_> {
         if done > 0 || !self.sees_all(&facts, &heard) {
             return Ok(done);
         }
-        *self.context.placement.barred() =
-            self.offers.barred(&facts.picture(&heard), Instant::now());
+        *self.context.placement.barred() = self.offers.barred(&picture, Instant::now());
         let next = self.context.next_steps(&facts, &heard, facts.moves.len());
         let limit = moves_in_cluster(&self.context.config.placement, facts.active());
         for planned in &next.moves {
@@ -168,10 +168,10 @@ impl Conductor<'_> {
         facts.lost = lost;
     }
 
-    fn judge(&mut self, facts: &Facts, heard: &Heard) {
+    fn judge(&mut self, facts: &Facts, heard: &Heard, picture: &Picture) {
         let replicas = self.context.config.placement.replicas;
         let replicas = usize::try_from(replicas).unwrap_or(usize::MAX);
-        let health = Health::of(&facts.picture(heard), replicas, facts.moves.len());
+        let health = Health::of(picture, replicas, facts.moves.len());
         let now = Instant::now();
         let verdicts = verdicts(&sightings(facts, heard, now), heard);
         self.announcer.announce(&verdicts, now);

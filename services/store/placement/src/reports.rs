@@ -1,7 +1,7 @@
 //! What the nodes last said of themselves: in the memory of the control group's leader.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use postino_proto::cluster::v1::{Group, LeaderOfShard, ReportRequest};
@@ -12,7 +12,20 @@ use tokio::time::Instant;
 /// The last report of each node.
 #[derive(Default)]
 pub(super) struct Reports {
-    received: Mutex<BTreeMap<NodeId, Received>>,
+    state: Mutex<State>,
+}
+
+#[derive(Clone, Default)]
+struct State {
+    received: BTreeMap<NodeId, Received>,
+    /// Replaced when a report changes it.
+    summary: Arc<OnceLock<Summary>>,
+}
+
+/// What the response to each report needs from all of them. It costs nodes times shards to compute.
+struct Summary {
+    shards: BTreeSet<ShardId>,
+    leaders: Vec<LeaderOfShard>,
 }
 
 #[derive(Clone)]
@@ -31,22 +44,59 @@ pub(super) struct Heard {
     pub(super) beats: BTreeMap<u64, Sighting>,
     /// The nodes that are sick, or were lately.
     pub(super) demoted: BTreeSet<NodeId>,
+    summary: Arc<OnceLock<Summary>>,
+}
+
+impl Summary {
+    fn of(nodes: &BTreeMap<NodeId, Arc<ReportRequest>>) -> Self {
+        let mut shards = BTreeSet::new();
+        let mut latest: BTreeMap<u32, &Group> = BTreeMap::new();
+        for group in nodes.values().flat_map(|report| &report.groups) {
+            shards.insert(ShardId::new(group.shard));
+            let known = latest.get(&group.shard);
+            if group.leader.is_some() && known.is_none_or(|known| known.term < group.term) {
+                latest.insert(group.shard, group);
+            }
+        }
+        let leaders = latest.into_values().map(|group| LeaderOfShard {
+            shard: group.shard,
+            term: group.term,
+            node: group.leader.clone(),
+        });
+        Self {
+            shards,
+            leaders: leaders.collect(),
+        }
+    }
+
+    /// Whether two reports of a node agree in all that [`Self::of`] reads.
+    fn is_same(old: &[Group], new: &[Group]) -> bool {
+        let agree = |(old, new): (&Group, &Group)| {
+            old.shard == new.shard && old.term == new.term && old.leader == new.leader
+        };
+        old.len() == new.len() && old.iter().zip(new).all(agree)
+    }
 }
 
 impl Reports {
     pub(super) fn take(&self, report: ReportRequest, now: Instant) {
         let Some(node) = &report.node else { return };
         let id = NodeId::new(node.id);
+        let mut state = self.lock();
+        let old = state.received.get(&id);
+        if old.is_none_or(|old| !Summary::is_same(&old.report.groups, &report.groups)) {
+            state.summary = Arc::default();
+        }
         let received = Received {
             report: Arc::new(report),
             at: now,
         };
-        self.lock().insert(id, received);
+        state.received.insert(id, received);
     }
 
     /// What was heard, and from whom within `patience`.
     pub(super) fn heard(&self, now: Instant, patience: Duration) -> Heard {
-        let received = self.lock().clone();
+        let State { received, summary } = self.lock().clone();
         let alive = received
             .iter()
             .filter(|(_, received)| now.saturating_duration_since(received.at) < patience)
@@ -57,12 +107,13 @@ impl Reports {
                 .into_iter()
                 .map(|(id, received)| (id, received.report))
                 .collect(),
+            summary,
             ..Heard::default()
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Received>> {
-        self.received.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -107,10 +158,13 @@ impl Heard {
             .filter(|_| clocks.len() > 2)
     }
 
+    fn summary(&self) -> &Summary {
+        self.summary.get_or_init(|| Summary::of(&self.nodes))
+    }
+
     /// Every shard that a report names, in order.
     pub(super) fn shards(&self) -> BTreeSet<ShardId> {
-        let groups = self.nodes.values().flat_map(|report| &report.groups);
-        groups.map(|group| ShardId::new(group.shard)).collect()
+        self.summary().shards.clone()
     }
 
     /// What a node said of a shard.
@@ -135,23 +189,7 @@ impl Heard {
 
     /// Who leads each shard, as far as anybody said.
     pub(super) fn leaders(&self) -> Vec<LeaderOfShard> {
-        let mut latest: BTreeMap<u32, LeaderOfShard> = BTreeMap::new();
-        let groups = self.nodes.values().flat_map(|report| &report.groups);
-        for group in groups {
-            let Some(leader) = &group.leader else {
-                continue;
-            };
-            let known = latest.get(&group.shard);
-            if known.is_none_or(|known| known.term < group.term) {
-                let leader = LeaderOfShard {
-                    shard: group.shard,
-                    term: group.term,
-                    node: Some(leader.clone()),
-                };
-                latest.insert(group.shard, leader);
-            }
-        }
-        latest.into_values().collect()
+        self.summary().leaders.clone()
     }
 }
 
@@ -201,6 +239,30 @@ mod tests {
         assert_eq!(told(3, 0, start), None);
         assert_eq!(told(4, 11_002, later), Some(11_002));
         assert_eq!(told(5, 5, later), Some(11_002));
+    }
+
+    #[test]
+    fn the_summary_is_computed_again_only_if_a_report_changes_it() {
+        let (reports, now) = (Reports::default(), Instant::now());
+        let told = |report| {
+            reports.take(report, now);
+            reports.heard(now, Duration::from_secs(5))
+        };
+        let first = told(report(1, 3, 1));
+        assert_eq!(first.leaders()[0].node, Some(node(1)));
+        let mut busy = report(1, 3, 1);
+        busy.groups[0].last_index = 7;
+        assert!(Arc::ptr_eq(&told(busy).summary, &first.summary));
+        assert_eq!(told(report(1, 3, 2)).leaders()[0].node, Some(node(2)));
+        assert_eq!(told(report(1, 4, 2)).leaders()[0].term, 4);
+        let mut grown = report(1, 4, 2);
+        grown.groups.push(Group {
+            shard: 2,
+            ..Group::default()
+        });
+        let grown = told(grown);
+        assert_eq!((grown.shards().len(), grown.leaders().len()), (2, 1));
+        assert_eq!(first.leaders()[0].term, 3);
     }
 
     #[test]
