@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures::{Stream, StreamExt};
 use openraft::storage::{self, ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use postino_proto::raft::v1 as proto;
 use postino_store_db::{Db, Family, Read, Space};
 use postino_types::ShardId;
 
@@ -100,8 +101,9 @@ impl StateMachine {
     /// lost something must not go on.
     fn follows(&self, space: Space, first: Option<u64>) -> io::Result<()> {
         let stored = self.db.get(Family::Raft, rows::applied_key(space))?;
-        let stored = stored.map(|row| codec::applied_in(rows::decode(&row)?));
-        let stored = stored.transpose()?.and_then(|(last, _)| last);
+        let stored = stored.map(|row| rows::decode::<proto::Applied>(&row));
+        let stored = stored.transpose()?.and_then(|applied| applied.last);
+        let stored = stored.as_ref().map(codec::log_id_in);
         let stored = next(stored.as_ref());
         let left = self.next.unwrap_or(stored);
         let first = first.unwrap_or(left);
