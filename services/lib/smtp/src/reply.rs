@@ -1,5 +1,7 @@
 //! Replies on the wire (RFC 5321 section 4.2): the encoder, and a parser for the client.
 
+use std::borrow::Cow;
+
 use bytes::{BufMut, BytesMut};
 use memchr::memchr;
 use postino_types::{EnhancedStatus, Reply, StatusClass};
@@ -17,29 +19,36 @@ pub fn encode_reply(reply: &Reply, output: &mut BytesMut) {
         [] => &empty[..],
         lines => lines,
     };
-    let mut pieces = lines.iter().flat_map(|line| pieces(line, room)).peekable();
-    while let Some(piece) = pieces.next() {
-        let separator = match pieces.peek() {
-            Some(_) => '-',
-            None => ' ',
-        };
-        let gap = match status.is_empty() || piece.is_empty() {
-            true => "",
-            false => " ",
-        };
-        let line = format!("{}{separator}{status}{gap}{piece}\r\n", reply.code());
-        output.put_slice(line.as_bytes());
+    let code = reply.code().to_string();
+    for (number, line) in lines.iter().enumerate() {
+        let line = ascii(line);
+        // A long line is cut so that each piece fits on a reply line.
+        let count = line.len().div_ceil(room).max(1);
+        for n in 0..count {
+            let piece = &line[n * room..line.len().min((n + 1) * room)];
+            let separator = match number + 1 == lines.len() && n + 1 == count {
+                true => " ",
+                false => "-",
+            };
+            let gap = match status.is_empty() || piece.is_empty() {
+                true => "",
+                false => " ",
+            };
+            let parts: [&str; 6] = [&code, separator, &status, gap, piece, "\r\n"];
+            output.reserve(parts.iter().map(|part| part.len()).sum());
+            for part in parts {
+                output.put_slice(part.as_bytes());
+            }
+        }
     }
 }
 
-/// Cuts a line of text so that each piece fits on a reply line.
-fn pieces(line: &str, room: usize) -> impl Iterator<Item = String> {
-    let ascii: String = line
-        .chars()
-        .map(|c| if c.is_ascii() { c } else { '?' })
-        .collect();
-    let count = ascii.len().div_ceil(room).max(1);
-    (0..count).map(move |n| ascii[n * room..ascii.len().min((n + 1) * room)].to_owned())
+fn ascii(line: &str) -> Cow<'_, str> {
+    if line.is_ascii() {
+        return Cow::Borrowed(line);
+    }
+    let replaced = line.chars().map(|c| if c.is_ascii() { c } else { '?' });
+    Cow::Owned(replaced.collect())
 }
 
 /// How much of a reply is taken in.
