@@ -1,6 +1,9 @@
 //! Recognises copies of a message by its text. Stored samples hold these digests, so a change here
 //! makes the filter forget all reports.
 
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use postino_message::decode::TextDecoder;
 use postino_message::text::HtmlText;
 use postino_message::{AddressItem, Kind, Limits, Mailbox, PartFields, Scanner};
@@ -29,7 +32,8 @@ const DATES: &str = "january february march april may june july august september
 /// Whether the start of a body has the GTUBE test string.
 #[doc(hidden)]
 pub fn is_gtube(body: &[u8]) -> bool {
-    memchr::memmem::find(body, GTUBE.as_bytes()).is_some()
+    static FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(GTUBE));
+    FINDER.find(body).is_some()
 }
 
 /// The digest of the message that starts with `prefix`, for `SpamSample::digest`; 0 if it has none.
