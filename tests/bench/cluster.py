@@ -78,23 +78,25 @@ def delivered(imap: str) -> int:
     return total
 
 
+def is_accepted(smtp: smtplib.SMTP, sender: str, recipient: str, text: str) -> bool:
+    """Sends a message. Returns False after a temporary failure, and raises a permanent one."""
+    try:
+        smtp.sendmail(sender, [recipient], text)
+    except smtplib.SMTPRecipientsRefused as refusal:
+        if refusal.recipients[recipient][0] >= 500:
+            raise
+    except smtplib.SMTPResponseException as refusal:
+        if refusal.smtp_code >= 500:
+            raise
+    else:
+        return True
+    return False
+
+
 def time_of_acceptance(smtp: smtplib.SMTP, recipient: str) -> float:
     """Sends a message, again after each temporary failure."""
-
-    def is_accepted() -> bool:
-        try:
-            smtp.sendmail("bench@sender.test", [recipient], "Subject: Failover\r\n\r\nText\r\n")
-        except smtplib.SMTPRecipientsRefused as refusal:
-            if refusal.recipients[recipient][0] >= 500:
-                raise
-        except smtplib.SMTPResponseException as refusal:
-            if refusal.smtp_code >= 500:
-                raise
-        else:
-            return True
-        return False
-
-    until(f"a message to {recipient} is accepted", is_accepted, 60)
+    send = partial(is_accepted, smtp, "bench@sender.test", recipient, "Subject: Failover\r\n\r\nText\r\n")
+    until(f"a message to {recipient} is accepted", send, 60)
     return time.monotonic()
 
 

@@ -1,5 +1,6 @@
 """The benchmark's network, directory and child processes. Needs its own network and mount namespaces."""
 
+import argparse
 import contextlib
 import os
 import signal
@@ -28,6 +29,15 @@ def until(what: str, holds: Callable[[], bool], seconds: float = 120) -> None:
         if time.monotonic() > deadline:
             raise SystemExit(f"timeout: {what}")
         time.sleep(0.01)
+
+
+def resolve_builds(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
+    """Makes `programs` and `baseline` absolute. Exits if one of them has no postino."""
+    options.programs = options.programs.resolve()
+    options.baseline = options.baseline and options.baseline.resolve()
+    for directory in filter(None, (options.programs, options.baseline)):
+        if not (directory / "postino").is_file():
+            parser.error(f"{directory} is not a directory with the program postino")
 
 
 def listens(port: int, host: str = "127.0.0.1") -> bool:

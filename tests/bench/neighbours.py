@@ -46,7 +46,7 @@ from typing import Any
 import neighbours_loads
 import neighbours_quiet
 import servers
-from lab import TOP, Lab, run
+from lab import TOP, Lab, resolve_builds, run
 from neighbours_loads import LOADS, Outcome, Run, download, remote_domain, remote_host
 from neighbours_mail import Fixtures
 from neighbours_pods import Pod, Pods, pods_of, start
@@ -325,11 +325,7 @@ def parse() -> argparse.Namespace:
         parser.error("--scale, --patience, --clients and --soak must be positive")
     if options.seconds < 2:
         parser.error("--seconds must be at least 2")
-    options.programs = options.programs.resolve()
-    options.baseline = options.baseline and options.baseline.resolve()
-    for directory in filter(None, (options.programs, options.baseline)):
-        if not (directory / "postino").is_file():
-            parser.error(f"{directory} is not a directory with the program postino")
+    resolve_builds(parser, options)
     return options
 
 

@@ -31,8 +31,8 @@ import mail
 import neighbours_pods
 import rounds
 import servers
-from cluster import cores_at_rest, itemised, say
-from lab import TOP, Lab, run
+from cluster import cores_at_rest, is_accepted, itemised, say
+from lab import TOP, Lab, resolve_builds, run
 from neighbours_pods import Pod
 from providers_mocks import LIMITED, Mock, Policy
 from providers_sides import BULK_SENDER, OTHER_SENDER, QUEUES, Postfix, Postino, Side, kill_at_end, message, within
@@ -56,15 +56,7 @@ def send_during_rollouts(side: Postino, accepted: dict[str, float], ended: threa
             narrow = min(50, NARROW_BACKLOG - sent["narrow"] + len(side.mocks["narrow"].by_recipient))
             for name in ["healthy", *["narrow"] * narrow, *["silent"] * (tick % 4 == 0)]:
                 recipient = f"r{tick}-{sent[name]}@{name}.test"
-                try:
-                    smtp.sendmail(OTHER_SENDER, [recipient], message(OTHER_SENDER))
-                except smtplib.SMTPRecipientsRefused as refusal:
-                    if refusal.recipients[recipient][0] >= 500:
-                        raise
-                except smtplib.SMTPResponseException as refusal:
-                    if refusal.smtp_code >= 500:
-                        raise
-                else:
+                if is_accepted(smtp, OTHER_SENDER, recipient, message(OTHER_SENDER)):
                     accepted[recipient] = time.monotonic()
                     sent[name] += 1
             if ended.wait(0.25):
@@ -331,11 +323,7 @@ def parse() -> argparse.Namespace:
         parser.error(f"the backlog would run out: raise --backlog to {least}, or lower --cpu-seconds or --probes")
     if options.baseline_rows and not options.baseline:
         parser.error("--baseline-rows needs --baseline")
-    options.programs = options.programs.resolve()
-    options.baseline = options.baseline and options.baseline.resolve()
-    for directory in filter(None, (options.programs, options.baseline)):
-        if not (directory / "postino").is_file():
-            parser.error(f"{directory} is not a directory with the program postino")
+    resolve_builds(parser, options)
     return options
 
 
