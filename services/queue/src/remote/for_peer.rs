@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use postino_clock::now_ms;
 use postino_proto::queue::v1::attempt_progress::Progress;
 use postino_proto::queue::v1::attempt_step::Step;
 use postino_proto::queue::v1::{
@@ -15,7 +16,9 @@ use tokio_util::task::TaskTracker;
 use tonic::{Status, Streaming};
 use tracing::Span;
 
+use super::input::Input;
 use super::peer_response::response_of;
+use super::security::smart_host_of;
 use super::{OldRouting, Parcel, Remote, Started};
 use crate::asked::Asked;
 use crate::group::GroupEnd;
@@ -104,18 +107,39 @@ impl Remote {
         let id: QueueId = request.queue_id.parse().map_err(|_| invalid("queue-id"))?;
         Span::current().record("mail.queue_id", tracing::field::display(id));
         let domain: Domain = request.domain.parse().map_err(|_| invalid("domain"))?;
-        let letter = self.store.letter(id).await;
+        let input = request.input.as_ref();
+        let Input {
+            letter,
+            route,
+            prefetched,
+        } = input.map_or_else(Input::default, |it| Input::decode(it, now_ms()));
+        let letter = match letter {
+            Some(letter) => Ok(Some(letter)),
+            None => self.store.letter(id).await,
+        };
         let letter = letter.map_err(|error| Status::unavailable(error.to_string()))?;
         let letter = letter.ok_or_else(|| Status::not_found("the message is already settled"))?;
         let mut parcel = Parcel::new(id, &letter, &request.recipients)
             .map_err(|reply| Status::internal(reply.to_string()))?;
         parcel.started = started;
+        parcel.prefetched = prefetched;
+        // During a rollout, the holder may know a smart host by other settings.
+        let route = route.filter(|route| {
+            route.smart_host.is_empty() || smart_host_of(route, &self.smart_hosts).is_some()
+        });
         let asked = Asked::of(&letter, &request.recipients, &self.schedule);
         let attempt = async {
-            match self
-                .plan_unless_leaving(&parcel, &domain, old_routing, tenure)
-                .await
-            {
+            let route = match route {
+                Some(route) => {
+                    Span::current().record("mail.site", route.site.as_str());
+                    Ok(route)
+                }
+                None => {
+                    self.plan_unless_leaving(&parcel, &domain, old_routing, tenure)
+                        .await
+                }
+            };
+            match route {
                 Ok(route) => self.deliver_here(&parcel, &route, asked, tenure).await,
                 Err(end) => end,
             }

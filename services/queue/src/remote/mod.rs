@@ -8,6 +8,7 @@ mod folding;
 mod for_peer;
 mod gate;
 mod handover;
+mod input;
 mod opening;
 mod options;
 mod peer;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt};
 use postino_client::CallError as Failure;
+use postino_clock::now_ms;
 use postino_proto::queue::v1::attempt_progress::Progress;
 use postino_proto::queue::v1::attempt_step::Step;
 use postino_proto::queue::v1::{
@@ -28,6 +29,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::handover::KEEP_SITES;
+use super::input::Input;
 use super::peer_response::{end_of, unknown};
 use super::security::is_secured;
 use super::{Parcel, Remote};
@@ -137,12 +139,13 @@ impl Remote {
     ) -> Result<AttemptResponse, NoResponse> {
         check_staying(tenure)?;
         let (signals, receiver) = unbounded_channel();
-        let steps = steps(
-            begin(request, tenure),
-            tenure.clone(),
-            self.terms.ttl / 5,
-            receiver,
-        );
+        let prefetched = request.parcel.prefetched.as_ref();
+        let input = Input::encode(request.letter, request.route, prefetched, now_ms());
+        let begin = AttemptRequest {
+            input: Some(input),
+            ..begin(request, tenure)
+        };
+        let steps = steps(begin, tenure.clone(), self.terms.ttl / 5, receiver);
         // Set before the acknowledgement is queued. Both futures run in this task.
         let acknowledged = AtomicBool::new(false);
         let broken = |why: &str| match acknowledged.load(Ordering::Relaxed) {
@@ -251,6 +254,7 @@ fn begin(request: &Request<'_>, tenure: &Tenure) -> AttemptRequest {
         attempt: state.map_or(1, |state| state.attempts.saturating_add(1)),
         deadline_ms: left_ms(tenure),
         secured: is_secured(request.route) || is_special,
+        input: None,
     }
 }
 

@@ -115,6 +115,19 @@ pub(super) fn is_secured(route: &Route) -> bool {
             .any(|hop| hop.lmtp || hop.tls() != TlsLevel::May)
 }
 
+/// The settings of the smart host that a route names, if they agree with the route.
+pub(super) fn smart_host_of<'a>(
+    route: &Route,
+    smart_hosts: &'a [Configured],
+) -> Option<&'a Configured> {
+    smart_hosts.iter().find(|configured| {
+        let smart = &configured.settings;
+        let mut hosts = route.hops.iter().filter_map(|hop| hop.host.as_ref());
+        smart.name == route.smart_host
+            && hosts.all(|host| host.name == smart.host && host.port == u32::from(smart.port))
+    })
+}
+
 /// The smart host of a route, with its current password or token. An error defers the message.
 pub(super) async fn relay_of(
     route: &Route,
@@ -128,13 +141,7 @@ pub(super) async fn relay_of(
         let text = format!("smart host {name}: {why}");
         Reply::new(451, EnhancedStatus::temporary(3, 5), text)
     };
-    let is_routed = |configured: &&Configured| {
-        let smart = &configured.settings;
-        let mut hosts = route.hops.iter().filter_map(|hop| hop.host.as_ref());
-        smart.name == *name
-            && hosts.all(|host| host.name == smart.host && host.port == u32::from(smart.port))
-    };
-    let configured = smart_hosts.iter().find(is_routed);
+    let configured = smart_host_of(route, smart_hosts);
     let configured =
         configured.ok_or_else(|| misconfigured("routing and the queue have different settings"))?;
     let settings = configured.settings.clone();
