@@ -72,6 +72,8 @@ pub(crate) struct Arrival<'a> {
     pub(crate) lane: &'a str,
     /// Whether configured limits apply to the lane.
     pub(crate) is_limited: bool,
+    /// The time between two starts, if a rate is configured.
+    pub(crate) interval_ms: Option<u64>,
     /// As `Letter::route_key`.
     pub(crate) route_key: u64,
     pub(crate) deadlines: Deadlines,
@@ -107,10 +109,10 @@ impl Place {
         self.ticket.id
     }
 
-    /// A function that passes the place on before it is dropped.
+    /// A function that passes the place on when the attempt starts.
     pub(crate) fn releaser(&self) -> impl FnOnce() + Send + use<> {
         let (lines, ticket) = (Arc::clone(&self.lines), self.ticket);
-        move || lines.release(ticket)
+        move || lines.change(|board| board.start(ticket, now_ms()))
     }
 }
 

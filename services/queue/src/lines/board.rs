@@ -23,6 +23,15 @@ pub(super) const HEADS: usize = 16;
 /// A line is slow while its places are held for this long. The site's owner then reads each message again anyway.
 const SLOW_MS: u64 = 1_000;
 
+/// The fewest places of a flow: one message waits at the site while the next is read.
+const FEWEST_HEADS: usize = 2;
+
+/// A flow gets as many places as start within this time.
+const TARGET_MS: u64 = 500;
+
+/// A flow loses places once a message has waited at the site for this long, shortly before it would be read again.
+const LATE_MS: u64 = 800;
+
 /// Names an entry. No number is used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Ticket {
@@ -77,8 +86,10 @@ struct Entry {
     /// One recipient of the group. `None` until the message has been read.
     recipient: Option<u32>,
     route_key: u64,
-    /// When it was parked, or got its place.
+    /// When it was parked, got its place, or went to the site's owner.
     since_ms: u64,
+    /// The places of its flow when it went to the site's owner, its own included.
+    depth: usize,
     /// When it must be read for a delay notice or its expiry.
     review_ms: u64,
 }
@@ -90,6 +101,8 @@ struct Line {
     all: Count,
     flows: HashMap<Flow, Count>,
     is_limited: bool,
+    /// The window of a new flow, if a rate is configured.
+    first_window: Option<usize>,
     is_slow: bool,
 }
 
@@ -99,6 +112,8 @@ struct Count {
     places: usize,
     /// The time in the newest queue id that has got a place.
     newest_ms: u64,
+    /// The most places, as learnt from the waits of a flow's messages.
+    window: Option<usize>,
 }
 
 /// A shard whose lease this process holds.
@@ -134,9 +149,39 @@ impl Count {
     fn total(&self) -> usize {
         self.parked + self.places
     }
+
+    /// Whether a flow may take another place.
+    fn has_room(&self, heads: usize, first_window: Option<usize>) -> bool {
+        let window = self.window.or(first_window).unwrap_or(usize::MAX);
+        self.places < heads.min(window)
+    }
 }
 
 impl Line {
+    /// Adapts a flow's window to the time for which one of its messages has waited at the site. Without a wait
+    /// the window doubles, so a site with free connections soon gets enough messages.
+    fn started(&mut self, entry: &Entry, waited_ms: u64) {
+        let Some(flow) = self.flows.get_mut(&entry.flow) else {
+            return;
+        };
+        let in_time = (entry.depth as u64 * TARGET_MS).div_ceil(waited_ms.max(1));
+        let in_time = usize::try_from(in_time).unwrap_or(usize::MAX);
+        let window = flow.window.or(self.first_window).unwrap_or(usize::MAX);
+        flow.window = Some(match waited_ms < LATE_MS {
+            true => window.max(in_time.min(2 * entry.depth)),
+            false => window.min(in_time).max(FEWEST_HEADS),
+        });
+    }
+
+    /// Widens a flow's window after an attempt without a start. An owner of 0.3.0 reports none, and its
+    /// deliveries keep their places.
+    fn ended(&mut self, entry: &Entry) {
+        if let Some(flow) = self.flows.get_mut(&entry.flow) {
+            let window = flow.window.or(self.first_window);
+            flow.window = window.map(|it| it.saturating_add(1));
+        }
+    }
+
     /// The most places for one flow, while the process has `places` in use.
     fn heads(&self, limits: Limits, places: usize) -> usize {
         let is_fast = !self.is_limited && !self.is_slow && places < limits.active / 4;
@@ -145,6 +190,12 @@ impl Line {
             false => HEADS,
         }
     }
+}
+
+/// Half of the messages that start in time at this rate, since other lease holders share it.
+fn first_window(interval_ms: u64) -> usize {
+    let share = usize::try_from(TARGET_MS / 2 / interval_ms.max(1));
+    share.unwrap_or(HEADS).clamp(FEWEST_HEADS, HEADS)
 }
 
 impl Board {
@@ -203,6 +254,10 @@ impl Board {
         {
             let is_own = standing == Standing::Woken(ticket);
             if is_own && entry.key == key {
+                let line = self.lines.get(&key);
+                let flow = line.and_then(|line| line.flows.get(&entry.flow));
+                // The time of the read does not count: a slow store calls for more places, not fewer.
+                (entry.since_ms, entry.depth) = (now_ms, flow.map_or(1, |it| it.places));
                 return Verdict::Placed(ticket);
             }
             if !is_own && entry.state != State::Parked {
@@ -243,10 +298,11 @@ impl Board {
         let limits = self.limits;
         let line = self.lines.entry(key.clone()).or_default();
         line.is_limited = arrival.is_limited;
+        line.first_window = arrival.interval_ms.map(first_window);
         let flow = line.flows.get(&arrival.flow).copied().unwrap_or_default();
         let has_place = flow.parked == 0
             && line.all.places < limits.places
-            && flow.places < line.heads(limits, self.places);
+            && flow.has_room(line.heads(limits, self.places), line.first_window);
         // The last fifth is for short flows.
         let most = match flow.parked < HEADS {
             true => limits.entries.saturating_add(limits.entries / 4),
@@ -260,7 +316,7 @@ impl Board {
         entry.recipient = Some(arrival.recipient);
         entry.route_key = arrival.route_key;
         if has_place {
-            entry.state = State::Loaded;
+            (entry.state, entry.depth) = (State::Loaded, flow.places + 1);
             self.insert(ticket, entry);
             return Verdict::Placed(ticket);
         }
@@ -360,13 +416,24 @@ impl Board {
 
     /// Removes an entry, if it still exists, and passes its place on.
     pub(super) fn release(&mut self, ticket: Ticket, now_ms: u64) {
+        self.remove(ticket, now_ms, |line, entry, _| line.ended(entry));
+    }
+
+    /// Like [`Self::release`], for an attempt that has got its turn at the site.
+    pub(super) fn start(&mut self, ticket: Ticket, now_ms: u64) {
+        self.remove(ticket, now_ms, Line::started);
+    }
+
+    fn remove(&mut self, ticket: Ticket, now_ms: u64, adapt: fn(&mut Line, &Entry, u64)) {
         let Some(entry) = self.take(ticket) else {
             return;
         };
         if let Some(line) = self.lines.get_mut(&entry.key)
             && entry.state == State::Loaded
         {
-            line.is_slow = now_ms.saturating_sub(entry.since_ms) >= SLOW_MS;
+            let waited_ms = now_ms.saturating_sub(entry.since_ms);
+            line.is_slow = waited_ms >= SLOW_MS;
+            adapt(line, &entry, waited_ms);
         }
         self.advance(&entry.key, now_ms);
     }
@@ -479,7 +546,8 @@ impl Board {
             return None;
         }
         let (heads, flows) = (line.heads(self.limits, self.places), &line.flows);
-        let has_place = |flow: Flow| flows.get(&flow).is_none_or(|it| it.places < heads);
+        let first = line.first_window;
+        let has_place = |flow: Flow| flows.get(&flow).is_none_or(|it| it.has_room(heads, first));
         line.turns.pop_where(has_place)
     }
 
@@ -498,6 +566,7 @@ impl Board {
             recipient: None,
             route_key: 0,
             since_ms: now_ms,
+            depth: 0,
             review_ms: expiry_ms.min(deadlines.notice_ms),
         }
     }

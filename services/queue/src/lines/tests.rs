@@ -1,3 +1,5 @@
+use std::collections::VecDeque;
+
 use super::board::HEADS;
 use super::*;
 
@@ -37,6 +39,7 @@ fn arrival(n: u64, flow: Flow) -> Arrival<'static> {
         flow,
         lane: "site",
         is_limited: true,
+        interval_ms: None,
         route_key: 7,
         deadlines: DEADLINES,
     }
@@ -101,6 +104,89 @@ fn only_a_fast_lane_gives_a_flow_more_places() {
     assert!(board.next_woken(SHARD).is_some());
     board.release(second, 1_000);
     assert_eq!(board.next_woken(SHARD), None);
+}
+
+/// A backlog of one flow, and the messages that wait at the site with their times of arrival.
+struct Backlog {
+    board: Board,
+    heads: VecDeque<(Ticket, u64)>,
+    interval_ms: Option<u64>,
+}
+
+impl Backlog {
+    fn new(interval_ms: Option<u64>) -> Self {
+        let mut backlog = Self {
+            board: board(200, 1_000),
+            heads: VecDeque::new(),
+            interval_ms,
+        };
+        for n in 0..500 {
+            backlog.arrive(n, Standing::New, 0);
+        }
+        backlog
+    }
+
+    fn arrive(&mut self, n: u64, standing: Standing, now: u64) {
+        let arrival = Arrival {
+            interval_ms: self.interval_ms,
+            ..arrival(n, NEWS)
+        };
+        if let Verdict::Placed(ticket) = self.board.arrive(&arrival, standing, now) {
+            self.heads.push_back((ticket, now));
+        }
+    }
+
+    fn load(&mut self, now: u64) {
+        while let Some(ticket) = self.board.next_woken(SHARD) {
+            self.arrive(ticket.id.unix_millis(), Standing::Woken(ticket), now);
+        }
+    }
+
+    /// Starts the first head, and returns how long it has waited.
+    fn start(&mut self, now: u64) -> u64 {
+        let (ticket, since) = self.heads.pop_front().expect("the site has a message");
+        self.board.start(ticket, now);
+        now - since
+    }
+}
+
+#[test]
+fn heads_start_before_they_must_be_read_again() {
+    // The rate is configured and shared with another holder, or the site's owner has learnt it.
+    for (interval_ms, first_heads, settled) in [(Some(100), 2, 0), (None, HEADS, HEADS as u64)] {
+        let mut backlog = Backlog::new(interval_ms);
+        assert_eq!(backlog.heads.len(), first_heads);
+        for turn in 1..200 {
+            let waited = backlog.start(turn * 200);
+            assert!(turn <= settled + 4 || waited < 1_000, "{turn}: {waited}");
+            backlog.load(turn * 200);
+            assert!(backlog.heads.len() >= 2);
+        }
+    }
+}
+
+#[test]
+fn free_connections_get_more_heads_however_slow_the_store_is() {
+    let mut backlog = Backlog::new(None);
+    for (round, expected) in (1..).zip([2, 4, 8, HEADS, HEADS]) {
+        // The first heads have waited for 10 s. The others start at once, but take as long to read.
+        while !backlog.heads.is_empty() {
+            backlog.start(round * 10_000);
+        }
+        backlog.load((round + 1) * 10_000);
+        assert_eq!(backlog.heads.len(), expected);
+    }
+}
+
+#[test]
+fn an_owner_that_reports_no_starts_gets_all_heads() {
+    let mut backlog = Backlog::new(Some(100));
+    for turn in 1..20 {
+        let (ticket, _) = backlog.heads.pop_front().expect("a head");
+        backlog.board.release(ticket, turn * 5_000);
+        backlog.load(turn * 5_000);
+    }
+    assert_eq!(backlog.heads.len(), HEADS);
 }
 
 #[test]

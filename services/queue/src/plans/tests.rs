@@ -106,6 +106,7 @@ async fn work(world: &Shared, lines: &Arc<Lines>, wake: Wake) {
                 flow: flow(id),
                 lane: LANES[record[recipient as usize].lane],
                 is_limited: true,
+                interval_ms: None,
                 route_key: route_key(&record),
                 deadlines: Deadlines {
                     notice_ms: u64::MAX,

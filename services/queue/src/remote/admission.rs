@@ -41,6 +41,11 @@ impl Lane<'_> {
     pub(super) fn is_limited(&self) -> bool {
         self.destination.is_some()
     }
+
+    /// The configured time between two starts.
+    pub(super) fn interval(&self) -> Option<Duration> {
+        self.destination.and_then(|limits| limits.interval)
+    }
 }
 
 impl Connection for Session {
@@ -96,7 +101,7 @@ impl Remote {
         let began = Instant::now();
         let configured = Configured {
             connections: lane.destination.and_then(|limits| limits.connections),
-            interval: lane.destination.and_then(|limits| limits.interval),
+            interval: lane.interval(),
         };
         let holders = self.peers.borrow().count();
         let entering = self

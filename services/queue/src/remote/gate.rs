@@ -9,6 +9,7 @@ use super::{Parcel, Remote};
 use crate::group::GroupEnd;
 use crate::lines::{Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Verdict};
 use crate::record::history;
+use crate::schedule::millis;
 
 /// How a delivery to remote recipients ended.
 pub(crate) enum Delivery {
@@ -33,6 +34,7 @@ impl Remote {
             flow: parcel.flow,
             lane: &lane.name,
             is_limited: lane.is_limited(),
+            interval_ms: lane.interval().map(millis),
             route_key: letter.route_key(),
             deadlines: self.deadlines(parcel, letter),
         };

@@ -140,7 +140,7 @@ async fn a_parked_message_gets_its_delay_notice_and_expires() {
     let server = MailServer::start(Manners::default()).await;
     let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
     let store = MemoryStore::new();
-    // One is delivered, and 16 wait at the site.
+    // One is delivered, and two wait at the site.
     let ids = newsletter(&store, 20);
     let config = QueueConfig {
         lifetime: Duration::millis(2),
