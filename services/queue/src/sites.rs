@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_proto::Flow;
-use postino_types::{EnhancedStatus, Reply};
+use postino_types::{EnhancedStatus, Reply, ReversePath};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -130,6 +130,7 @@ pub(crate) struct SiteReport {
     pub(crate) messages_per_connection: Option<u32>,
     /// The lower of the configured and the learnt rate.
     pub(crate) per_minute: Option<f64>,
+    /// The pause for all senders.
     pub(crate) paused_for: Option<Duration>,
     pub(crate) reasons: Vec<Learnt>,
 }
@@ -306,10 +307,12 @@ impl<C: Connection> Slot<C> {
     }
 
     /// Tells the site of a refusal, in place of [`learn`](Self::learn) or [`failed`](Self::failed).
-    pub(crate) fn refused(&self, refusal: Refusal, reply: &Reply) -> Retry {
+    pub(crate) fn refused(&self, refusal: Refusal, reply: &Reply, sender: &ReversePath) -> Retry {
         let idle = self.entry.idle();
         let mut site = self.turn.gate.site();
-        site.refused(self.turn.ticket, refusal, reply, idle.len(), Instant::now())
+        let retry = site.refused(self.turn.ticket, refusal, reply, idle.len(), Instant::now());
+        site.name_sender(self.turn.ticket, sender);
+        retry
     }
 
     /// Tells the site that a host took only `messages` on one connection.

@@ -14,7 +14,7 @@ pub(super) struct Limits {
     pub(super) connections: Option<u32>,
     pub(super) messages_per_connection: Option<u32>,
     pub(super) messages_per_minute: Option<f64>,
-    /// RFC 3339.
+    /// RFC 3339. The pause for all senders.
     pub(super) paused_until: Option<String>,
     /// Newest first.
     pub(super) reasons: Vec<Reason>,
@@ -55,6 +55,11 @@ impl Limits {
             paused_until: (site.paused_until_ms > 0).then(|| output::time(site.paused_until_ms)),
             reasons: site.reasons.iter().map(reason).collect(),
         }
+    }
+
+    /// Whether some senders are paused, but not the whole site.
+    pub(super) fn pauses_only_senders(&self) -> bool {
+        self.paused_until.is_none() && self.reasons.iter().any(|it| it.limit == "sender")
     }
 }
 
@@ -112,6 +117,7 @@ fn print_tables(sites: &[Site]) {
     let (mut rows, mut reasons) = (Vec::new(), Vec::new());
     for site in sites {
         let limits = &site.limits;
+        let senders = limits.pauses_only_senders().then_some("some senders only");
         rows.push(json!({
             "site": site.site,
             "waiting": site.waiting,
@@ -119,7 +125,7 @@ fn print_tables(sites: &[Site]) {
             "connections": limits.connections,
             "per_connection": limits.messages_per_connection,
             "per_minute": limits.messages_per_minute.map(|rate| rate.to_string()),
-            "paused_until": limits.paused_until,
+            "paused_until": limits.paused_until.as_deref().or(senders),
         }));
         for Reason { limit, reply, at } in &limits.reasons {
             reasons.push(json!({ "site": site.site, "limit": limit, "at": at, "reply": reply }));

@@ -39,6 +39,9 @@ impl Wait {
                 .paused_until
                 .as_ref()
                 .map(|time| format!("paused until {time}")),
+            limits
+                .pauses_only_senders()
+                .then(|| "some senders paused".to_owned()),
             connections.map(|most| output::counted(most, "connection", "connections")),
             limits
                 .messages_per_connection
@@ -153,9 +156,27 @@ pub(crate) fn may_wait(letter: &Letter) -> bool {
 #[cfg(test)]
 mod tests {
     use postino_proto::admin::v1::MissingProcess;
-    use postino_proto::queue::v1::{SiteStatus, WaitingMessage};
+    use postino_proto::queue::v1::{LimitReason, SiteStatus, WaitingMessage};
 
     use super::*;
+
+    #[test]
+    fn a_paused_sender_is_not_shown_as_a_paused_site() {
+        let site = SiteStatus {
+            reasons: vec![LimitReason {
+                limit: "sender".into(),
+                ..LimitReason::default()
+            }],
+            ..SiteStatus::default()
+        };
+        let wait = Wait {
+            site: "mx.a.test".into(),
+            ahead: 0,
+            waiting: 1,
+            limits: Limits::of(&site),
+        };
+        assert!(wait.summary().ends_with("; limits: some senders paused"));
+    }
 
     #[test]
     fn a_wait_names_its_site_its_place_and_the_limits() {

@@ -235,7 +235,7 @@ impl Remote {
                 }
             }
         }
-        let is_again = matches!(report(&course, slot), Retry::Again);
+        let is_again = matches!(report(&course, parcel, slot), Retry::Again);
         // Final results are settled before the other recipients wait again.
         if course.has_filled() || (is_again && course.has_results()) {
             return self.broken_off(course).into();
@@ -386,9 +386,9 @@ fn answered(
 }
 
 /// Tells the site how a complete course went.
-fn report(course: &Course, slot: &Slot<Session>) -> Retry {
+fn report(course: &Course, parcel: &Parcel, slot: &Slot<Session>) -> Retry {
     if let Some(pushback) = course.pushback() {
-        return slot.refused(pushback.refusal, &pushback.reply);
+        return slot.refused(pushback.refusal, &pushback.reply, &parcel.reverse_path);
     }
     match course.site() {
         Ok(()) => slot.learn(Signal::Answered),

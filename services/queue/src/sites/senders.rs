@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use postino_types::Reply;
+use postino_types::{Reply, ReversePath};
 use tokio::time::Instant;
 
 use super::{Cause, FORGET};
@@ -36,6 +36,8 @@ enum Since {
 struct Refused {
     health: Concurrency,
     cause: Cause,
+    /// The envelope sender of the last refused message.
+    address: String,
     /// [`Senders::passes`] at the last refusal.
     passes: u64,
 }
@@ -85,11 +87,19 @@ impl Senders {
             let refused = Refused {
                 health: Concurrency::new(self.limits),
                 cause,
+                address: String::new(),
                 passes,
             };
             self.refused.insert(sender, refused);
         }
         false
+    }
+
+    /// Records the envelope sender of a noted refusal.
+    pub(super) fn name(&mut self, sender: u64, address: &ReversePath) {
+        if let Some(known) = self.refused.get_mut(&sender) {
+            known.address = address.to_string();
+        }
     }
 
     /// Whether the refusals since the last pass concern several senders, and so the site.
@@ -132,11 +142,15 @@ impl Senders {
         }
     }
 
-    /// The cause of the latest pause of any sender.
-    pub(super) fn last_cause(&self, now: Instant) -> Option<&Cause> {
+    /// The cause of the latest pause of any sender, with the envelope sender before the reply.
+    pub(super) fn last_cause(&self, now: Instant) -> Option<Cause> {
         let all = self.refused.values();
         let paused = all.filter(|known| known.health.pause(now).is_some());
-        paused.map(|known| &known.cause).max_by_key(|it| it.at)
+        let last = paused.max_by_key(|known| known.cause.at)?;
+        Some(Cause {
+            reply: format!("from <{}>: {}", last.address, last.cause.reply),
+            at: last.cause.at,
+        })
     }
 
     /// Whether the sender may have only one delivery at a time, as after a pause.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use postino_proto::Flow;
-use postino_types::{EnhancedStatus, Reply};
+use postino_types::{EnhancedStatus, Reply, ReversePath};
 use tokio::time::Instant;
 
 use super::site::{Site, Step, Ticket};
@@ -300,6 +300,7 @@ fn a_rate_limit_on_one_sender_pauses_only_that_sender() {
 #[test]
 fn refused_senders_are_paused_and_several_pause_the_site() {
     let mut run = Run::new(Limit::Nothing, 100, 1);
+    let address: ReversePath = "news@a.test".parse().expect("an address");
     let refuse = |run: &mut Run, flow| {
         for _ in 0..5 {
             let now = run.now();
@@ -310,13 +311,22 @@ fn refused_senders_are_paused_and_several_pause_the_site() {
             let refusal = reply(0, "not from you");
             let retry = run.site.refused(ticket, Refusal::Sender, &refusal, 0, now);
             assert_eq!(retry, Retry::Defer);
+            run.site.name_sender(ticket, &address);
             run.site.end(ticket, now);
         }
     };
     refuse(&mut run, BOB);
     run.add(BOB, 1);
     assert_eq!(run.reasons(), ["sender"]);
+    let report = run.site.report("site", run.now());
+    assert_eq!(report.paused_for, None);
+    assert_eq!(
+        report.reasons[0].reply,
+        "from <news@a.test>: 421 4.7.0 not from you"
+    );
+    assert!(run.site.paused_for(run.now()).is_some(), "for the gauge");
     refuse(&mut run, CAROL);
+    assert!(run.site.report("site", run.now()).paused_for.is_some());
     run.add(ALICE, 1);
     let reasons = run.postponed.iter().filter_map(|it| it.reason.as_ref());
     let reasons: Vec<String> = reasons.map(Reply::to_string).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use postino_proto::Flow;
-use postino_types::{Reply, ReplyClass};
+use postino_types::{Reply, ReplyClass, ReversePath};
 use tokio::time::Instant;
 
 use super::ceiling::Ceiling;
@@ -357,6 +357,13 @@ impl<W> Site<W> {
         }
     }
 
+    /// Records the envelope sender of a refused delivery, for operators.
+    pub(super) fn name_sender(&mut self, ticket: Ticket, address: &ReversePath) {
+        if let Some(delivery) = self.running.get(&ticket) {
+            self.senders.name(delivery.sender, address);
+        }
+    }
+
     fn refused_connection(
         &mut self,
         ticket: Ticket,
@@ -469,12 +476,13 @@ impl<W> Site<W> {
     pub(super) fn report(&self, name: &str, now: Instant) -> SiteReport {
         let is_down = self.health.pause(now).is_some();
         let session = self.session.as_ref();
+        let sender = self.senders.last_cause(now);
         let causes = [
             ("connections", self.ceiling.as_ref().map(|(_, it)| it)),
             ("messages_per_connection", session.map(|(_, it)| it)),
             ("rate", self.slowed.as_ref().map(|slowed| &slowed.cause)),
             ("pause", self.last_failure.as_ref().filter(|_| is_down)),
-            ("sender", self.senders.last_cause(now)),
+            ("sender", sender.as_ref()),
         ];
         let reasons = causes.into_iter().filter_map(|(limit, cause)| {
             cause.map(|cause| Learnt {
@@ -491,7 +499,7 @@ impl<W> Site<W> {
             connections: self.window(now),
             messages_per_connection: self.messages_per_connection(),
             per_minute: interval.map(|interval| 60.0 / interval.as_secs_f64()),
-            paused_for: self.paused_for(now),
+            paused_for: self.health.pause(now),
             reasons: reasons.collect(),
         }
     }
