@@ -84,8 +84,6 @@ pub(crate) struct Arrival<'a> {
 pub(crate) struct Waits {
     pub(crate) id: QueueId,
     pub(crate) lane: String,
-    /// The other entries of its flow.
-    pub(crate) same_flow: usize,
     /// The entries of all flows.
     pub(crate) all: usize,
 }

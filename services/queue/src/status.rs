@@ -50,7 +50,6 @@ impl StatusService {
         let waiting = waiting.map(|waits| WaitingMessage {
             queue_id: waits.id.to_string(),
             site: waits.lane,
-            ahead: waits.same_flow as u64,
             line: waits.all as u64,
         });
         let now_ms = now_ms();

@@ -17,12 +17,10 @@ const BATCH: usize = 50_000;
 /// The store waits 1.5 s for a queue process. This bounds the wait for the store, which needs shard 0.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A message's place in the line for a site.
+/// The site for which a message waits.
 #[derive(Debug, Serialize)]
 pub(crate) struct Wait {
     site: String,
-    /// The other messages of the same sender and class at its lease holder, all of which may be ahead of it.
-    ahead: u64,
     /// All messages that wait for the site.
     waiting: u64,
     #[serde(flatten)]
@@ -30,7 +28,7 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
-    /// The place and the limits, on one line.
+    /// The site and its limits, on one line.
     pub(crate) fn summary(&self) -> String {
         let limits = &self.limits;
         let connections = limits.connections.map(u64::from);
@@ -51,10 +49,7 @@ impl Wait {
                 .map(|most| format!("{most} per minute")),
         ];
         let named: Vec<String> = named.into_iter().flatten().collect();
-        let mut text = format!(
-            "its turn at {}, behind up to {} of its sender, {} waiting in all",
-            self.site, self.ahead, self.waiting
-        );
+        let mut text = format!("its turn at {}, {} waiting in all", self.site, self.waiting);
         if !named.is_empty() {
             text = format!("{text}; limits: {}", named.join(", "));
         }
@@ -117,7 +112,6 @@ impl Waits {
             let site = sites.get(message.site.as_str()).copied();
             let wait = Wait {
                 site: message.site.clone(),
-                ahead: message.ahead,
                 waiting: site.map_or(0, |site| site.waiting).max(message.line),
                 limits: site.map(Limits::of).unwrap_or_default(),
             };
@@ -171,7 +165,6 @@ mod tests {
         };
         let wait = Wait {
             site: "mx.a.test".into(),
-            ahead: 0,
             waiting: 1,
             limits: Limits::of(&site),
         };
@@ -179,11 +172,10 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_names_its_site_its_place_and_the_limits() {
+    fn a_wait_names_its_site_its_backlog_and_the_limits() {
         let message = |site: &str| WaitingMessage {
             queue_id: "id".into(),
             site: site.into(),
-            ahead: 2,
             line: 5,
         };
         let mut waits = Waits::default();
@@ -208,9 +200,9 @@ mod tests {
         assert_eq!(
             summaries,
             [
-                "its turn at mx.a.test, behind up to 2 of its sender, 9 waiting in all; limits: \
+                "its turn at mx.a.test, 9 waiting in all; limits: \
                  paused until 2023-11-14T22:13:20Z, 1 connection, 0.0167 per minute",
-                "its turn at  [2J, behind up to 2 of its sender, 5 waiting in all",
+                "its turn at  [2J, 5 waiting in all",
             ]
         );
         assert_eq!(waits.gaps, ["queue process b is missing: timeout"]);

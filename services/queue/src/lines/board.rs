@@ -499,7 +499,6 @@ impl Board {
                 waits.push(Waits {
                     id,
                     lane: lane.to_string(),
-                    same_flow: line.flows.get(&entry.flow).map_or(0, |it| it.total() - 1),
                     all: line.all.total(),
                 });
             }

@@ -68,7 +68,7 @@ fn a_new_flow_passes_a_long_line() {
     assert_eq!(board.parked(SHARD), 1_000 - HEADS);
     assert_eq!(fill(&mut board, 1_000..1_001, RESETS).len(), 1);
     let waits = board.waits(id(999));
-    assert_eq!((waits[0].same_flow, waits[0].all), (999, 1_001));
+    assert_eq!(waits[0].all, 1_001);
 }
 
 #[test]
