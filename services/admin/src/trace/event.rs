@@ -12,6 +12,10 @@ use serde::Serialize;
 use super::treatment;
 use crate::output;
 
+/// A recipient's state does not say which suspension applies.
+const RESUME: &str =
+    "suspended until: postino queue resume (with the sender and domain from postino queue stats)";
+
 /// Phrases of `what` in JSON, which scripts match on, and the usual terms that the table shows instead.
 const TABLE_WORDS: [(&str, &str); 7] = [
     ("put off", "deferred"),
@@ -123,7 +127,7 @@ pub(super) fn of_queue(id: QueueId, letter: &Letter, story: &[StoryEntry]) -> Ve
             true => None,
             false => last_attempt(state, envelope.accepted_ms),
         };
-        let next = next_attempt(id, state, &address(&envelope, state.recipient));
+        let next = next_attempt(id, state);
         let both = last.into_iter().chain(next);
         events.extend(both.map(|event| Event {
             recipient: address(&envelope, state.recipient),
@@ -247,7 +251,7 @@ fn last_attempt(state: &RecipientState, accepted_ms: u64) -> Option<Event> {
     })
 }
 
-fn next_attempt(id: QueueId, state: &RecipientState, address: &str) -> Option<Event> {
+fn next_attempt(id: QueueId, state: &RecipientState) -> Option<Event> {
     let waits = matches!(
         state.status(),
         RecipientStatus::Pending | RecipientStatus::Unspecified
@@ -259,12 +263,9 @@ fn next_attempt(id: QueueId, state: &RecipientState, address: &str) -> Option<Ev
             return Event::new(state.next_attempt_ms, what);
         }
         if state.held || state.suspended {
-            let domain = address.rsplit_once('@').map_or("DOMAIN", |parts| parts.1);
             let what = match state.held {
                 true => format!("held until: postino queue release {id}"),
-                false => format!(
-                    "suspended until: postino queue resume --domain {domain} (or --sender; see postino queue stats)"
-                ),
+                false => RESUME.to_owned(),
             };
             return Event::new(state.next_attempt_ms, what);
         }

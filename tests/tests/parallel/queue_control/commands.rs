@@ -298,7 +298,8 @@ async fn trace_shows_held_suspended_and_removed_mail() -> Result<()> {
     let id = submit(&postino, &["y@b.test"]).await?;
     shows("y@b.test", "suspended").await?;
     let text = postino.done(&["trace", &id]).await?;
-    assert!(text.contains("queue resume --domain b.test"), "{text}");
+    let hint = "queue resume (with the sender and domain from postino queue stats)";
+    assert!(text.contains(hint), "{text}");
 
     let wrong = postino.command(&["trace", BOB]).await?;
     assert!(
