@@ -50,8 +50,7 @@ impl Limits {
         Self {
             connections: set(site.connections),
             messages_per_connection: set(site.messages_per_connection),
-            // One message a day is 0.0007 a minute.
-            messages_per_minute: (rate > 0.0).then_some((rate * 1e4).round() / 1e4),
+            messages_per_minute: (rate > 0.0).then_some(rounded(rate)),
             paused_until: (site.paused_until_ms > 0).then(|| output::time(site.paused_until_ms)),
             reasons: site.reasons.iter().map(reason).collect(),
         }
@@ -61,6 +60,18 @@ impl Limits {
     pub(super) fn pauses_only_senders(&self) -> bool {
         self.paused_until.is_none() && self.reasons.iter().any(|it| it.limit == "sender")
     }
+}
+
+/// Rounds a rate per minute for display. One message a day is 0.0007 a minute.
+fn rounded(rate: f64) -> f64 {
+    let scale = if rate >= 100.0 {
+        1.0
+    } else if rate >= 1.0 {
+        100.0
+    } else {
+        1e4
+    };
+    (rate * scale).round() / scale
 }
 
 /// A warning for each queue process whose part of the answer is missing.
@@ -144,5 +155,16 @@ fn print_tables(sites: &[Site]) {
     if !reasons.is_empty() {
         output::line(&"");
         output::rows(false, &["site", "limit", "at", "reply"], &reasons);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn higher_rates_have_fewer_decimals() {
+        let shown = [5560.4111, 100.0 / 60.0, 1.0 / 60.0].map(|rate| rounded(rate).to_string());
+        assert_eq!(shown, ["5560", "1.67", "0.0167"]);
     }
 }
