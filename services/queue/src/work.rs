@@ -298,7 +298,8 @@ impl Desk {
         attempt.instrument(span).await
     }
 
-    /// Records a delay notice for a parked group, if one is due. Its line wakes it.
+    /// Records a delay notice for a parked group, if one is due. Its line wakes it. A group that was withdrawn
+    /// from its site for the notice has no entry, and comes up again because it stays due.
     async fn wait_in_line(&self, job: &Job<'_>, group: &Group, reason: &Reply) -> Next {
         let now = now_ms();
         let decided = parked(&self.schedule, job.letter, group, reason, now);

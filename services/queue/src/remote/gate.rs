@@ -1,21 +1,49 @@
 //! A routed message takes a place in its lane's line before it goes to the site's owner.
 
+use std::future::pending;
+use std::time::Duration;
+
 use postino_clock::now_ms;
 use postino_proto::store::v1::Letter;
 use postino_types::{Domain, EnhancedStatus, Reply};
+use tokio::time::sleep;
 
 use super::admission::Lane;
 use super::{Parcel, Remote};
 use crate::group::GroupEnd;
+use crate::lease::Tenure;
 use crate::lines::{Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Verdict};
 use crate::record::history;
 use crate::schedule::millis;
 
+/// A message that is already late has this long to start before it is withdrawn from the site.
+const LEAST_WAIT_MS: u64 = 1_000;
+
 /// How a delivery to remote recipients ended.
 pub(crate) enum Delivery {
     Ended(GroupEnd),
-    /// The recipients wait in a line. The reply is the reason for a delay notice.
+    /// The recipients wait for their turn. The reply is the reason for a delay notice.
     Parked(Reply),
+}
+
+impl Delivery {
+    fn waiting(domain: &Domain) -> Self {
+        Self::Parked(reply(format!("waiting for its turn at {domain}")))
+    }
+
+    fn expired(parcel: &Parcel, domain: &Domain) -> Self {
+        let text = format!("the message did not get its turn at {domain}");
+        Self::failed(parcel, text)
+    }
+
+    /// The schedule decides whether a temporary failure defers or bounces.
+    fn failed(parcel: &Parcel, text: String) -> Self {
+        Self::Ended(GroupEnd::results(parcel.all(&reply(text), "")))
+    }
+}
+
+fn reply(text: String) -> Reply {
+    Reply::new(451, EnhancedStatus::temporary(4, 5), text)
 }
 
 impl Remote {
@@ -38,20 +66,51 @@ impl Remote {
             route_key: letter.route_key(),
             deadlines: self.deadlines(parcel, letter),
         };
-        let reply = |text: String| Reply::new(451, EnhancedStatus::temporary(4, 5), text);
-        // The schedule decides whether a temporary failure defers or bounces.
-        let failed = |text| Delivery::Ended(GroupEnd::results(parcel.all(&reply(text), "")));
         let end = match self.lines.enter(&arrival, turn, now_ms()) {
             Verdict::Placed(place) => return Ok(place),
-            Verdict::Parked => Delivery::Parked(reply(format!("waiting for its turn at {domain}"))),
-            Verdict::Expired => failed(format!("the message did not get its turn at {domain}")),
-            Verdict::Full => failed(format!(
-                "too many messages wait in the queue \
+            Verdict::Parked => Delivery::waiting(domain),
+            Verdict::Expired => Delivery::expired(parcel, domain),
+            Verdict::Full => Delivery::failed(
+                parcel,
+                format!(
+                    "too many messages wait in the queue \
                  (the limit is {ENTRIES_PER_WAITING} times queue.waiting_messages)"
-            )),
+                ),
+            ),
             Verdict::Closed => Delivery::Ended(GroupEnd::postponed(self.soon())),
         };
         Err(Box::new(end))
+    }
+
+    /// Withdraws a parcel that still waits at the site when its delay notice or expiry is due, and returns the end
+    /// of its delivery. After a notice it enters the line again. Never returns once the attempt has started.
+    pub(super) async fn withdraw_when_late(
+        &self,
+        parcel: &Parcel,
+        letter: &Letter,
+        domain: &Domain,
+        tenure: &Tenure,
+    ) -> Delivery {
+        let deadlines = self.deadlines(parcel, letter);
+        let began_ms = now_ms();
+        let notice_in_ms = deadlines.notice_ms.saturating_sub(began_ms);
+        let expiry_in_ms = deadlines.expiry_ms.saturating_sub(began_ms);
+        // The same grace as in the line, since the queue itself may have been down.
+        let expiry_in_ms = expiry_in_ms.max(millis(self.schedule.max_backoff));
+        let wait_ms = notice_in_ms.min(expiry_in_ms).max(LEAST_WAIT_MS);
+        let late_ms = began_ms.saturating_add(wait_ms);
+        // The schedule goes by the wall clock, which may lag behind the timer.
+        while now_ms() < late_ms {
+            sleep(Duration::from_millis(late_ms.saturating_sub(now_ms()))).await;
+        }
+        if !parcel.started.is_awaited() || tenure.leaving().is_cancelled() {
+            return pending().await;
+        }
+        tenure.leaving().cancel();
+        match deadlines.notice_ms <= late_ms {
+            true => Delivery::waiting(domain),
+            false => Delivery::expired(parcel, domain),
+        }
     }
 
     /// The first delay notice and the last expiry among the recipients.

@@ -26,6 +26,7 @@ mod transaction;
 mod transfer;
 mod unreachable;
 
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -256,18 +257,32 @@ impl Remote {
         let told = asked.filter(|asked| asked.is_about(letter, recipients));
         let asked = told.max(Asked::of(letter, recipients, &self.schedule));
         let owner = self.peers.borrow().site_owner(lane.owner_key());
-        if let SiteOwner::There(endpoint) = owner {
-            match self.ask_peer(&endpoint, &request, tenure).await {
-                // Who asked for it does not wait for what the peer knows of the site.
-                // A configured limit is kept by one process, though.
-                peer::Answer::End(end)
-                    if told.is_some() && end.is_postponed() && !lane.is_limited() => {}
-                peer::Answer::End(end) => return Delivery::Ended(end),
-                // Nobody is there: better two processes at a site than a letter that waits.
-                peer::Answer::NotReached => {}
+        let attempt = async {
+            if let SiteOwner::There(endpoint) = &owner {
+                match self.ask_peer(endpoint, &request, tenure).await {
+                    // Who asked for it does not wait for what the peer knows of the site.
+                    // A configured limit is kept by one process, though.
+                    peer::Answer::End(end)
+                        if told.is_some() && end.is_postponed() && !lane.is_limited() => {}
+                    peer::Answer::End(end) => return end,
+                    // Nobody is there: better two processes at a site than a letter that waits.
+                    peer::Answer::NotReached => {}
+                }
             }
+            self.deliver_here(&parcel, &route, asked, tenure).await
+        };
+        let mut attempt = pin!(attempt);
+        let late = tokio::select! {
+            biased;
+            end = &mut attempt => return Delivery::Ended(end),
+            late = self.withdraw_when_late(&parcel, letter, domain, tenure) => late,
+        };
+        // An owner of 0.3.0 cannot be stopped, and may still deliver.
+        let end = attempt.await;
+        match end.is_postponed() {
+            true => late,
+            false => Delivery::Ended(end),
         }
-        Delivery::Ended(self.deliver_here(&parcel, &route, asked, tenure).await)
     }
 
     /// When something is tried again that failed inside the cluster.

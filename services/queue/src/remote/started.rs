@@ -16,6 +16,14 @@ impl Started {
         Self(Some(Arc::new(Listener(Mutex::new(Some(listener))))))
     }
 
+    /// Whether the listener still waits for the mark.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.0.as_ref().is_some_and(|shared| {
+            let listener = shared.0.lock().unwrap_or_else(PoisonError::into_inner);
+            listener.is_some()
+        })
+    }
+
     /// Runs the listener, on the first call only.
     pub(crate) fn mark(&self) {
         let Some(shared) = &self.0 else { return };

@@ -136,7 +136,7 @@ async fn messages_that_wait_for_a_rate_are_not_read_but_obey_an_operator() {
 }
 
 #[tokio::test]
-async fn a_parked_message_gets_its_delay_notice_and_expires() {
+async fn parked_messages_and_heads_get_their_delay_notice_and_expire() {
     let server = MailServer::start(Manners::default()).await;
     let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
     let store = MemoryStore::new();
@@ -153,7 +153,8 @@ async fn a_parked_message_gets_its_delay_notice_and_expires() {
         let states = ids.iter().flat_map(|id| store.letter_of(*id).recipients);
         Vec::from_iter(states.filter(|state| state.status() == Bounced))
     };
-    until("the parked ones expire", || bounced().len() >= 3).await;
+    until("all but one expire", || bounced().len() == 19).await;
+    until("one is delivered", || server.received().len() == 1).await;
     for state in bounced() {
         let reason = "451 4.4.5 the message did not get its turn at remote.example";
         assert_eq!(state.last_reply, reason);
