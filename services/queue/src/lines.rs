@@ -238,6 +238,11 @@ impl Lines {
         self.lock().board.due_for_review(shard, now)
     }
 
+    /// The messages of a shard that were parked before a time, and still are.
+    pub(crate) fn parked_before(&self, shard: ShardId, before_ms: u64) -> Vec<QueueId> {
+        self.lock().board.parked_before(shard, before_ms)
+    }
+
     /// The lanes in which these messages wait, parked or at the site's owner.
     pub(crate) fn waiting(&self, ids: &[QueueId]) -> Vec<Waits> {
         let shared = self.lock();

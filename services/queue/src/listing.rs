@@ -78,6 +78,8 @@ pub(crate) struct Listed {
     /// All letters due before this time are among them.
     pub(crate) complete_until_ms: u64,
     pub(crate) failed: Option<CallError>,
+    /// When the listing began, if it has every message that was due then.
+    pub(crate) whole_at_ms: Option<u64>,
 }
 
 /// Reads a shard's index and events.
@@ -98,10 +100,12 @@ impl Reader {
             most,
             describe,
         } = part;
+        let began_ms = now_ms();
         let mut listed = Listed {
             letters: Vec::new(),
             complete_until_ms: until_ms,
             failed: None,
+            whole_at_ms: None,
         };
         let mut request = ListDueRequest {
             shard: self.lease.shard.get(),
@@ -117,6 +121,7 @@ impl Reader {
                 Ok(page) => {
                     listed.letters.extend(parsed(&page.letters));
                     if page.next_cursor.is_empty() {
+                        listed.whole_at_ms = (from_ms == 0).then_some(began_ms);
                         return Some(listed);
                     }
                     if describe && from_ms == 0 && request.cursor.is_empty() {

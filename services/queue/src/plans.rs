@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use postino_proto::NEVER_MS;
@@ -87,7 +87,7 @@ impl Plans {
         if due_ms > now {
             self.lines.forget(id);
             self.agenda.note(id, due_ms);
-            // A hold must reach an attempt that still waits for its site.
+            // A hold or a removal must reach an attempt that still waits for its site.
             if due_ms == NEVER_MS && self.flights.contains_key(&id) {
                 self.reviews.insert(id);
             }
@@ -123,6 +123,17 @@ impl Plans {
                 self.agenda.note_listed(id, due_ms, now);
             }
         }
+    }
+
+    /// Has the parked messages read that a listing of the whole index lacks: the event of their removal may have
+    /// been lost. The listing began at `began_ms`.
+    pub(crate) fn review_missing(&mut self, listed: &[Due], began_ms: u64) {
+        let parked = self.lines.parked_before(self.shard, began_ms);
+        let mut missing: HashSet<QueueId> = parked.into_iter().collect();
+        for due in listed {
+            missing.remove(&due.id);
+        }
+        self.reviews.extend(missing);
     }
 
     /// Has the parked messages read whose delay notice or expiry is due.

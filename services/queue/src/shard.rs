@@ -355,6 +355,9 @@ impl Shard {
             return false;
         };
         self.plans.agenda.retract(listed.complete_until_ms);
+        if let Some(began_ms) = listed.whole_at_ms {
+            self.plans.review_missing(&listed.letters, began_ms);
+        }
         self.plans.listed(listed.letters, now_ms());
         listed.failed.is_none()
     }

@@ -489,6 +489,13 @@ impl Board {
         due.map(|(ticket, _)| ticket.id).collect()
     }
 
+    /// The messages of a shard that were parked before a time, and still are.
+    pub(super) fn parked_before(&self, shard: ShardId, before_ms: u64) -> Vec<QueueId> {
+        let entries = self.of_shard(shard);
+        let old = entries.filter(|(_, it)| it.state == State::Parked && it.since_ms < before_ms);
+        old.map(|(ticket, _)| ticket.id).collect()
+    }
+
     /// The lanes in which a message waits, each once.
     pub(super) fn waits(&self, id: QueueId) -> Vec<Waits> {
         let mut waits: Vec<Waits> = Vec::new();

@@ -131,6 +131,13 @@ async fn messages_that_wait_for_a_rate_are_not_read_but_obey_an_operator() {
         until("it is settled", || store.is_settled(id)).await;
         assert_eq!(store.letter_of(id).recipients[0].status(), Bounced);
     }
+
+    // The event of this removal is lost. A whole listing shows that it is gone.
+    let removed = ids[118];
+    store.state().letters.remove(&removed);
+    store.state().reads.remove(&removed);
+    let is_read = || store.state().reads.contains_key(&removed);
+    until("the removed message is reviewed", is_read).await;
     assert_eq!(server.received().len(), 1);
     queue.stop().await;
 }

@@ -72,6 +72,17 @@ async fn operators_see_limits_replies_waiting_messages_and_missing_processes() -
     };
     until("a message says what it waits for", seconds(60), explained).await?;
 
+    let removed = async || {
+        let remove = ["queue", "remove", "--domain", "a.test", "--yes"];
+        cluster.command(&remove).await.ok()?;
+        let answer = json_at(&cluster, "store-1", "queue sites").await?;
+        let sites = answer["sites"].as_array()?.iter();
+        let mut hourly = sites.filter(|site| site["messages_per_minute"] == 0.0167);
+        let is_empty = hourly.all(|site| site["waiting"] == 0);
+        (is_empty && answer["answered_processes"] == 2).then_some(())
+    };
+    until("removed messages leave the line", seconds(60), removed).await?;
+
     // The process runs again between the tries, so that its announcement does not expire for good.
     for (command, code) in [("sites", 1), ("list", 0)] {
         let missing = async || {

@@ -3,11 +3,13 @@
 //! This needs no lease. Its holder may be trying such a letter: what it settles then finds no recipient
 //! that waits, and changes nothing.
 
+use postino_proto::NEVER_MS;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     RecipientState, RecipientStatus, RemoveLettersAnswer, RemoveLettersCommand, RemovedLetter,
 };
 use postino_store_db::Family;
+use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
 use super::settle::close_or_plan;
@@ -54,8 +56,17 @@ fn remove_letter(commit: &mut Commit<'_>, letter: &RemovedLetter, bounce: bool) 
     } else {
         let told = story::told(commit, &chosen, &[]);
         close_or_plan(commit, &id, &old, told)?;
+        tell_removal(commit, &id)?;
     }
     Ok(chosen.len() as u64)
+}
+
+/// Tells the lease holder that recipients were removed. It may keep them in a line, or at a site.
+pub(super) fn tell_removal(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<()> {
+    let key = spool::progress(commit.space(), id);
+    let left = commit.rows.row::<ProgressRow>(Family::Spool, key)?;
+    commit.tell_due(left.map_or(NEVER_MS, |it| it.due_ms), &id.to_string());
+    Ok(())
 }
 
 pub(super) fn is_chosen(letter: &RemovedLetter, state: &RecipientState) -> bool {

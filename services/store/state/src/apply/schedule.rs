@@ -42,6 +42,7 @@ pub(super) fn end(commit: &mut Commit<'_>, command: &EndScheduleCommand) -> Outc
     if command.cancel && !states.is_empty() {
         let told = story::told(commit, &states, &[]);
         close_or_plan(commit, &id, &old, told)?;
+        super::remove::tell_removal(commit, &id)?;
     }
     Ok(Answer::Done(Done {}))
 }
