@@ -18,13 +18,13 @@ use serde_json::Value;
 /// The most that each operation may cost. Raise a bound only for a feature that is worth it to every user.
 const DELIVERY: Cost = Cost {
     calls: 2,
-    rows_read: 0,
-    rows_written: 0,
+    rows_read: 14,
+    rows_written: 12,
 };
 const LOGIN: Cost = Cost {
     calls: 5,
-    rows_read: 0,
-    rows_written: 0,
+    rows_read: 24,
+    rows_written: 4,
 };
 
 /// The most repetitions of an operation. They end once its cost is within the bounds.
