@@ -318,7 +318,7 @@ mod tests {
         db.write(batch).unwrap();
         let (first, after) = changed(&db, space, PLACE, (0, u32::MAX), &row).unwrap();
         assert_eq!((first.len(), after), (41, Some((41, 41))));
-        let page = message_page(&db.snapshot(), space, PLACE, &all_uids(Vec::new()));
+        let page = message_page(&db.snapshot(), space, PLACE, &all_uids(Vec::new()), 0);
         let (page, next) = page.unwrap();
         assert_eq!((page.messages.len(), next), (41, 42));
     }
