@@ -102,10 +102,8 @@ async fn watch(download: Weak<Mutex<Download>>) {
         };
         // It is locked while the reader waits for the store.
         if let Ok(mut idle) = shared.try_lock()
-            && let Some(permit) = &idle.held.permit
-            && let is_small = idle.held.stream.is_none()
-            && permit.num_permits() <= CHUNK
-            && idle.idle_since.elapsed() > if is_small { MAX_CREDIT } else { idle.credit }
+            && idle.held.permit.is_some()
+            && idle.idle_since.elapsed() > idle.longest_pause()
         {
             idle.held = Held::default();
         }
@@ -178,6 +176,14 @@ impl Download {
             credit: FIRST_CREDIT,
             had_stopped: false,
             idle_since: Instant::now(),
+        }
+    }
+
+    /// How long the reader may pause and keep what is held for it.
+    fn longest_pause(&self) -> Duration {
+        match (&self.held.stream, &self.held.permit) {
+            (None, Some(memory)) if memory.num_permits() <= CHUNK => MAX_CREDIT,
+            _ => self.credit,
         }
     }
 
