@@ -80,9 +80,18 @@ impl mail::v1::Envelope {
 
     /// The reverse-path that remote recipients get: the rewritten one of a forwarded message.
     pub fn remote_reverse_path(&self) -> Result<ReversePath, AddressError> {
-        match self.forward_path.is_empty() {
-            true => self.parsed_reverse_path(),
-            false => self.forward_path.parse(),
+        self.sender_for([]).parse()
+    }
+
+    /// The envelope sender of one transaction to these remote recipients. A relay domain or an old server gets
+    /// the original sender, even if the message is also forwarded.
+    #[doc(hidden)]
+    pub fn sender_for<'a>(&self, to: impl IntoIterator<Item = &'a mail::v1::Recipient>) -> &str {
+        let keeps_sender = self.forward_path.is_empty()
+            || to.into_iter().any(|it| it.is_relayed() || it.is_hosted());
+        match keeps_sender {
+            true => &self.reverse_path,
+            false => &self.forward_path,
         }
     }
 

@@ -68,13 +68,9 @@ impl<'a> Way<'a> {
         if to.local.is_some() || is_stopped || is_treated || to.split.is_some_and(|it| it.looped) {
             return None;
         }
-        let keeps_sender = envelope.forward_path.is_empty() || to.is_relayed() || to.is_hosted();
         Some(Self {
             domain: to.parsed_address().ok()?.domain().to_string(),
-            sender: match keeps_sender {
-                true => &envelope.reverse_path,
-                false => &envelope.forward_path,
-            },
+            sender: envelope.sender_for([to]),
             next_hop: &state.next_hop,
             is_split: to.split.is_some(),
             due_ms: state.next_attempt_ms,

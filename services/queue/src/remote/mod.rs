@@ -169,14 +169,10 @@ impl Parcel {
             let status = postino_types::EnhancedStatus::permanent(4, 6);
             return Err(Reply::new(554, status, split::LOOP));
         }
-        // A relay domain or an old server gets the original sender, even if the message is also forwarded.
-        let mut named = recipients
+        let named = recipients
             .iter()
             .filter_map(|&index| envelope.recipient(index));
-        let reverse_path = match named.any(|it| it.is_relayed() || it.is_hosted()) {
-            true => envelope.parsed_reverse_path(),
-            false => envelope.remote_reverse_path(),
-        };
+        let reverse_path = envelope.sender_for(named).parse::<ReversePath>();
         Ok(Self {
             id,
             reverse_path: reverse_path
