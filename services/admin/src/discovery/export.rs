@@ -10,7 +10,7 @@ use tempfile::SpooledTempFile;
 
 use super::matcher::each_chunk;
 use super::row::Row;
-use crate::archive::make_empty;
+use crate::archive::{FileSystem, make_empty};
 use crate::output;
 use crate::private_file::create;
 
@@ -36,6 +36,8 @@ const COLUMNS: [&str; 12] = [
 /// An export that is being written.
 pub(super) struct Export {
     directory: PathBuf,
+    /// Set if one sync at the end replaces those of the messages.
+    file_system: Option<FileSystem>,
     manifest: csv::Writer<File>,
     pub(super) messages: u64,
     pub(super) bytes: u64,
@@ -49,6 +51,7 @@ impl Export {
     }
 
     pub(super) fn begin(directory: PathBuf) -> io::Result<Self> {
+        let file_system = FileSystem::open(&directory)?;
         let mut file = create(&directory.join(INCOMPLETE))?;
         // Excel reads UTF-8 only after a byte order mark.
         file.write_all("\u{feff}".as_bytes())?;
@@ -56,6 +59,7 @@ impl Export {
         manifest.write_record(["file", "sha256"].into_iter().chain(COLUMNS))?;
         Ok(Self {
             directory,
+            file_system,
             manifest,
             messages: 0,
             bytes: 0,
@@ -71,7 +75,11 @@ impl Export {
         self.messages += 1;
         let name = format!("{folder}/{:08}.eml", self.messages);
         content.rewind()?;
-        self.bytes += io::copy(&mut content, &mut create(&self.directory.join(&name))?)?;
+        let mut file = create(&self.directory.join(&name))?;
+        self.bytes += io::copy(&mut content, &mut file)?;
+        if self.file_system.is_none() {
+            file.sync_all()?;
+        }
         content.rewind()?;
         let mut digest = Context::new(&SHA256);
         each_chunk(content, |chunk| digest.update(chunk))?;
@@ -88,7 +96,15 @@ impl Export {
     pub(super) fn complete(mut self) -> io::Result<()> {
         self.manifest.flush()?;
         let directory = File::open(&self.directory)?;
-        rustix::fs::syncfs(&directory)?;
+        if let Some(file_system) = self.file_system {
+            file_system.sync()?;
+        } else {
+            // The manifest and the accounts' directories.
+            for entry in fs::read_dir(&self.directory)? {
+                File::open(entry?.path())?.sync_all()?;
+            }
+            directory.sync_all()?;
+        }
         fs::rename(
             self.directory.join(INCOMPLETE),
             self.directory.join(MANIFEST),

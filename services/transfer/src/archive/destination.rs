@@ -13,16 +13,15 @@ const MANY: u64 = 100;
 pub(super) struct Destination<'a> {
     pub(super) directory: &'a Path,
     pub(super) format: Format,
-    /// Set if one sync at the end replaces those of small messages. It is opened first, because `syncfs`
-    /// reports the write errors since then.
-    file_system: Option<File>,
+    /// Set if one sync at the end replaces those of small messages.
+    file_system: Option<FileSystem>,
 }
 
 impl<'a> Destination<'a> {
     /// Prepares an export of `messages` messages into an existing directory.
     pub(super) fn open(directory: &'a Path, format: Format, messages: u64) -> io::Result<Self> {
         let file_system = match format == Format::Maildir && messages >= MANY {
-            true => Some(File::open(directory)?).filter(honours_syncfs),
+            true => FileSystem::open(directory)?,
             false => None,
         };
         Ok(Self {
@@ -38,10 +37,25 @@ impl<'a> Destination<'a> {
 
     /// Makes the files durable that were not synced when they were written.
     pub(super) fn finish(self) -> io::Result<()> {
-        if let Some(file_system) = &self.file_system {
-            rustix::fs::syncfs(file_system)?;
-        }
-        Ok(())
+        self.file_system.map_or(Ok(()), FileSystem::sync)
+    }
+}
+
+/// A file system on which one `syncfs` makes all files durable.
+#[derive(Debug)]
+pub struct FileSystem(File);
+
+impl FileSystem {
+    /// The directory's file system, or `None` if each file needs its own sync. Call it before writing, because
+    /// `syncfs` reports the write errors since then.
+    pub fn open(directory: &Path) -> io::Result<Option<Self>> {
+        let directory = File::open(directory)?;
+        Ok(honours_syncfs(&directory).then_some(Self(directory)))
+    }
+
+    /// Makes all files and directories durable.
+    pub fn sync(self) -> io::Result<()> {
+        Ok(rustix::fs::syncfs(&self.0)?)
     }
 }
 

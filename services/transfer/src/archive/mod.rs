@@ -11,6 +11,8 @@ mod import;
 mod read_ahead;
 pub mod sink;
 
+#[doc(hidden)]
+pub use destination::FileSystem;
 pub use export::{ExportArgs, export};
 #[doc(hidden)]
 pub use export::{at, make_empty};
