@@ -310,9 +310,14 @@ impl<C: Connection> Slot<C> {
     pub(crate) fn refused(&self, refusal: Refusal, reply: &Reply, sender: &ReversePath) -> Retry {
         let idle = self.entry.idle();
         let mut site = self.turn.gate.site();
-        let retry = site.refused(self.turn.ticket, refusal, reply, idle.len(), Instant::now());
-        site.name_sender(self.turn.ticket, sender);
-        retry
+        site.refused(
+            self.turn.ticket,
+            refusal,
+            reply,
+            sender,
+            idle.len(),
+            Instant::now(),
+        )
     }
 
     /// Tells the site that a host took only `messages` on one connection.

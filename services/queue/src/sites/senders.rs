@@ -72,7 +72,13 @@ impl Senders {
     }
 
     /// Records a refusal. Returns whether the sender was also refused before, and only others passed since.
-    pub(super) fn note(&mut self, sender: u64, reply: &Reply, now: Instant) -> bool {
+    pub(super) fn note(
+        &mut self,
+        sender: u64,
+        address: &ReversePath,
+        reply: &Reply,
+        now: Instant,
+    ) -> bool {
         self.since_pass = match self.since_pass {
             Since::Nobody => Since::One(sender),
             Since::One(other) if other == sender => Since::One(sender),
@@ -81,25 +87,19 @@ impl Senders {
         let (cause, passes) = (Cause::new(reply, now), self.passes);
         if let Some(known) = self.refused.get_mut(&sender) {
             known.cause = cause;
+            known.address = address.to_string();
             return std::mem::replace(&mut known.passes, passes) != passes;
         }
         if self.refused.len() < MAX_SENDERS {
             let refused = Refused {
                 health: Concurrency::new(self.limits),
                 cause,
-                address: String::new(),
+                address: address.to_string(),
                 passes,
             };
             self.refused.insert(sender, refused);
         }
         false
-    }
-
-    /// Records the envelope sender of a noted refusal.
-    pub(super) fn name(&mut self, sender: u64, address: &ReversePath) {
-        if let Some(known) = self.refused.get_mut(&sender) {
-            known.address = address.to_string();
-        }
     }
 
     /// Whether the refusals since the last pass concern several senders, and so the site.

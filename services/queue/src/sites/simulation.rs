@@ -164,7 +164,8 @@ impl Run {
             _ => (Refusal::Rate { data_sent }, reply(28, "unusual rate")),
         };
         self.refused += 1;
-        let retry = self.site.refused(ticket, refusal, &reply, 0, now);
+        let address = ReversePath::Null;
+        let retry = self.site.refused(ticket, refusal, &reply, &address, 0, now);
         self.site.end(ticket, now);
         match retry {
             Retry::Again => self.add(flow, 1),
@@ -309,9 +310,10 @@ fn refused_senders_are_paused_and_several_pause_the_site() {
                 panic!("no turn");
             };
             let refusal = reply(0, "not from you");
-            let retry = run.site.refused(ticket, Refusal::Sender, &refusal, 0, now);
+            let retry = run
+                .site
+                .refused(ticket, Refusal::Sender, &refusal, &address, 0, now);
             assert_eq!(retry, Retry::Defer);
-            run.site.name_sender(ticket, &address);
             run.site.end(ticket, now);
         }
     };

@@ -326,12 +326,13 @@ impl<W> Site<W> {
         self.learn(ticket, Signal::Failed, now);
     }
 
-    /// Learns from a refusal, while `idle` unused connections are open.
+    /// Learns from a refusal of a message from `address`, while `idle` unused connections are open.
     pub(super) fn refused(
         &mut self,
         ticket: Ticket,
         refusal: Refusal,
         reply: &Reply,
+        address: &ReversePath,
         idle: usize,
         now: Instant,
     ) -> Retry {
@@ -341,9 +342,11 @@ impl<W> Site<W> {
         };
         match refusal {
             Refusal::Connection => return self.refused_connection(ticket, reply, idle, now),
-            Refusal::Rate { data_sent } => self.refused_rate(sender, start, reply, data_sent, now),
+            Refusal::Rate { data_sent } => {
+                self.refused_rate(sender, address, start, reply, data_sent, now)
+            }
             Refusal::Sender => {
-                self.senders.note(sender, reply, now);
+                self.senders.note(sender, address, reply, now);
                 self.senders.fail(sender, now);
                 if self.senders.are_several() {
                     self.failed(ticket, reply, now);
@@ -354,13 +357,6 @@ impl<W> Site<W> {
         match self.health.pause(now).is_some() || self.senders.pause(sender, now).is_some() {
             true => Retry::Defer,
             false => Retry::Again,
-        }
-    }
-
-    /// Records the envelope sender of a refused delivery, for operators.
-    pub(super) fn name_sender(&mut self, ticket: Ticket, address: &ReversePath) {
-        if let Some(delivery) = self.running.get(&ticket) {
-            self.senders.name(delivery.sender, address);
         }
     }
 
@@ -400,6 +396,7 @@ impl<W> Site<W> {
     fn refused_rate(
         &mut self,
         sender: u64,
+        address: &ReversePath,
         start: Start,
         reply: &Reply,
         data_sent: bool,
@@ -416,7 +413,7 @@ impl<W> Site<W> {
             since,
             data_sent,
         });
-        if self.senders.note(sender, reply, now) {
+        if self.senders.note(sender, address, reply, now) {
             self.senders.fail(sender, now);
             if self.senders.pause(sender, now).is_some() {
                 // The limit is on this sender, so the others need not slow down.
