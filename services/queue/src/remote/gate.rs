@@ -54,6 +54,7 @@ impl Remote {
         letter: &Letter,
         domain: &Domain,
         lane: &Lane<'_>,
+        deadlines: Deadlines,
         turn: Turn,
     ) -> Result<Place, Box<Delivery>> {
         let arrival = Arrival {
@@ -64,7 +65,7 @@ impl Remote {
             is_limited: lane.is_limited(),
             interval_ms: lane.interval().map(millis),
             route_key: letter.route_key(),
-            deadlines: self.deadlines(parcel, letter),
+            deadlines,
         };
         let end = match self.lines.enter(&arrival, turn, now_ms()) {
             Verdict::Placed(place) => return Ok(place),
@@ -87,11 +88,10 @@ impl Remote {
     pub(super) async fn withdraw_when_late(
         &self,
         parcel: &Parcel,
-        letter: &Letter,
         domain: &Domain,
+        deadlines: Deadlines,
         tenure: &Tenure,
     ) -> Delivery {
-        let deadlines = self.deadlines(parcel, letter);
         let began_ms = now_ms();
         let notice_in_ms = deadlines.notice_ms.saturating_sub(began_ms);
         let expiry_in_ms = deadlines.expiry_ms.saturating_sub(began_ms);
@@ -114,7 +114,7 @@ impl Remote {
     }
 
     /// The first delay notice and the last expiry among the recipients.
-    fn deadlines(&self, parcel: &Parcel, letter: &Letter) -> Deadlines {
+    pub(super) fn deadlines(&self, parcel: &Parcel, letter: &Letter) -> Deadlines {
         let mut all = Deadlines {
             notice_ms: u64::MAX,
             expiry_ms: 0,

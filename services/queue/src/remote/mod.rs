@@ -239,7 +239,8 @@ impl Remote {
             Err(end) => return Delivery::Ended(end),
         };
         let lane = self.lane(&parcel, &route);
-        let place = match self.gate(&parcel, letter, domain, &lane, turn) {
+        let deadlines = self.deadlines(&parcel, letter);
+        let place = match self.gate(&parcel, letter, domain, &lane, deadlines, turn) {
             Ok(place) => place,
             Err(delivery) => return *delivery,
         };
@@ -271,7 +272,7 @@ impl Remote {
         let late = tokio::select! {
             biased;
             end = &mut attempt => return Delivery::Ended(end),
-            late = self.withdraw_when_late(&parcel, letter, domain, tenure) => late,
+            late = self.withdraw_when_late(&parcel, domain, deadlines, tenure) => late,
         };
         // An owner of 0.3.0 cannot be stopped, and may still deliver.
         let end = attempt.await;
