@@ -25,7 +25,7 @@ use postino_proto::queue::v1::{
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_types::Domain;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::handover::KEEP_SITES;
@@ -137,15 +137,13 @@ impl Remote {
         request: &Request<'_>,
         tenure: &Tenure,
     ) -> Result<AttemptResponse, NoResponse> {
-        check_staying(tenure)?;
-        let (signals, receiver) = unbounded_channel();
         let prefetched = request.parcel.prefetched.as_ref();
         let input = Input::encode(request.letter, request.route, prefetched, now_ms());
         let begin = AttemptRequest {
             input: Some(input),
-            ..begin(request, tenure)
+            ..begin(request, tenure)?
         };
-        let steps = steps(begin, tenure.clone(), self.terms.ttl / 5, receiver);
+        let (signals, steps) = steps(begin, tenure.clone(), self.terms.ttl);
         // Set before the acknowledgement is queued. Both futures run in this task.
         let acknowledged = AtomicBool::new(false);
         let broken = |why: &str| match acknowledged.load(Ordering::Relaxed) {
@@ -200,11 +198,9 @@ impl Remote {
         request: &Request<'_>,
         tenure: &Tenure,
     ) -> Result<AttemptResponse, NoResponse> {
-        check_staying(tenure)?;
-        let begin = begin(request, tenure);
+        let begin = begin(request, tenure)?;
         let secured = begin.secured;
-        let (_, no_signals) = unbounded_channel();
-        let steps = steps(begin, tenure.clone(), self.terms.ttl / 5, no_signals);
+        let (_, steps) = steps(begin, tenure.clone(), self.terms.ttl);
         let answer = match secured {
             true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
@@ -229,16 +225,12 @@ impl Remote {
     }
 }
 
-fn check_staying(tenure: &Tenure) -> Result<(), NoResponse> {
-    match tenure.leaving().is_cancelled() {
-        true => Err(NoResponse::NothingSent(
-            "the shard is being handed over".to_owned(),
-        )),
-        false => Ok(()),
+/// The first step of a call, unless the tenure is leaving.
+fn begin(request: &Request<'_>, tenure: &Tenure) -> Result<AttemptRequest, NoResponse> {
+    if tenure.leaving().is_cancelled() {
+        let why = "the shard is being handed over";
+        return Err(NoResponse::NothingSent(why.to_owned()));
     }
-}
-
-fn begin(request: &Request<'_>, tenure: &Tenure) -> AttemptRequest {
     let parcel = request.parcel;
     let states = &request.letter.recipients;
     let first = parcel.recipients.first().map(|(index, _)| *index);
@@ -247,7 +239,7 @@ fn begin(request: &Request<'_>, tenure: &Tenure) -> AttemptRequest {
     // the secured call.
     let is_special =
         !parcel.next_hop.is_empty() || !parcel.split_fields.is_empty() || parcel.options.are_used();
-    AttemptRequest {
+    Ok(AttemptRequest {
         queue_id: parcel.id.to_string(),
         recipients: parcel.recipients.iter().map(|(index, _)| *index).collect(),
         domain: request.domain.to_string(),
@@ -255,16 +247,20 @@ fn begin(request: &Request<'_>, tenure: &Tenure) -> AttemptRequest {
         deadline_ms: left_ms(tenure),
         secured: is_secured(request.route) || is_special,
         input: None,
-    }
+    })
 }
 
-/// The request, then `signals` and extensions for as long as the tenure holds.
+/// The request, then signals from the returned sender and extensions, for as long as the tenure holds.
 fn steps(
     begin: AttemptRequest,
     tenure: Tenure,
-    every: Duration,
-    signals: UnboundedReceiver<Step>,
-) -> impl Stream<Item = AttemptStep> + Send + 'static {
+    lease_ttl: Duration,
+) -> (
+    UnboundedSender<Step>,
+    impl Stream<Item = AttemptStep> + Send + 'static,
+) {
+    let (sender, signals) = unbounded_channel::<Step>();
+    let every = lease_ttl / 5;
     let state = (tenure, signals, Instant::now() + every);
     let later = futures::stream::unfold(state, move |(tenure, mut signals, mut due)| async move {
         let step = tokio::select! {
@@ -281,7 +277,7 @@ fn steps(
         Some((step, (tenure, signals, due)))
     });
     let all = futures::stream::iter([Step::Request(begin)]).chain(later);
-    all.map(|step| AttemptStep { step: Some(step) })
+    (sender, all.map(|step| AttemptStep { step: Some(step) }))
 }
 
 fn left_ms(tenure: &Tenure) -> u64 {
