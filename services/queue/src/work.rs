@@ -1,5 +1,7 @@
 //! One letter: its due recipients are tried in groups, and the outcomes recorded.
 
+mod conclusion;
+
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,9 +9,7 @@ use std::time::{Duration, Instant};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use postino_clock::now_ms;
-use postino_proto::mail::v1::Recipient;
-use postino_proto::store::v1::recipient_outcome::Outcome;
-use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
+use postino_proto::store::v1::{Letter, NewLetter};
 use postino_telemetry::mark;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tokio::sync::mpsc;
@@ -20,26 +20,23 @@ use crate::backlog::Backlog;
 use crate::cancelled;
 use crate::derived::Parent;
 use crate::flight::{Claim, Loader, Withdrawal};
-use crate::group::{Group, GroupEnd, groups, later, recipient};
-use crate::journal;
+use crate::group::{Group, GroupEnd, groups, later};
 use crate::lease::{Lease, Tenure};
 use crate::lines::{Place, Turn};
 use crate::local::{Local, NodeCall};
 use crate::metrics::Metrics;
-use crate::notify::{NotNow, Notifier, Reported};
-use crate::outcome::{Attempted, Decision, decide};
+use crate::notify::Notifier;
+use crate::outcome::Attempted;
 use crate::plans::Wake;
 use crate::ports::Store;
 use crate::reclaim;
-use crate::record::{all_legal, history, is_reported, is_wanted, outcome_of, state_of};
+use crate::record::{is_wanted, state_of};
 use crate::remote::{Delivery, Prefetched, Remote};
 use crate::resubmit::resubmit;
-use crate::schedule::{Notice, Schedule, millis};
-use crate::settle::{NotSettled, Settler};
+use crate::schedule::{Schedule, millis};
+use crate::settle::Settler;
 use crate::sites::Postponed;
-use crate::spans::{attempt_span, record_failure, record_outcome, record_postponed};
-use crate::tracking;
-use crate::treatment::{is_handed_on, is_reportable};
+use crate::spans::{attempt_span, record_postponed};
 use crate::untried::{expired, parked, suspended, unanswered};
 use crate::whole::Reserved;
 
@@ -372,177 +369,6 @@ impl Desk {
         };
         Delivery::Ended(end)
     }
-
-    /// Decides what the results mean and records it, and what is decided of others.
-    async fn conclude(
-        &self,
-        job: &Job<'_>,
-        end: GroupEnd,
-        decided: Vec<(Attempted, Decision)>,
-        resubmitted: Option<NewLetter>,
-    ) -> Next {
-        let GroupEnd {
-            mut results,
-            filtered,
-            causes,
-            ..
-        } = end;
-        let now = now_ms();
-        let tried = !results.is_empty();
-        let jitter = fastrand::u64(..);
-        let mut decisions: Vec<Decision> = results
-            .iter()
-            .map(|result| self.decision(job.letter, result, now, jitter))
-            .collect();
-        retry_together(&mut decisions);
-        for (result, decision) in decided {
-            results.push(result);
-            decisions.push(decision);
-        }
-        if decisions.iter().any(|it| *it != Decision::Delivered) {
-            // Before what follows from it, which is part of the story.
-            mark::failed(&Span::current(), "not delivered");
-        }
-        let mut notifications = match self.notifications(job, &results, &decisions, now).await {
-            Ok(notifications) => notifications,
-            Err(error) if !tried => {
-                // The notice was all there was to record: it comes with a later try.
-                tracing::debug!(queue_id = %job.id, %error, "a delay notification is deferred");
-                Span::current().record("mail.outcome", "postponed");
-                return Next::Postponed(now + millis(self.schedule.min_backoff));
-            }
-            Err(error) => {
-                tracing::warn!(queue_id = %job.id, %error, "a delivery result is waiting for its DSN");
-                decisions
-                    .iter_mut()
-                    .for_each(|decision| self.hold_back(decision, now));
-                Vec::new()
-            }
-        };
-        let parent = self.parent(job.id, job.letter);
-        notifications.extend(journal::rescue(parent, &results, &decisions));
-        notifications.extend(resubmitted);
-        let envelopes = notifications.iter().filter_map(|it| it.envelope.as_ref());
-        let reports: Vec<_> = envelopes
-            .filter(|it| it.is_journal_copy())
-            .cloned()
-            .collect();
-        debug_assert!(
-            all_legal(job.letter, &results, &decisions),
-            "see the table in state.rs"
-        );
-        let mut events = tracking::attempted(job.letter, &results, &decisions, &filtered);
-        record_outcome(&decisions, &events);
-        record_failure(&results, &decisions);
-        let outcome = LetterOutcome {
-            queue_id: job.id.to_string(),
-            recipients: results
-                .iter()
-                .zip(&decisions)
-                .map(|(result, decision)| {
-                    let cause = causes.get(&result.recipient).copied();
-                    outcome_of(job.letter, result, decision, cause)
-                })
-                .collect(),
-            notifications,
-            events: Vec::new(),
-        };
-        if !tried && is_repetition(job.letter, &outcome) {
-            events.clear();
-        }
-        match tracking::settle(job.settler, &self.remote.tracker, job.id, outcome, events).await {
-            Ok(()) => {
-                reports
-                    .iter()
-                    .for_each(|it| self.count_report(job.letter, it));
-                if !results.iter().any(is_handed_on) {
-                    self.observe(job.letter, &decisions, now);
-                }
-                next_of(&decisions)
-            }
-            // A late renewal can revive a lease that has only run out.
-            Err(NotSettled::LeaseLost | NotSettled::Refused) => {
-                Next::Postponed(now + millis(self.schedule.min_backoff))
-            }
-        }
-    }
-
-    fn decision(&self, letter: &Letter, result: &Attempted, now: u64, jitter: u64) -> Decision {
-        let mut schedule = self.schedule;
-        let both = letter
-            .envelope
-            .as_ref()
-            .zip(recipient(letter, result.recipient));
-        if result.is_unread() || both.is_some_and(|(envelope, to)| envelope.is_journal(to)) {
-            // However old: once the store is mended, the letter is as good as ever. A journal
-            // recipient ends only with its report.
-            schedule.lifetime = Duration::MAX;
-        }
-        decide(
-            result.outcome,
-            history(letter, result.recipient),
-            &schedule,
-            now,
-            &mut fastrand::Rng::with_seed(jitter),
-        )
-    }
-
-    async fn notifications(
-        &self,
-        job: &Job<'_>,
-        results: &[Attempted],
-        decisions: &[Decision],
-        now: u64,
-    ) -> Result<Vec<NewLetter>, NotNow> {
-        let unknown = Recipient::default();
-        let pairs: Vec<Reported<'_>> = results
-            .iter()
-            .zip(decisions)
-            .map(|(attempted, decision)| Reported {
-                recipient: recipient(job.letter, attempted.recipient).unwrap_or(&unknown),
-                attempted,
-                decision,
-            })
-            .filter(Reported::is_wanted)
-            .filter(|it| is_reportable(job.letter, it.attempted))
-            .filter(|it| !is_reported(job.letter, it.attempted.recipient, it.decision))
-            .collect();
-        if pairs.is_empty() {
-            return Ok(Vec::new());
-        }
-        let made = self
-            .notifier
-            .notification(job.id, job.letter, &pairs, now)
-            .await?;
-        Ok(made.into_iter().collect())
-    }
-
-    /// Turns a decision that needs a notification into one that does not: a bounce is put off, a
-    /// notice of a delay comes with a later deferral.
-    fn hold_back(&self, decision: &mut Decision, now: u64) {
-        match decision {
-            Decision::Bounced(_) => {
-                let next_attempt_ms = now + millis(self.schedule.min_backoff);
-                *decision = Decision::Deferred {
-                    next_attempt_ms,
-                    notice: Notice::NotDue,
-                };
-            }
-            Decision::Deferred { notice, .. } => *notice = Notice::NotDue,
-            Decision::Delivered => {}
-        }
-    }
-
-    fn observe(&self, letter: &Letter, decisions: &[Decision], now: u64) {
-        let accepted_ms = letter.envelope.as_ref().map_or(now, |envelope| {
-            envelope.accepted_ms.max(envelope.release_ms)
-        });
-        let delay = Duration::from_millis(now.saturating_sub(accepted_ms));
-        let delivered = decisions
-            .iter()
-            .filter(|decision| **decision == Decision::Delivered);
-        delivered.for_each(|_| self.metrics.delivered_after(delay));
-    }
 }
 
 struct Job<'a> {
@@ -588,83 +414,9 @@ fn refused(recipients: &[u32], reply: &Reply) -> GroupEnd {
     GroupEnd::results(results.collect())
 }
 
-/// Recipients that were deferred together share their next attempt, even if their attempt counts differ.
-/// Otherwise each would get a transfer and a notification of its own.
-fn retry_together(decisions: &mut [Decision]) {
-    let earliest = next_of(decisions).at();
-    for decision in decisions {
-        if let Decision::Deferred {
-            next_attempt_ms, ..
-        } = decision
-        {
-            *next_attempt_ms = earliest;
-        }
-    }
-}
-
-/// Whether an outcome only defers again for the same reason. Without an attempt that is no event: a large
-/// backlog would push all other mail out of the tracking history.
-fn is_repetition(letter: &Letter, outcome: &LetterOutcome) -> bool {
-    let repeats = |one: &RecipientOutcome| match &one.outcome {
-        Some(Outcome::Deferred(deferred)) => letter
-            .recipients
-            .iter()
-            .any(|state| state.recipient == one.recipient && state.last_reply == deferred.reply),
-        _ => false,
-    };
-    outcome.notifications.is_empty() && outcome.recipients.iter().all(repeats)
-}
-
-fn next_of(decisions: &[Decision]) -> Next {
-    let times = decisions.iter().filter_map(|decision| match decision {
-        Decision::Deferred {
-            next_attempt_ms, ..
-        } => Some(*next_attempt_ms),
-        _ => None,
-    });
-    times.min().map_or(Next::Done, Next::Scheduled)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn recipients_deferred_together_share_the_earliest_retry() {
-        let at = |next_attempt_ms| Decision::Deferred {
-            next_attempt_ms,
-            notice: Notice::NotDue,
-        };
-        let mut decisions = [at(30), Decision::Delivered, at(20)];
-        retry_together(&mut decisions);
-        assert_eq!(decisions, [at(20), Decision::Delivered, at(20)]);
-    }
-
-    #[test]
-    fn a_deferral_is_repeated_only_for_the_same_reason() {
-        use postino_proto::store::v1::{Deferred, RecipientState};
-        let letter = Letter {
-            recipients: vec![RecipientState {
-                last_reply: "451 down".into(),
-                ..RecipientState::default()
-            }],
-            ..Letter::default()
-        };
-        for (reply, expected) in [("451 down", true), ("451 other", false)] {
-            let deferred = Deferred {
-                reply: reply.into(),
-                ..Deferred::default()
-            };
-            let outcome = LetterOutcome {
-                recipients: vec![RecipientOutcome {
-                    outcome: Some(Outcome::Deferred(deferred)),
-                    ..RecipientOutcome::default()
-                }],
-                ..LetterOutcome::default()
-            };
-            assert_eq!(is_repetition(&letter, &outcome), expected, "{reply}");
-        }
-    }
 
     #[test]
     fn the_earliest_time_counts() {
