@@ -101,6 +101,8 @@ struct Event {
     stage: String,
     /// An SMTP reply, or the cause of a failure.
     reason: String,
+    /// Of a deferral or a bounce: the class of the reply, such as `rate` or `greylisting`.
+    class: String,
     authentication: String,
     spam: String,
     /// The mail flow rules that matched, each with its actions. A domain administrator sees only the domain's.
@@ -145,6 +147,7 @@ impl From<TrackingEvent> for Event {
             user: event.user,
             stage: event.stage,
             reason: event.reason,
+            class: event.class,
             authentication: event.authentication,
             spam: event.spam,
             rules: event.rules.iter().map(|rule| rule.with_actions()).collect(),

@@ -513,6 +513,8 @@ export interface components {
             /** Format: int32 */
             attempt: number;
             authentication: string;
+            /** @description Of a deferral or a bounce: the class of the reply, such as `rate` or `greylisting`. */
+            class: string;
             client: string;
             helo: string;
             kind: components["schemas"]["EventKind"];

@@ -26,6 +26,7 @@ export const own = messages("messagePage", {
   remote: "Remote server",
   mailbox: "Mailbox",
   reason: "Reply",
+  replyClass: "Reply class",
   related: "Show its redirects and group members",
   truncated: "This message has more events than are shown.",
 });
@@ -48,6 +49,7 @@ function Step({ event }: { event: TrackingEvent }): JSX.Element {
           [own.remote, event.remote],
           [own.mailbox, event.mailbox],
           [own.reason, event.reason],
+          [own.replyClass, event.class !== "other" && event.class],
         ]}
       />
       {event.nextAttemptAt != null && <p class="muted">{text.nextAttempt(dateTime(event.nextAttemptAt))}</p>}

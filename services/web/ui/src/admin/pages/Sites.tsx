@@ -17,6 +17,7 @@ export const own = messages("queueSites", {
   perConnection: (most: string) => `Messages per connection: ${most}`,
   perMinute: (most: string) => `Messages per minute: ${most}`,
   paused: (time: string) => `Paused until ${time}`,
+  sendersPaused: "Paused for some senders only",
   empty: "No site has had mail recently.",
   missing: (process: string) => `A queue process did not answer, so its sites and messages are missing: ${process}`,
   silent: "No queue process has announced itself.",
@@ -25,9 +26,11 @@ export const own = messages("queueSites", {
 
 function Limits({ site }: { site: Schemas["Site"] }): JSX.Element {
   const rate = site.messagesPerMinute?.toLocaleString(locale(), { maximumSignificantDigits: 4 });
+  const pausesOnlySenders = site.pausedUntil == null && site.reasons.some(({ limit }) => limit === "sender");
   return (
     <>
       {site.pausedUntil != null && <p>{own.paused(dateTime(site.pausedUntil))}</p>}
+      {pausesOnlySenders && <p>{own.sendersPaused}</p>}
       {site.connections != null && <p>{own.connections(count(site.connections))}</p>}
       {site.messagesPerConnection != null && <p>{own.perConnection(count(site.messagesPerConnection))}</p>}
       {rate && <p>{own.perMinute(rate)}</p>}

@@ -13,6 +13,7 @@ export const messagePage: ConsoleTexts["messagePage"] = {
   remote: "Server remoto",
   mailbox: "Cartella",
   reason: "Risposta",
+  replyClass: "Classe della risposta",
   related: "Mostra i suoi inoltri e i membri dei gruppi",
   truncated: "Questo messaggio ha più eventi di quelli mostrati.",
 };
@@ -88,6 +89,7 @@ export const queueSites: ConsoleTexts["queueSites"] = {
   perConnection: (most) => `Messaggi per connessione: ${most}`,
   perMinute: (most) => `Messaggi al minuto: ${most}`,
   paused: (time) => `In pausa fino a ${time}`,
+  sendersPaused: "In pausa solo per alcuni mittenti",
   empty: "Nessun sito ha ricevuto posta di recente.",
   missing: (process) => `Un processo della coda non ha risposto, quindi mancano i suoi siti e messaggi: ${process}`,
   silent: "Nessun processo della coda si è annunciato.",
