@@ -5,7 +5,7 @@ ingress    1, 2 and 4 ingress processes in front of three stores
 
 Messages have 10 KiB, and processes use mutual TLS. All clusters of a series run at once, and the sizes take turns under
 load, so that the machine's drift affects them alike. Each size has the median of three rounds, after which every
-accepted message is looked up in its mailbox.
+accepted message is looked up in its mailbox. Each size also shows its placement, and each process's calls to shard 0.
 
 Exits with 0 for a pass, 1 for a failure, and 3 if the result is inconclusive.
 """
@@ -15,8 +15,10 @@ import contextlib
 import math
 import os
 import signal
+import statistics
 import sys
 import time
+from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -26,7 +28,7 @@ from caps import LEAST_CORES, Cap
 from deployment import CpuMeter, Deployment, Process
 from lab import Lab, run, until
 from scale_chart import Series
-from scaling import Machine, Point, judge, of_linear, overall
+from scaling import STORES_TARGET, TARGET, Machine, Point, judge, of_linear, overall
 
 SIZES = {"stores": (3, 6, 9), "ingress": (1, 2, 4)}
 ROUNDS = 3
@@ -36,6 +38,7 @@ ACCOUNTS_PER_SHARD = 10
 CONNECTIONS = 20
 # The cap of the other roles and of each load generator.
 OTHER_CORES = 1.0
+CONTROL_CALLS = "postino_client_control_shard_calls_total"
 
 
 @dataclass
@@ -56,18 +59,35 @@ class Size:
     journals: list[Path] = field(default_factory=list)
     # Elections and leadership transfers under load.
     terms: int = 0
+    # By process: its calls to shard 0 per second, in each round.
+    calls: dict[str, list[float]] = field(default_factory=dict)
 
 
 def start(lab: Lab, stores: int, ingresses: int, settings: list[str]) -> tuple[Deployment, int]:
     """Returns an evenly placed cluster, and its number of accounts."""
     shards = stores * SHARDS_PER_STORE
     # Only shortens the first placement.
-    placement = "store.placement.moves_at_once=16"
-    flags = servers.flags([servers.CHEAP_HASHES, f"store.shards={shards}", placement, *settings])
+    moves = "store.placement.moves_at_once=16"
+    flags = servers.flags([servers.CHEAP_HASHES, f"store.shards={shards}", moves, *settings])
     cluster = Deployment(lab, flags, stores, ingresses)
     cluster.settle()
     servers.add_accounts(lab, *cluster.target, count=shards * ACCOUNTS_PER_SHARD)
     return cluster, shards * ACCOUNTS_PER_SHARD
+
+
+def placement(cluster: Deployment) -> str:
+    """The work of each store. The busiest one sets the rate, since the load is a closed loop."""
+    control, *shards = cluster.ask("cluster", "status")["shards"]
+    groups = Counter(frozenset(replica["node"] for replica in shard["replicas"]) for shard in shards)
+    held = Counter(replica["node"] for shard in shards for replica in shard["replicas"])
+    led = Counter(shard["leader"] for shard in shards)
+    work = " ".join(f"{led[node]}/{held[node]}{'*' * (node == control['leader'])}" for node in sorted(held))
+    return f"mail shards led/held (* leads shard 0): {work}; {len(groups)} different sets of replicas"
+
+
+def control_calls(processes: list[Process]) -> dict[str, tuple[float, float]]:
+    """By process: its calls to shard 0 so far, and when they were read."""
+    return {one.name: (one.metrics().get(CONTROL_CALLS, 0), time.monotonic()) for one in processes}
 
 
 def accepted(journal: Path) -> int:
@@ -103,11 +123,16 @@ def under_load(size: Size, cores: float, seconds: float) -> None:
         for number, ingress in enumerate(ingresses, 1):
             pid = lab.start(f"load-{number}", programs / "load", "smtp", ingress.addresses["smtp"], *flags)
             loads.append(Process(f"load-{number}", "load", pid, {}))
-        processes = cluster.processes("store", "routing", "queue", "access") + ingresses + loads
-        caps = [(one, Cap(lab, one.pid, cores if one in scaled else OTHER_CORES)) for one in processes]
-        until("mail is accepted", lambda: accepted(journal) > 0, 60)
+        processes = cluster.processes("store", "routing", "queue", "access") + ingresses
+        caps = [(one, Cap(lab, one.pid, cores if one in scaled else OTHER_CORES)) for one in processes + loads]
+        # The first message for an account reads the directory, and larger clusters have more accounts.
+        until("each account has had a message", lambda: accepted(journal) >= size.accounts, 60)
+        # Not later: a page of metrics takes a part of the cap.
+        before = control_calls(processes)
         time.sleep(seconds / 2)
         size.rounds.append(one_round(caps, scaled, journal, seconds))
+        for name, (calls, at) in control_calls(processes).items():
+            size.calls.setdefault(name, []).append((calls - before[name][0]) / (at - before[name][1]))
         for load in loads:
             if os.waitid(os.P_PID, load.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
                 raise SystemExit(f"{load.name} has ended: {(lab.directory / f'{load.name}.log').read_text()}")
@@ -126,8 +151,11 @@ def report(series: Series, size: Size) -> None:
         f" {of_linear(series.points[0], point):.2f} of linear; machine {point.idle:.0%} idle;"
         f" {size.terms} elections and leadership transfers"
     )
+    print(f"{'':12} {placement(size.cluster)}")
     for name, (used, cap, throttled) in median.processes.items():
-        print(f"{'':12} {name:10} {used:.3f} of {cap:g} cores, throttled in {throttled:.0%} of its periods", flush=True)
+        line = f"{'':12} {name:10} {used:.3f} of {cap:g} cores, throttled in {throttled:.0%} of its periods"
+        calls = f"; {statistics.mean(size.calls[name]):.1f} calls/s to shard 0" if name in size.calls else ""
+        print(line + calls, flush=True)
 
 
 def measure(series: Series, sizes: list[Size], seconds: float) -> Series:
@@ -149,14 +177,15 @@ def stores(options: argparse.Namespace) -> Series:
         for count in options.stores:
             cluster, accounts = start(labs.enter_context(Lab(options.programs)), count, 1, options.set)
             sizes.append(Size(cluster, accounts, cluster.processes("store")))
-        return measure(Series("stores", "Stores", options.store_cores, []), sizes, options.seconds)
+        return measure(Series("stores", "Stores", options.store_cores, STORES_TARGET, []), sizes, options.seconds)
 
 
 def ingress(options: argparse.Namespace) -> Series:
     with Lab(options.programs) as lab:
         cluster, accounts = start(lab, 3, max(SIZES["ingress"]), options.set)
         sizes = [Size(cluster, accounts, cluster.processes("ingress")[:count]) for count in SIZES["ingress"]]
-        return measure(Series("ingress", "Ingress processes", options.ingress_cores, []), sizes, options.seconds)
+        series = Series("ingress", "Ingress processes", options.ingress_cores, TARGET, [])
+        return measure(series, sizes, options.seconds)
 
 
 def counts(text: str) -> list[int]:
@@ -193,7 +222,7 @@ def main() -> int:
         servers.Sender(shared)
         for name in options.series or SIZES:
             series = stores(options) if name == "stores" else ingress(options)
-            verdict, reason = judge(series.points)
+            verdict, reason = judge(series.points, series.target)
             print(f"{name:9} {verdict.name.lower()}: {reason}", flush=True)
             measured.append(series)
             verdicts.append(verdict)

@@ -15,6 +15,7 @@ class Series:
     name: str
     title: str
     cores: float
+    target: float
     points: list[Point]
 
 
@@ -35,7 +36,7 @@ def panel(series: Series) -> list[str]:
     def at(processes: int, per_second: float) -> tuple[float, float]:
         return LEFT + (RIGHT - LEFT) * processes / last.processes, BOTTOM - (BOTTOM - TOP) * per_second / highest
 
-    verdict, _ = judge(series.points)
+    verdict, _ = judge(series.points, series.target)
     result = f"{of_linear(first, last):.2f} of linear" + (
         "" if verdict is Verdict.PASS else f", {verdict.name.lower()}"
     )

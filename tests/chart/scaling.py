@@ -7,6 +7,8 @@ from pathlib import Path
 
 # The least share of linear growth.
 TARGET = 0.8
+# The same for stores.
+STORES_TARGET = 0.9
 # A machine that is idle for less than this share of its time is full.
 LEAST_IDLE = 0.15
 # A process that uses this share of its CPU cap is limited by it.
@@ -54,7 +56,7 @@ def of_linear(first: Point, point: Point) -> float:
     return point.per_second / point.processes / (first.per_second / first.processes) if first.per_second else 0
 
 
-def judge(points: list[Point]) -> tuple[Verdict, str]:
+def judge(points: list[Point], target: float = TARGET) -> tuple[Verdict, str]:
     """Compares each point with the first. Returns the verdict and its reason."""
     first = points[0]
     if max(point.processes for point in points) <= first.processes:
@@ -71,8 +73,8 @@ def judge(points: list[Point]) -> tuple[Verdict, str]:
         return Verdict.INCONCLUSIVE, f"the cap was not the limit at {first.processes} ({first.use:.0%} used)"
     worst = min(points[1:], key=lambda point: of_linear(first, point))
     share = of_linear(first, worst)
-    reason = f"{share:.2f} of linear from {first.processes} to {worst.processes}; the target is {TARGET}"
-    return Verdict.PASS if share >= TARGET else Verdict.FAIL, reason
+    reason = f"{share:.2f} of linear from {first.processes} to {worst.processes}; the target is {target}"
+    return Verdict.PASS if share >= target else Verdict.FAIL, reason
 
 
 def overall(verdicts: Iterable[Verdict]) -> Verdict:

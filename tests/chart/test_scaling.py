@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import chart
-from scaling import BY_POD, Point, Verdict, judge, median, overall, shares
+from scaling import BY_POD, STORES_TARGET, Point, Verdict, judge, median, overall, shares
 from story import Story
 
 
@@ -37,6 +37,10 @@ class Scaling(unittest.TestCase):
 
     def test_growth_is_relative_to_the_first_size(self) -> None:
         self.expect([Point(3, 300, 0.5, 1), Point(9, 810, 0.5, 1)], Verdict.PASS, "0.90 of linear from 3 to 9")
+
+    def test_stores_have_a_higher_target(self) -> None:
+        for rate, verdict in ((810, Verdict.PASS), (800, Verdict.FAIL)):
+            self.assertEqual(judge([Point(3, 300, 0.5, 1), Point(9, rate, 0.5, 1)], STORES_TARGET)[0], verdict)
 
     def test_a_full_machine_neither_passes_nor_fails(self) -> None:
         for points in (LINEAR, FLAT):
