@@ -47,6 +47,7 @@ async fn place(context: &Context, control: &Group) {
         control,
         began: now,
         acted: now,
+        grown: (0, now),
         raises: Raises::default(),
         drivers: Drivers::default(),
         outages: Outages::default(),
@@ -88,6 +89,8 @@ struct Conductor<'a> {
     began: Instant,
     /// When leads were last given away, or levels raised: older reports tell of what was.
     acted: Instant,
+    /// How many nodes are recorded, and since when.
+    grown: (usize, Instant),
     raises: Raises,
     drivers: Drivers,
     outages: Outages,
@@ -101,6 +104,7 @@ impl Conductor<'_> {
         let mut facts = Facts::look(self.context).await?;
         let heard = self.context.heard();
         self.find_lost(&mut facts, &heard);
+        let is_growing = self.is_growing(&facts);
         self.context.placement.remember(facts.clone());
         self.drivers.keep_up(self.context, self.control, &facts);
         self.drivers.settle(self.context, &facts, &heard);
@@ -131,6 +135,9 @@ impl Conductor<'_> {
         let next = self.context.next_steps(&facts, &heard, facts.moves.len());
         let limit = moves_in_cluster(&self.context.config.placement, facts.active());
         for planned in &next.moves {
+            if is_growing && planned.cause == MoveCause::Balance {
+                continue;
+            }
             match self.begin(planned, limit).await {
                 Ok(()) => done += 1,
                 Err(status) => tracing::debug!(%status, ?planned, "a replica move was not started"),
@@ -148,6 +155,17 @@ impl Conductor<'_> {
             self.context.placement.rebalanced();
         }
         Ok(done)
+    }
+
+    /// Whether a node has just been admitted and has not reported yet. Balancing waits for it, since it changes
+    /// the groups.
+    fn is_growing(&mut self, facts: &Facts) -> bool {
+        if self.grown.0 != facts.nodes.len() {
+            self.grown = (facts.nodes.len(), Instant::now());
+        }
+        let mut nodes = facts.nodes.keys();
+        self.grown.1.elapsed() < self.context.silence()
+            && nodes.any(|node| facts.state(*node) == NodeState::Joining)
     }
 
     fn find_lost(&mut self, facts: &mut Facts, heard: &Heard) {

@@ -1,6 +1,9 @@
 //! Which replicas should move: shards that have too few, nodes that are drained, zones that hold
 //! two of a shard, nodes that hold more than others.
 
+mod groups;
+
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::store::v1::MoveCause;
@@ -8,6 +11,7 @@ use postino_types::{NodeId, ShardId};
 
 use super::picture::{Move, Picture, Replica, Shard, Standing};
 use super::plan::Limits;
+use groups::Group;
 
 /// The next moves within the limits, one for a shard at most. What is needed comes before what is
 /// only better, also while it waits for a node that is busy.
@@ -46,8 +50,10 @@ pub(crate) fn first_voters(picture: &Picture, limits: &Limits, count: u32) -> Ve
     };
     let place = |_| {
         let mut shard = Shard::default();
-        while let Some(node) = sketch
-            .home(&shard, None)
+        let mut group = sketch.empty_group().unwrap_or_default();
+        while let Some(node) = group
+            .pop_first()
+            .or_else(|| sketch.home(&shard, None))
             .filter(|_| shard.replicas.len() < voters)
         {
             shard.replicas.insert(node, voter);
@@ -79,6 +85,8 @@ struct Sketch<'a> {
     copies: BTreeMap<NodeId, usize>,
     /// Shards that may not be touched any more.
     busy: BTreeSet<ShardId>,
+    /// The group that each mail shard should be on.
+    targets: OnceCell<BTreeMap<ShardId, Group>>,
 }
 
 impl<'a> Sketch<'a> {
@@ -109,6 +117,7 @@ impl<'a> Sketch<'a> {
             counts,
             copies,
             busy: unknown.map(|(id, _)| *id).collect(),
+            targets: OnceCell::new(),
         }
     }
 
@@ -300,7 +309,8 @@ impl<'a> Sketch<'a> {
 
     /// A move that spreads a shard more evenly over zones; or else one that brings two nodes nearer to
     /// each other and costs no zone. Of those, the one that takes from the fullest node and gives to the
-    /// emptiest. A replica that does not lead is cheaper to move.
+    /// emptiest. A replica that does not lead is cheaper to move. A move toward a shard's group comes before
+    /// other moves that even out.
     fn better(&self) -> Option<Move> {
         let nodes = self.picture.nodes.keys().copied();
         let takers = nodes.filter(|to| self.picture.takes(*to) && !self.is_busy(*to));
@@ -346,7 +356,10 @@ impl<'a> Sketch<'a> {
                 }
             }
         }
-        best.map(|(_, planned)| planned)
+        match best? {
+            ((true, ..), spreading) => Some(spreading),
+            (_, evening) => self.toward_group(evening),
+        }
     }
 }
 

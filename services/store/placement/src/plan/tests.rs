@@ -287,6 +287,44 @@ fn a_heavy_shard_leaves_less_room_on_its_nodes() {
     }
 }
 
+/// The different sets of nodes that mail shards are on.
+fn replica_sets(picture: &Picture) -> BTreeSet<BTreeSet<NodeId>> {
+    picture.shards.values().skip(1).map(Shard::homes).collect()
+}
+
+#[test]
+fn joining_nodes_form_groups_without_extra_moves() {
+    let mixed = ["a", "b", "c", "a", "b", "c", "a", "b", "c"];
+    let sorted = ["a", "a", "a", "b", "b", "b", "c", "c", "c"];
+    for (zones, first) in [
+        ([""; 9], [1, 2, 3]),
+        (mixed, [1, 2, 3]),
+        (sorted, [1, 4, 7]),
+    ] {
+        for moves in [2, 48] {
+            let mut nine = picture(&zones, &[first.as_slice(); 46]);
+            let (limits, mut moved) = (Limits { moves, ..LIMITS }, 0);
+            for _ in 0..100 {
+                let next = plan(&nine, &limits);
+                moved += next.moves.len();
+                carry_out(&mut nine, &next);
+            }
+            assert_eq!((replica_sets(&nine).len(), moved), (3, 90), "{zones:?}");
+            assert!(is_even(&loads(&nine, |it, node| it.leader == Some(node))));
+            let sets = replica_sets(&nine);
+            for voters in replicas::first_voters(&nine, &LIMITS, 6) {
+                assert!(sets.contains(&BTreeSet::from_iter(voters)));
+            }
+        }
+    }
+}
+
+#[test]
+fn an_even_cluster_is_not_regrouped() {
+    let shards: [&[u64]; 4] = [&[1, 2, 3], &[4, 5, 6], &[1, 3, 5], &[2, 4, 6]];
+    assert_eq!(moves(&picture(&[""; 6], &shards)), []);
+}
+
 #[test]
 fn new_shards_start_across_zones_on_the_emptiest_nodes() {
     let zoned = picture(&["a", "b", "c", "c"], &[&[1, 2, 3], &[1, 2, 3]]);
