@@ -180,6 +180,9 @@ pub const EXTRA_KEYWORDS: u32 = 11;
 /// The level at which every store takes the reports of processes, so that a silent role is a lost one.
 #[doc(hidden)]
 pub const KNOWN_ROLES: u32 = 11;
+/// The level at which a node's report omits the shards of which it knows nothing.
+#[doc(hidden)]
+pub const SHORT_REPORTS: u32 = 11;
 /// The level at which a group member that is stored as an address is bound to the first holder of that address.
 #[doc(hidden)]
 pub const BOUND_MEMBERS: u32 = 11;

@@ -222,14 +222,15 @@ impl Facts {
     /// replicas goes there.
     pub(super) fn left(&self, node: NodeId, heard: &Heard) -> Vec<ShardId> {
         let has_left = |shard: &ShardId| {
-            let own = heard.of(node, *shard);
             let member = self.replicas.get(shard);
             let moving = self.moves.get(shard);
-            own.is_some_and(|own| own.last_index > 0 || own.voters.len() > 1)
-                && member.is_some_and(|row| !row.has(node.get()))
+            member.is_some_and(|row| !row.has(node.get()))
                 && moving.is_none_or(|row| !row.concerns(node.get()))
         };
-        heard.shards().into_iter().filter(has_left).collect()
+        let groups = heard.nodes.get(&node).into_iter().flat_map(|it| &it.groups);
+        let held = groups.filter(|own| own.last_index > 0 || own.voters.len() > 1);
+        let shards = held.map(|own| ShardId::new(own.shard));
+        shards.filter(has_left).collect()
     }
 
     fn recorded_index(&self, shard: ShardId) -> u64 {

@@ -47,7 +47,7 @@ pub(super) async fn follow(context: Context, count: ShardCount) {
 fn awaited(facts: &Facts, heard: &Heard, created: u32) -> Vec<u64> {
     let nodes = facts.nodes.keys().copied();
     let nodes = nodes.filter(|node| facts.state(*node) != NodeState::Removed);
-    let lacking = nodes.filter(|node| heard.of(*node, ShardId::new(created)).is_none());
+    let lacking = nodes.filter(|node| !heard.runs(*node, ShardId::new(created)));
     lacking.map(NodeId::get).collect()
 }
 

@@ -79,11 +79,7 @@ pub(super) fn is_rise_pending(facts: &Facts, heard: &Heard) -> bool {
         true => supported,
         false => MARKS,
     };
-    let has_risen = |shard: ShardId| {
-        let mut groups = heard.nodes.keys().filter_map(|node| heard.of(*node, shard));
-        groups.any(|group| group.level >= wanted)
-    };
-    !heard.shards().into_iter().all(has_risen)
+    heard.lowest_level().is_some_and(|level| level < wanted)
 }
 
 #[cfg(test)]

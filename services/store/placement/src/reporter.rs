@@ -7,7 +7,8 @@ use postino_proto::cluster::v1 as proto;
 use postino_proto::cluster::v1::{ReportRequest, ReportResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::{group_out, node_in, node_out};
-use postino_store_raft::{Group, NodeAddress, RaftNode};
+use postino_store_raft::{Group, GroupStatus, NodeAddress, RaftNode};
+use postino_store_state::levels::SHORT_REPORTS;
 use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
@@ -30,8 +31,9 @@ pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
         context.placement.rise();
     }
     let mut outvoted = Outvoted::default();
+    let mut leaders = Leaders::default();
     loop {
-        if let Err(status) = tell(&context, &node, &mut outvoted).await {
+        if let Err(status) = tell(&context, &node, &mut outvoted, &mut leaders).await {
             tracing::debug!(%status, "the placement report was not delivered");
         }
         if outvoted.still_is(wall_offset_ms()) {
@@ -63,19 +65,36 @@ impl Outvoted {
     }
 }
 
-async fn tell(context: &Context, node: &RaftNode, outvoted: &mut Outvoted) -> Result<(), Status> {
+/// The last list of leaders that this node was sent.
+#[derive(Default)]
+struct Leaders {
+    digest: u64,
+    list: Vec<proto::LeaderOfShard>,
+}
+
+async fn tell(
+    context: &Context,
+    node: &RaftNode,
+    outvoted: &mut Outvoted,
+    leaders: &mut Leaders,
+) -> Result<(), Status> {
     let control = node.group(ShardId::CONTROL);
     let control = control.ok_or_else(|| Status::internal("there is no control group"))?;
-    let report = report(context, node);
+    let report = report(context, node, leaders.digest);
     let was_newcomer = report.newcomer;
     let answer = match control.is_leader() {
         true => hear(context, report)?,
         false => tell_leader(context, node, &control, report).await?,
     };
-    for leader in answer.leaders {
+    if answer.leaders_digest == 0 || answer.leaders_digest != leaders.digest {
+        leaders.digest = answer.leaders_digest;
+        leaders.list = answer.leaders;
+    }
+    // Also if the list is unchanged: a group may have started or been replaced since.
+    for leader in &leaders.list {
         let group = node.group(ShardId::new(leader.shard));
-        if let (Some(group), Some(leading)) = (group, leader.node) {
-            group.hear(leader.term, node_in(leading));
+        if let (Some(group), Some(leading)) = (group, &leader.node) {
+            group.hear(leader.term, node_in(leading.clone()));
         }
     }
     if let Some(count) = answer.shards {
@@ -112,20 +131,40 @@ async fn tell(context: &Context, node: &RaftNode, outvoted: &mut Outvoted) -> Re
     Ok(())
 }
 
-fn report(context: &Context, node: &RaftNode) -> ReportRequest {
+/// Whether a group has no members, leader, log or fault: the node holds no replica of it.
+fn is_blank(status: &GroupStatus) -> bool {
+    status.voters.is_empty()
+        && status.learners.is_empty()
+        && status.leadership.leader.is_none()
+        && (status.last_index, status.applied_index) == (0, 0)
+        && status.halted.is_none()
+}
+
+fn report(context: &Context, node: &RaftNode, leaders_digest: u64) -> ReportRequest {
     let cluster = context.shards.cluster();
     let levels = cluster.levels();
-    let groups = node.groups().into_iter().map(|group| proto::Group {
-        level: cluster.level(group.shard()),
-        ..group_out(group.status())
-    });
+    let all = node.groups();
+    let statuses = all.iter().map(Group::status);
+    let (blank, held): (Vec<_>, Vec<_>) = statuses.partition(is_blank);
+    let with_level = |status: GroupStatus| proto::Group {
+        level: cluster.level(status.shard),
+        ..group_out(status)
+    };
+    let mut groups: Vec<proto::Group> = held.into_iter().map(with_level).collect();
+    // Any shard's level shows that no older release can lead the control group.
+    if groups.iter().all(|group| group.level < SHORT_REPORTS) {
+        groups.extend(blank.into_iter().map(with_level));
+        groups.sort_unstable_by_key(|group| group.shard);
+    }
     ReportRequest {
         cluster_id: node.identity().cluster.to_bytes(),
         node: Some(node_out(node.address())),
         zone: context.config.zone.clone(),
         stopping: context.placement.is_stopping(),
-        groups: groups.collect(),
-        full: node.groups().iter().any(|group| !group.has_room()),
+        groups,
+        running_shards: all.last().map_or(0, |group| group.shard().get() + 1),
+        leaders_digest,
+        full: all.iter().any(|group| !group.has_room()),
         lowest_level: levels.lowest,
         highest_level: levels.highest,
         clock_ms: postino_clock::wall_ms(),

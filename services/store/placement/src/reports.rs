@@ -1,10 +1,12 @@
 //! What the nodes last said of themselves: in the memory of the control group's leader.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use postino_proto::cluster::v1::{Group, LeaderOfShard, ReportRequest};
+use postino_store_db::identity::MAX_SHARDS;
 use postino_store_raft::Sighting;
 use postino_types::{NodeId, ShardId};
 use tokio::time::Instant;
@@ -22,10 +24,16 @@ struct State {
     summary: Arc<OnceLock<Summary>>,
 }
 
-/// What the response to each report needs from all of them. It costs nodes times shards to compute.
+/// What responses and the conductor need from all reports.
 struct Summary {
     shards: BTreeSet<ShardId>,
     leaders: Vec<LeaderOfShard>,
+    /// A hash of `leaders`; never 0.
+    digest: u64,
+    /// The nodes that say that they lead each shard.
+    claimants: BTreeMap<ShardId, Vec<NodeId>>,
+    /// The lowest feature level of any shard, by its most advanced replica.
+    lowest_level: Option<u32>,
 }
 
 #[derive(Clone)]
@@ -49,14 +57,32 @@ pub(super) struct Heard {
 
 impl Summary {
     fn of(nodes: &BTreeMap<NodeId, Arc<ReportRequest>>) -> Self {
-        let mut shards = BTreeSet::new();
+        let running = nodes.values().map(|report| report.running_shards).max();
+        let running = 0..running.unwrap_or(0).min(MAX_SHARDS + 1);
+        let mut levels: BTreeMap<u32, u32> = running.map(|shard| (shard, 0)).collect();
         let mut latest: BTreeMap<u32, &Group> = BTreeMap::new();
-        for group in nodes.values().flat_map(|report| &report.groups) {
-            shards.insert(ShardId::new(group.shard));
-            let known = latest.get(&group.shard);
-            if group.leader.is_some() && known.is_none_or(|known| known.term < group.term) {
-                latest.insert(group.shard, group);
+        let mut claimants: BTreeMap<ShardId, Vec<NodeId>> = BTreeMap::new();
+        for (node, report) in nodes {
+            for group in &report.groups {
+                let level = levels.entry(group.shard).or_default();
+                *level = group.level.max(*level);
+                let Some(leader) = &group.leader else {
+                    continue;
+                };
+                if leader.id == node.get() {
+                    let shard = ShardId::new(group.shard);
+                    claimants.entry(shard).or_default().push(*node);
+                }
+                let known = latest.get(&group.shard);
+                if known.is_none_or(|known| known.term < group.term) {
+                    latest.insert(group.shard, group);
+                }
             }
+        }
+        let mut hasher = DefaultHasher::new();
+        for group in latest.values() {
+            let leader = group.leader.as_ref().map(|it| (it.id, &it.endpoint));
+            (group.shard, group.term, leader).hash(&mut hasher);
         }
         let leaders = latest.into_values().map(|group| LeaderOfShard {
             shard: group.shard,
@@ -64,17 +90,23 @@ impl Summary {
             node: group.leader.clone(),
         });
         Self {
-            shards,
+            shards: levels.keys().copied().map(ShardId::new).collect(),
             leaders: leaders.collect(),
+            digest: hasher.finish().max(1),
+            claimants,
+            lowest_level: levels.values().copied().min(),
         }
     }
 
     /// Whether two reports of a node agree in all that [`Self::of`] reads.
-    fn is_same(old: &[Group], new: &[Group]) -> bool {
+    fn is_same(old: &ReportRequest, new: &ReportRequest) -> bool {
         let agree = |(old, new): (&Group, &Group)| {
-            old.shard == new.shard && old.term == new.term && old.leader == new.leader
+            (old.shard, old.term, old.level) == (new.shard, new.term, new.level)
+                && old.leader == new.leader
         };
-        old.len() == new.len() && old.iter().zip(new).all(agree)
+        old.running_shards == new.running_shards
+            && old.groups.len() == new.groups.len()
+            && old.groups.iter().zip(&new.groups).all(agree)
     }
 }
 
@@ -84,7 +116,7 @@ impl Reports {
         let id = NodeId::new(node.id);
         let mut state = self.lock();
         let old = state.received.get(&id);
-        if old.is_none_or(|old| !Summary::is_same(&old.report.groups, &report.groups)) {
+        if old.is_none_or(|old| !Summary::is_same(&old.report, &report)) {
             state.summary = Arc::default();
         }
         let received = Received {
@@ -170,26 +202,39 @@ impl Heard {
     /// What a node said of a shard.
     pub(super) fn of(&self, node: NodeId, shard: ShardId) -> Option<&Group> {
         let groups = &self.nodes.get(&node)?.groups;
-        let is_it = |group: &&Group| group.shard == shard.get();
         // Nodes list their groups in order.
-        let in_place = groups.get(shard.get() as usize).filter(is_it);
-        in_place.or_else(|| groups.iter().find(is_it))
+        let place = groups.binary_search_by_key(&shard.get(), |group| group.shard);
+        groups.get(place.ok()?)
+    }
+
+    /// Whether a node has started a shard, with or without a replica.
+    pub(super) fn runs(&self, node: NodeId, shard: ShardId) -> bool {
+        let report = self.nodes.get(&node);
+        report.is_some_and(|it| shard.get() < it.running_shards) || self.of(node, shard).is_some()
+    }
+
+    /// The lowest feature level of any shard; `None` if no shard is known.
+    pub(super) fn lowest_level(&self) -> Option<u32> {
+        self.summary().lowest_level
     }
 
     /// The leader of a shard and what it said of it: of the nodes that live and say that they
     /// lead, the one of the latest term.
     pub(super) fn leader(&self, shard: ShardId) -> Option<(NodeId, &Group)> {
-        let claims = self.alive.keys().filter_map(|node| {
-            let group = self.of(*node, shard)?;
-            let leads = group.leader.as_ref()?.id == node.get();
-            leads.then_some((*node, group))
-        });
+        let claimants = self.summary().claimants.get(&shard)?.iter().copied();
+        let alive = claimants.filter(|node| self.is_alive(*node));
+        let claims = alive.filter_map(|node| Some((node, self.of(node, shard)?)));
         claims.max_by_key(|(_, group)| group.term)
     }
 
     /// Who leads each shard, as far as anybody said.
     pub(super) fn leaders(&self) -> Vec<LeaderOfShard> {
         self.summary().leaders.clone()
+    }
+
+    /// Changes whenever [`Self::leaders`] does.
+    pub(super) fn leaders_digest(&self) -> u64 {
+        self.summary().digest
     }
 }
 
@@ -263,6 +308,26 @@ mod tests {
         let grown = told(grown);
         assert_eq!((grown.shards().len(), grown.leaders().len()), (2, 1));
         assert_eq!(first.leaders()[0].term, 3);
+    }
+
+    #[test]
+    fn omitted_shards_are_known_and_only_leaders_change_the_digest() {
+        let (reports, now) = (Reports::default(), Instant::now());
+        let told = |term, running_shards| {
+            let report = ReportRequest {
+                running_shards,
+                ..report(1, term, 1)
+            };
+            reports.take(report, now);
+            reports.heard(now, Duration::from_secs(5))
+        };
+        let (full, short) = (told(3, 0), told(3, 4));
+        let runs = |heard: &Heard, shard| heard.runs(NodeId::new(1), ShardId::new(shard));
+        assert!(runs(&full, 1) && !runs(&full, 3));
+        assert!(runs(&short, 3) && !runs(&short, 4));
+        assert_eq!(short.shards().len(), 4);
+        assert_eq!(short.leaders_digest(), full.leaders_digest());
+        assert_ne!(told(4, 4).leaders_digest(), full.leaders_digest());
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
     context.shards.check_cluster(&report.cluster_id)?;
     context.shards.led(ShardId::CONTROL)?;
     let id = report.node.as_ref().map(|node| NodeId::new(node.id));
-    let newcomer = report.newcomer;
+    let (newcomer, known_digest) = (report.newcomer, report.leaders_digest);
     let now = Instant::now();
     context.placement.reports.take(report, now);
     let heard = context.heard();
@@ -62,8 +62,13 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
             endpoint: row.endpoint.clone(),
         })
     });
+    let leaders_digest = heard.leaders_digest();
     Ok(ReportResponse {
-        leaders: heard.leaders(),
+        leaders: match leaders_digest == known_digest {
+            true => Vec::new(),
+            false => heard.leaders(),
+        },
+        leaders_digest,
         nodes: nodes.collect(),
         left: left.into_iter().map(ShardId::get).collect(),
         clock_ms: heard.clock_ms(now).unwrap_or(0),
