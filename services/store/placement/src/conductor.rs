@@ -19,7 +19,7 @@ use super::levels::{Raise, Raises};
 use super::offers::Offers;
 use super::outages::Outages;
 use super::picture::{Lead, Move, Picture};
-use super::plan::{Limits, Plan, moves_in_cluster, plan};
+use super::plan::{Limits, Plan, moves_in_cluster};
 use super::reports::Heard;
 use super::verdicts::{Announcer, sightings, verdicts};
 use super::{Context, balancer, growth, roles};
@@ -132,7 +132,7 @@ impl Conductor<'_> {
             return Ok(done);
         }
         *self.context.placement.barred() = self.offers.barred(&picture, Instant::now());
-        let next = self.context.next_steps(&facts, &heard, facts.moves.len());
+        let next = self.context.next_steps(picture, facts.moves.len());
         let limit = moves_in_cluster(&self.context.config.placement, facts.active());
         for planned in &next.moves {
             if is_growing && planned.cause == MoveCause::Balance {
@@ -309,22 +309,24 @@ impl Context {
 
     /// What the planner would do next while so many moves are under way, of what it may do. Shards that
     /// rest have their turn once nothing else is to be moved.
-    pub(super) fn next_steps(&self, facts: &Facts, heard: &Heard, under_way: usize) -> Plan {
-        let mut picture = facts.picture(heard);
+    pub(super) fn next_steps(&self, mut picture: Picture, under_way: usize) -> Plan {
         picture.bar(&self.placement.barred());
         let limits = Limits::of(&self.config.placement, &picture, under_way);
         let steps = |picture: &Picture| {
-            let planned = plan(picture, &limits);
+            let planned = self.placement.planner.plan(picture, &limits);
             match self.is_automatic() {
                 true => planned,
                 false => asked_for(planned, picture),
             }
         };
         let resting = self.placement.resting(Instant::now());
+        if resting.is_empty() {
+            return steps(&picture);
+        }
         let mut others = picture.clone();
         others.let_rest(&resting);
         let first = steps(&others);
-        match first.moves.is_empty() && !resting.is_empty() {
+        match first.moves.is_empty() {
             true => steps(&picture),
             false => first,
         }

@@ -89,6 +89,7 @@ pub struct Placement {
     processes: Mutex<Option<processes::Processes>>,
     /// The rows as the conductor last saw them.
     facts: Mutex<Arc<Facts>>,
+    planner: plan::Planner,
     /// How the cluster is, while this node leads the control group and knows it.
     health: Mutex<Option<Health>>,
     /// The health of each node, likewise.

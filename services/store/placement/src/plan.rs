@@ -1,5 +1,7 @@
 //! What to do next about where replicas and leads are: a pure function of what is there.
 
+use std::sync::{Mutex, PoisonError};
+
 use postino_store_cluster::config::PlacementConfig;
 use postino_types::ShardId;
 
@@ -75,6 +77,27 @@ pub(crate) fn plan(picture: &Picture, limits: &Limits) -> Plan {
     Plan {
         leads: leads::spread(&rest, limits.leads),
         moves,
+    }
+}
+
+/// Skips [`plan`] while the cluster is as it was when nothing was left to do.
+#[derive(Default)]
+pub(crate) struct Planner {
+    settled: Mutex<Option<(Picture, Limits)>>,
+}
+
+impl Planner {
+    pub(crate) fn plan(&self, picture: &Picture, limits: &Limits) -> Plan {
+        let mut settled = self.settled.lock().unwrap_or_else(PoisonError::into_inner);
+        if settled
+            .as_ref()
+            .is_some_and(|it| it.0 == *picture && it.1 == *limits)
+        {
+            return Plan::default();
+        }
+        let next = plan(picture, limits);
+        *settled = (next.len() == 0).then(|| (picture.clone(), *limits));
+        next
     }
 }
 

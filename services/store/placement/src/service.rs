@@ -298,7 +298,7 @@ impl Placement for Context {
         let (group, _) = control_or_forward!(self, request, placement_at.rebalance);
         self.placement.rebalance();
         let facts = self.facts_now(&group).await?;
-        let steps = self.next_steps(&facts, &self.heard(), 0).len();
+        let steps = self.next_steps(facts.picture(&self.heard()), 0).len();
         self.placement.plan_now.notify_one();
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Ok(Response::new(RebalanceResponse {

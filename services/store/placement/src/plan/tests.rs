@@ -97,6 +97,19 @@ fn one_node_has_nothing_to_plan() {
 }
 
 #[test]
+fn planning_resumes_when_the_picture_or_the_limits_change() {
+    let planner = Planner::default();
+    let lacking = picture(&[""; 3], &[&[1]]);
+    let paused = Limits { moves: 0, ..LIMITS };
+    let whole = picture(&[""; 3], &[&[1, 2, 3]]);
+    for (before, limits) in [(&lacking, &paused), (&whole, &LIMITS)] {
+        assert_eq!(planner.plan(before, limits), Plan::default());
+        assert_eq!(planner.plan(&lacking, &LIMITS).moves.len(), 1);
+        assert_eq!(planner.plan(&lacking, &LIMITS).moves.len(), 1);
+    }
+}
+
+#[test]
 fn two_nodes_do_not_make_two_replicas_and_three_make_three() {
     let mut two = picture(&["", ""], &[&[1], &[1]]);
     assert_eq!(moves(&two), []);
