@@ -18,6 +18,11 @@ use super::recall::vote_for_nobody;
 use super::runtime::{self, sleep_until};
 use super::succession::{Duty, Tenure};
 
+/// With at least this many peers, those that follow no shard of this node get only every second beat.
+const MANY_PEERS: usize = 5;
+/// The longest interval between such beats. The limits of the health monitor allow no more.
+const LONGEST_PAUSE: Duration = Duration::from_millis(800);
+
 /// The timers of one replica.
 struct Timers {
     /// Tells a replica from the one that it replaced.
@@ -43,11 +48,13 @@ pub(crate) async fn run(node: RaftNode) {
     let mut all: HashMap<ShardId, Timers> = HashMap::new();
     let mut next_beat = runtime::now();
     let interval = node.network().settings().heartbeat;
+    let mut is_second = false;
     loop {
         let now = runtime::now();
         let is_beat = now >= next_beat;
         if is_beat {
             next_beat = now + interval;
+            is_second = !is_second;
             node.db().age_recent();
         }
         let mut beats = BTreeMap::new();
@@ -79,6 +86,13 @@ pub(crate) async fn run(node: RaftNode) {
             if let Some(wait) = elect(&group, timers) {
                 wake = wake.min(now + wait);
             }
+        }
+        if is_second
+            && beats.len() >= MANY_PEERS
+            && interval * 2 <= LONGEST_PAUSE
+            && node.wellbeing().monitor.is_calm()
+        {
+            beats.retain(|_, beat| beat.is_needed());
         }
         for beat in beats.into_values() {
             runtime::spawn(beat.send());

@@ -234,6 +234,16 @@ impl Monitor {
         peers.chain([(self.me, own)]).collect()
     }
 
+    /// Whether every node is fit, and no link is known to be down.
+    pub(crate) fn is_calm(&self) -> bool {
+        let state = self.state();
+        let is_well = |id: u64, vitals: &Vitals| {
+            vitals.unreachable.is_empty() && state.demotions.fitness(id) == Fitness::Fit
+        };
+        let mut peers = state.peers.iter();
+        is_well(self.me, &state.own) && peers.all(|(id, it)| it.is_up && is_well(*id, &it.vitals))
+    }
+
     /// The nodes that are sick or recovering.
     pub(crate) fn demoted(&self) -> BTreeSet<u64> {
         let state = self.state();

@@ -40,6 +40,12 @@ impl Beat {
         self.leads.insert(shard.get(), (term, lease, sent));
     }
 
+    /// Whether it carries more than vitals: a shard, or a question about this node's volume.
+    pub(crate) fn is_needed(&self) -> bool {
+        let peer = self.link.peer().get();
+        !self.leads.is_empty() || self.node.wellbeing().inquiry.asks(peer)
+    }
+
     /// Sends the beat, and records the peer's promises, vitals and recollection.
     pub(crate) async fn send(self) {
         let (network, wellbeing) = (self.node.network(), self.node.wellbeing());

@@ -115,3 +115,24 @@ fn a_leader_whose_responses_are_late_for_both_followers_is_deserted() {
     assert_eq!(run(1, 1200, &[2]), (vec![2], [1, 3].into()));
     assert_eq!(run(1, 10, &[2]), (vec![], [].into()));
 }
+
+#[test]
+fn a_link_that_any_node_has_lost_ends_the_calm() {
+    let monitor = Monitor::new(1, String::new(), Arc::new(|| Duration::ZERO));
+    let observe = |is_up| {
+        monitor.observe(Observation {
+            peers: [(2, ("http://n2:1".to_owned(), is_up))].into(),
+            ..Observation::default()
+        });
+    };
+    observe(false);
+    assert!(!monitor.is_calm());
+    observe(true);
+    assert!(monitor.is_calm());
+    let vitals = Vitals {
+        unreachable: vec![3],
+        ..Vitals::default()
+    };
+    monitor.hear(2, vitals);
+    assert!(!monitor.is_calm());
+}
