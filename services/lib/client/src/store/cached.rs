@@ -43,7 +43,7 @@ pub use settings::{AccountLimits, DirectoryConfig};
 const FIRST_READ: Duration = Duration::from_secs(2);
 /// How long after that read an absent address waits for a leader, whose answer is certain.
 const ELECTION: Duration = Duration::from_secs(1);
-/// How long a lookup waits for another one to renew the lease.
+/// How often a lookup that waits for another one to renew the lease checks for an outage.
 const RENEWAL_WAIT: Duration = Duration::from_millis(200);
 /// The pause before a read is repeated during an outage.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -75,6 +75,21 @@ impl State {
             account_limits: directory.account_limits,
             renewal: tokio::sync::Mutex::default(),
             old_stores_until: Mutex::default(),
+        }
+    }
+
+    /// Waits while another lookup renews the lease, so that a slow leader does not get a call from each one.
+    /// `None` once a read has failed, or after [`FIRST_READ`].
+    async fn turn_to_renew(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        let deadline = Instant::now() + FIRST_READ;
+        let mut turn = std::pin::pin!(self.renewal.lock());
+        loop {
+            if let Ok(guard) = timeout(RENEWAL_WAIT, turn.as_mut()).await {
+                return Some(guard);
+            }
+            if self.outage.is_suspected() || Instant::now() >= deadline {
+                return None;
+            }
         }
     }
 }
@@ -204,7 +219,7 @@ impl StoreClient {
                 && !self.has_old_stores()
                 && !state.outage.is_suspected()
             {
-                renewal = Some(timeout(RENEWAL_WAIT, state.renewal.lock()).await);
+                renewal = Some(state.turn_to_renew().await);
                 continue;
             }
             open.truncate(MAX_QUESTIONS);
@@ -372,4 +387,28 @@ fn request(since: u64, questions: &[About]) -> ReadDirectoryRequest {
 
 fn no_answer() -> CallError {
     CallError::Unavailable("the directory gave no answer".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_lookup_waits_for_a_slow_renewal_until_a_read_fails() {
+        let state = State::new(&StoreClientConfig::default(), &DirectoryConfig::default());
+        let holder = state.turn_to_renew().await;
+        assert!(holder.is_some());
+        let began = Instant::now();
+        let fail = async {
+            sleep(RENEWAL_WAIT * 2).await;
+            state.outage.suspect();
+        };
+        let wait = async {
+            assert!(state.turn_to_renew().await.is_none());
+            assert!(began.elapsed() >= RENEWAL_WAIT * 2);
+        };
+        tokio::join!(fail, wait);
+        drop(holder);
+        assert!(state.turn_to_renew().await.is_some());
+    }
 }
