@@ -222,6 +222,10 @@ impl StoreClient {
                 renewal = Some(state.turn_to_renew().await);
                 continue;
             }
+            if !is_expired {
+                // After a change each lookup needs its own call, and those must not take turns.
+                renewal = None;
+            }
             open.truncate(MAX_QUESTIONS);
             let asked: Vec<About> = open.iter().map(|at| questions[*at].clone()).collect();
             let found = self.read_directory(&asked).await?;
