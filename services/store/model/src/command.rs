@@ -22,8 +22,12 @@ const MARK: [u8; 3] = [VERSION, 0x82, 0x04];
 /// What `Archived` starts with.
 const ARCHIVED: [u8; 3] = [VERSION, 0xc2, 0x25];
 
-/// What the commands start with that accept a letter, and file it.
-const LETTERS: [&[u8]; 2] = [&[VERSION, 0x0a], &[VERSION, 0x82, 0x01]];
+/// What `Accept`, `Deliver` and `Append` start with.
+const LETTERS: [&[u8]; 3] = [
+    &[VERSION, 0x0a],
+    &[VERSION, 0x82, 0x01],
+    &[VERSION, 0x8a, 0x01],
+];
 
 /// What a `CommitPack` starts with.
 const COMMIT_PACK: [u8; 3] = [VERSION, 0xda, 0x0f];
