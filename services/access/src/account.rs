@@ -574,6 +574,6 @@ impl Upload {
 
     /// Files the message.
     pub(crate) async fn finish(self, finish: AppendFinish) -> Answer<AppendResponse> {
-        Ok(self.0?.finish(finish).await?)
+        Ok(self.0?.finish_streamed(finish).await?)
     }
 }

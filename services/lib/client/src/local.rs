@@ -77,7 +77,10 @@ impl LocalReads {
 
 impl StoreClient {
     /// The local store, if it can answer for the account; and the account with its present shard.
-    fn local(&self, account: Option<Account>) -> Option<(Arc<LocalReads>, Option<Account>)> {
+    pub(crate) fn local(
+        &self,
+        account: Option<Account>,
+    ) -> Option<(Arc<LocalReads>, Option<Account>)> {
         let (local, cluster) = self.channels().local_reads()?;
         let mut account = account?;
         let is_usable = local

@@ -304,13 +304,19 @@ impl<K: Kind> Upload<K> {
         let accepted = self
             .client
             .call(self.shard, Repeat::Always, limits, |channel, _| {
-                let mut steps = Vec::with_capacity(chunks.len() + 2);
-                steps.push(self.kind.begin());
-                steps.extend_from_slice(chunks);
-                steps.push(K::finish(finish.clone()));
+                let steps = self.steps(chunks, finish);
                 K::call(channel, max, futures::stream::iter(steps))
             });
         accepted.await
+    }
+
+    /// The requests of a whole call.
+    fn steps(&self, chunks: &[K::Request], finish: &K::Finish) -> Vec<K::Request> {
+        let mut steps = Vec::with_capacity(chunks.len() + 2);
+        steps.push(self.kind.begin());
+        steps.extend_from_slice(chunks);
+        steps.push(K::finish(finish.clone()));
+        steps
     }
 
     /// Begins the one attempt of a large message.
@@ -487,6 +493,39 @@ impl Upload<MessageUpload> {
         let account = begin.account.get_or_insert_default();
         let shard = client.home(account);
         Self::new(client, shard, MessageUpload(begin))
+    }
+
+    /// As [`finish`](Self::finish), but a small message needs no call of its own. Only for the access role.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn finish_streamed(
+        self,
+        finish: AppendFinish,
+    ) -> Result<AppendResponse, UploadError> {
+        let streamed = match self.whole(&finish) {
+            Some((account, steps)) => self.client.append_streamed(account, steps).await,
+            None => None,
+        };
+        let is_unknown = match streamed {
+            Some(Ok(response)) => return Ok(response),
+            Some(Err(_)) => true,
+            None => false,
+        };
+        // The call has the same upload id, so the message is filed once.
+        match self.finish(finish).await {
+            Err(UploadError::NotAccepted(error)) if is_unknown && error.is_temporary() => {
+                Err(UploadError::Unknown(error.to_string()))
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// The account and all steps, unless some were sent already.
+    fn whole(&self, finish: &AppendFinish) -> Option<(Account, Vec<AppendRequest>)> {
+        let State::Kept { chunks, .. } = &self.state else {
+            return None;
+        };
+        Some((self.kind.0.account?, self.steps(chunks, finish)))
     }
 }
 

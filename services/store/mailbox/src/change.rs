@@ -2,6 +2,7 @@
 //! commands, so that no command holds a shard up for long.
 
 use bytes::Bytes;
+use futures::StreamExt;
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::store::v1::append_request::Step as AppendStep;
 use postino_proto::store::v1::command::Kind;
@@ -14,6 +15,7 @@ use postino_store_db::{Family, Snapshot, Space};
 use postino_store_raft::Group;
 use postino_store_request::accounts::{self, no_mailbox, read_account_small, standing};
 use postino_store_request::intake::Intake;
+use postino_store_request::pages::Pages;
 use postino_store_request::{convert, required};
 use postino_store_state::apply;
 use postino_store_state::model::Rows;
@@ -21,7 +23,7 @@ use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::spool;
 use postino_telemetry::propagate;
 use prost::Message;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::MailboxService;
 use super::steps::{Chain, Steps};
@@ -213,11 +215,11 @@ impl MailboxService {
 
     pub(crate) async fn append_message(
         &self,
-        mut steps: Streaming<AppendRequest>,
+        mut steps: Pages<AppendRequest>,
     ) -> Result<AppendResponse, Status> {
         let _work = self.work.begin();
-        let Some(AppendStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
-        else {
+        let first = steps.next().await.transpose()?;
+        let Some(AppendStep::Begin(begin)) = first.and_then(|request| request.step) else {
             return Err(Status::invalid_argument("an append starts with begin"));
         };
         let (group, account) = accounts::of(&self.shards, begin.account)?;
@@ -232,7 +234,8 @@ impl MailboxService {
         )
         .of(Some(account));
         let finish = loop {
-            match steps.message().await?.and_then(|request| request.step) {
+            let next = steps.next().await.transpose()?;
+            match next.and_then(|request| request.step) {
                 Some(AppendStep::Chunk(chunk)) => intake.push(chunk).await?,
                 Some(AppendStep::Finish(finish)) => break finish,
                 Some(AppendStep::Begin(_)) => {

@@ -197,7 +197,7 @@ impl MailStore for MailboxService {
     ) -> Result<Response<AppendResponse>, Status> {
         let service = self.serving(&request)?;
         service
-            .append_message(request.into_inner())
+            .append_message(Box::pin(request.into_inner()))
             .await
             .map(Response::new)
     }

@@ -1,4 +1,4 @@
-//! `ReadStream`: many small reads and flag changes of a shard over one stream.
+//! `ReadStream`: many small reads, flag changes and appends of a shard over one stream.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use postino_proto::store::v1::read_stream_server::ReadStream;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
-use postino_proto::store::v1::{StoreFlagsRequest, StreamReadsRequest, StreamReadsResponse};
+use postino_proto::store::v1::{AppendRequest, StreamReadsRequest, StreamReadsResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_store_request::leadership::led_until;
 use postino_store_request::pages::Pages;
@@ -43,6 +43,7 @@ impl ReadStream for MailboxService {
             .try_buffer_unordered(CONCURRENT);
         let greeting = StreamReadsResponse {
             takes_changes: true,
+            takes_appends: true,
             ..StreamReadsResponse::default()
         };
         let farewell = StreamReadsResponse {
@@ -87,8 +88,17 @@ impl MailboxService {
             ),
             Read::Flags(request) => (
                 "/postino.store.v1.MailStore/StoreFlags",
-                Box::pin(self.flags_streamed(request)).await?,
+                outcome(Box::pin(self.flags(request)).await.map(Found::Flags))?,
             ),
+            Read::Append(request) => {
+                let steps: Pages<AppendRequest> =
+                    Box::pin(stream::iter(request.steps.into_iter().map(Ok)));
+                let appended = Box::pin(self.append_message(steps)).await;
+                (
+                    "/postino.store.v1.MailStore/Append",
+                    outcome(appended.map(Found::Appended))?,
+                )
+            }
         };
         // A response over the limit would end the stream for all reads. The id takes up to 11 bytes.
         if found.encoded_len() + 11 > self.shards.max_message() {
@@ -100,14 +110,14 @@ impl MailboxService {
         }
         Some(found)
     }
+}
 
-    /// `None` if the change may be repeated as a call.
-    async fn flags_streamed(&self, request: StoreFlagsRequest) -> Option<Found> {
-        match self.flags(request).await {
-            Ok(response) => Some(Found::Flags(response)),
-            Err(status) if is_refusal(&status) => None,
-            Err(status) => Some(Found::Unknown(status.message().to_owned())),
-        }
+/// The response to a change. `None` if the change may be repeated as a call.
+fn outcome(changed: Result<Found, Status>) -> Option<Found> {
+    match changed {
+        Ok(found) => Some(found),
+        Err(status) if is_refusal(&status) => None,
+        Err(status) => Some(Found::Unknown(status.message().to_owned())),
     }
 }
 

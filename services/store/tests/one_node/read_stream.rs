@@ -3,14 +3,17 @@
 use futures::{StreamExt, TryStreamExt};
 use postino_client::{Channels, StoreClient, StoreClientConfig};
 use postino_config::GrpcConfig;
+use postino_proto::mail::v1::segment::Piece;
+use postino_proto::mail::v1::{EmailContent, Range, Segment};
+use postino_proto::store::v1::append_request::Step;
 use postino_proto::store::v1::mailbox_reads_client::MailboxReadsClient;
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::read_stream_client::ReadStreamClient;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
-    Account, FetchRequest, FlagOperation, OpenMailboxRequest, SelectRequest, StoreFlagsRequest,
-    StreamReadsRequest, UidRange,
+    Account, AppendBegin, AppendFinish, AppendRequest, AppendSteps, FetchRequest, FlagOperation,
+    OpenMailboxRequest, SelectRequest, StoreFlagsRequest, StreamReadsRequest, UidRange,
 };
 use postino_proto::uid_set;
 use tonic::transport::Endpoint;
@@ -139,6 +142,84 @@ async fn a_stream_changes_flags_declines_refused_changes_and_announces_its_end()
     let state = node.open(account, "INBOX").await;
     assert_eq!(state.unseen, 7);
     assert_eq!(state.highest_mod_seq, changed.highest_mod_seq);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_and_a_call_with_one_upload_id_append_once() {
+    const MESSAGE: &[u8] = b"Subject: once\r\n\r\n";
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::start(directory.path()).await;
+    let account = node.account("carol@example.org").await;
+    let size = MESSAGE.len() as u64;
+    let begin = |mailbox: &str| AppendBegin {
+        account: Some(account),
+        mailbox: mailbox.into(),
+        size,
+        upload_id: mailbox.to_lowercase(),
+    };
+    let piece = Some(Piece::Range(Range {
+        offset: 0,
+        length: size,
+    }));
+    let finish = AppendFinish {
+        email: Some(EmailContent {
+            size,
+            segments: vec![Segment { piece }],
+            ..EmailContent::default()
+        }),
+        ..AppendFinish::default()
+    };
+    let append = |id, mailbox: &str| {
+        let steps = [
+            Step::Begin(begin(mailbox)),
+            Step::Chunk(MESSAGE.into()),
+            Step::Finish(finish.clone()),
+        ];
+        let steps = steps.map(|step| AppendRequest { step: Some(step) }).into();
+        StreamReadsRequest {
+            id,
+            read: Some(Read::Append(AppendSteps { steps })),
+            ..StreamReadsRequest::default()
+        }
+    };
+    let first = StreamReadsRequest {
+        shard: account.shard,
+        sends_changes: true,
+        ..StreamReadsRequest::default()
+    };
+    let endpoint = node.store.cluster().endpoint().to_owned();
+    let channel = Endpoint::from_shared(endpoint.clone())
+        .unwrap()
+        .connect_lazy();
+    let requests = futures::stream::iter([first, append(1, "INBOX"), append(2, "Missing")]);
+    let responses = ReadStreamClient::new(channel).stream_reads(requests).await;
+    let responses = responses.unwrap().into_inner();
+    let mut responses: Vec<_> = responses.try_collect().await.unwrap();
+    assert_eq!(responses.len(), 4);
+    assert!(responses[0].takes_appends);
+    responses[1..3].sort_by_key(|response| response.id);
+    let Some(Found::Appended(appended)) = &responses[1].result else {
+        panic!("{responses:?}");
+    };
+    assert_eq!((appended.uid, &responses[2].result), (1, &None));
+
+    let config = StoreClientConfig {
+        endpoints: vec![endpoint],
+        ..StoreClientConfig::default()
+    };
+    let client = StoreClient::new(config, Channels::new(GrpcConfig::default()));
+    // The first is a call, and opens the stream for the others.
+    for _ in 0..5 {
+        let mut upload = client.append(begin("INBOX")).unwrap();
+        upload.chunk(MESSAGE.into()).await.unwrap();
+        assert_eq!(upload.finish_streamed(finish.clone()).await.unwrap().uid, 1);
+    }
+    let state = node.open(account, "INBOX").await;
+    assert_eq!(state.unseen, 1);
+    let pages = client.fetch(fetch(account, state.mailbox, 1..=1)).await;
+    let pages: Vec<_> = pages.unwrap().try_collect().await.unwrap();
+    assert_eq!(pages[0].emails[0].body.as_deref(), Some(MESSAGE));
     node.stop().await;
 }
 

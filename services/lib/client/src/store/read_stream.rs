@@ -1,4 +1,5 @@
-//! Small mailbox reads and flag changes over one `ReadStream` per shard. A gRPC call costs more than they do.
+//! Small mailbox reads, flag changes and appends over one `ReadStream` per shard. A gRPC call costs more than
+//! they do.
 //!
 //! This is only a shortcut. A read that is traced, that finds no open stream, or that gets no result here is
 //! made as an ordinary call, which finds the leader, retries and reports errors. So is a change that the
@@ -13,9 +14,9 @@ use postino_proto::store::v1::read_stream_client::ReadStreamClient;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
-    Account, FetchPage, FetchRequest, MailboxState, OpenMailboxRequest, SelectRequest,
-    SelectResponse, StoreFlagsRequest, StoreFlagsResponse, StreamReadsRequest, StreamReadsResponse,
-    UidRange,
+    Account, AppendRequest, AppendResponse, AppendSteps, FetchPage, FetchRequest, MailboxState,
+    OpenMailboxRequest, SelectRequest, SelectResponse, StoreFlagsRequest, StoreFlagsResponse,
+    StreamReadsRequest, StreamReadsResponse, UidRange,
 };
 use postino_proto::uid_set;
 use postino_telemetry::propagate;
@@ -44,6 +45,8 @@ const SLOW_READ: Duration = Duration::from_secs(2);
 const ONE_UID_BYTES: usize = 32;
 /// A flag change of more messages is a call: its response would delay the reads.
 const CHANGE_MESSAGES: u64 = 32;
+/// A larger append is a call: it would delay the reads, and could wait for the store's upload memory.
+const APPEND_BYTES: usize = 32 << 10;
 
 /// The streams of a client. Each has one task, and only that task removes it.
 #[derive(Default)]
@@ -67,6 +70,7 @@ struct Open {
     last_id: u64,
     waiting: HashMap<u64, oneshot::Sender<Found>>,
     takes_changes: bool,
+    takes_appends: bool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -97,14 +101,15 @@ impl State {
         Some(found)
     }
 
-    /// Sends a change if the stream goes to `leader`, and that store takes changes.
+    /// Sends a change if the stream goes to `leader`, and that store takes such changes.
     fn send_change(
         &mut self,
         leader: &str,
         change: Read,
     ) -> Option<oneshot::Receiver<Option<Found>>> {
         let open = self.open.as_ref()?;
-        if !open.takes_changes || open.endpoint != leader {
+        let is_known = open.takes_appends || !matches!(change, Read::Append(_));
+        if !open.takes_changes || !is_known || open.endpoint != leader {
             return None;
         }
         let id = self.send(change)?;
@@ -133,6 +138,7 @@ impl State {
         };
         if response.takes_changes {
             open.takes_changes = true;
+            open.takes_appends = response.takes_appends;
             return Some(());
         }
         let sender = open.waiting.remove(&response.id)?;
@@ -232,29 +238,68 @@ impl StoreClient {
         request: &StoreFlagsRequest,
     ) -> Option<Result<StoreFlagsResponse, CallError>> {
         let size = |range: &UidRange| u64::from(range.last.saturating_sub(range.first)) + 1;
-        // The stream names no delegate, so apply would not check their rights.
-        if self.is_delegate()
-            || !(1..=CHANGE_MESSAGES).contains(&request.uids.iter().map(size).sum::<u64>())
-            || !propagate::to_record().0.is_empty()
-        {
+        if !(1..=CHANGE_MESSAGES).contains(&request.uids.iter().map(size).sum::<u64>()) {
             return None;
         }
         let mut account = request.account?;
         let shard = self.home(&mut account);
-        self.refresh_if_old().await;
-        let leader = self.reachable_leader(shard)?;
         let change = Read::Flags(StoreFlagsRequest {
             account: Some(account),
             ..request.clone()
         });
+        let limits = self.patient();
+        let limit = limits.call.max(limits.answer);
+        let take = |found| match found {
+            Found::Flags(response) => Some(response),
+            _ => None,
+        };
+        self.change_streamed(shard, change, limit, take).await
+    }
+
+    /// `None` if nothing was appended. After an error the outcome is unknown, and the caller repeats the
+    /// same steps as a call.
+    pub(crate) async fn append_streamed(
+        &self,
+        account: Account,
+        steps: Vec<AppendRequest>,
+    ) -> Option<Result<AppendResponse, CallError>> {
+        let change = Read::Append(AppendSteps { steps });
+        // A call within the process costs no more than the stream.
+        if change.encoded_len() > APPEND_BYTES || self.local(Some(account)).is_some() {
+            return None;
+        }
+        let shard = ShardId::new(account.shard);
+        let limit = self.quick().attempt.min(SLOW_READ);
+        let take = |found| match found {
+            Found::Appended(response) => Some(response),
+            _ => None,
+        };
+        self.change_streamed(shard, change, limit, take).await
+    }
+
+    /// `None` if nothing was changed. The only error is an unknown outcome.
+    async fn change_streamed<T>(
+        &self,
+        shard: ShardId,
+        change: Read,
+        limit: Duration,
+        take: fn(Found) -> Option<T>,
+    ) -> Option<Result<T, CallError>> {
+        // The stream names no delegate, so apply would not check their rights.
+        if self.is_delegate() || !propagate::to_record().0.is_empty() {
+            return None;
+        }
+        self.refresh_if_old().await;
+        let leader = self.reachable_leader(shard)?;
         let stream = self.read_stream(shard);
         let found = lock(&stream.0).send_change(&leader, change)?;
-        let limits = self.patient();
-        let reason = match timeout(limits.call.max(limits.answer), found).await {
+        let reason = match timeout(limit, found).await {
             Ok(Ok(found)) => match found? {
-                Found::Flags(response) => return Some(Ok(response)),
                 Found::Unknown(reason) => reason,
-                _ => "the response is of another kind".to_owned(),
+                found => match take(found) {
+                    Some(response) => return Some(Ok(response)),
+                    None => "the response is of another kind".to_owned(),
+                },
             },
             Ok(Err(_)) => "the stream broke".to_owned(),
             Err(_) => "no answer in time".to_owned(),
@@ -352,6 +397,7 @@ impl StoreClient {
             last_id: 0,
             waiting: HashMap::new(),
             takes_changes: false,
+            takes_appends: false,
         };
         Ok((open, responses))
     }
@@ -373,6 +419,7 @@ mod tests {
             last_id: 0,
             waiting: HashMap::new(),
             takes_changes: false,
+            takes_appends: false,
         });
         let changes = HashMap::new();
         (State { open, changes }, sent)
@@ -399,6 +446,21 @@ mod tests {
         assert!(sent.is_empty());
         assert!(state.send_change(LEADER, change()).is_some());
         assert_eq!(sent.len(), 1);
+    }
+
+    #[test]
+    fn an_old_store_gets_no_append() {
+        let (mut state, sent) = opened();
+        let append = || Read::Append(AppendSteps::default());
+        greet(&mut state);
+        assert!(state.send_change(LEADER, append()).is_none());
+        assert!(sent.is_empty());
+        state.hand_out(StreamReadsResponse {
+            takes_changes: true,
+            takes_appends: true,
+            ..StreamReadsResponse::default()
+        });
+        assert!(state.send_change(LEADER, append()).is_some());
     }
 
     #[test]
