@@ -118,13 +118,15 @@ impl Bodies {
         view: &Snapshot<'_>,
         ids: &mut dyn Iterator<Item = BodyId>,
     ) -> Result<BodyBatch, DbError> {
-        let mut keys: Vec<Key> = ids.map(|id| self.key(id)).collect();
-        keys.sort_unstable();
-        keys.dedup();
+        // Ids sort as their keys do.
+        let mut ids: Vec<BodyId> = ids.collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let keys: Vec<Key> = ids.iter().map(|id| self.key(*id)).collect();
         let values = view.multi_get(Family::Bodies, &keys)?;
         Ok(BodyBatch {
             bodies: self,
-            keys,
+            ids,
             values,
         })
     }
@@ -144,7 +146,7 @@ impl Bodies {
 pub struct BodyBatch {
     bodies: Bodies,
     /// Sorted.
-    keys: Vec<Key>,
+    ids: Vec<BodyId>,
     values: Vec<Option<Bytes>>,
 }
 
@@ -165,7 +167,7 @@ impl BodyBatch {
         let mut ids: Vec<BodyId> = order.filter(|id| self.get(*id).is_none()).collect();
         ids.dedup();
         for (id, body) in ids.iter().zip(remote.get(view, self.bodies.space, &ids)?) {
-            if let Ok(place) = self.keys.binary_search(&self.bodies.key(*id)) {
+            if let Ok(place) = self.ids.binary_search(id) {
                 self.values[place] = body;
             }
         }
@@ -174,7 +176,7 @@ impl BodyBatch {
 
     /// A body; `None` if it has been deleted or was not asked for.
     pub fn get(&self, id: BodyId) -> Option<&Bytes> {
-        self.values[self.keys.binary_search(&self.bodies.key(id)).ok()?].as_ref()
+        self.values[self.ids.binary_search(&id).ok()?].as_ref()
     }
 }
 
