@@ -34,7 +34,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use postino_client::credential::{Authenticated, sasl};
 use postino_net::{Connection, TlsInfo, Wire};
 use postino_smtp::client::Protocol;
@@ -223,16 +222,32 @@ impl Session {
     }
 
     /// Does all that is to be done now. What takes much room is boxed: a session that waits has none for it.
+    ///
+    /// The replies to a pipelined `MAIL`, `RCPT` and `DATA` share a write (RFC 2920 section 3.2). A reply
+    /// waits for at most one lookup, and never for the client.
     async fn act(&mut self, wire: &mut Wire) -> Result<(Acted, Next), SessionError> {
         let mut acted = Acted::No;
+        let has_waited = !wire.output().is_empty();
         while let Some(action) = self.next_action() {
             acted = Acted::Yes;
+            if !matches!(
+                action,
+                Action::Send(_) | Action::CheckRecipient(..) | Action::OpenBody
+            ) {
+                self.flush(wire).await?;
+            }
             match self.perform(action, wire.connection().tls()).await {
-                Some(Action::Send(bytes)) => self.send(wire, &bytes).await?,
+                Some(Action::Send(bytes)) => {
+                    self.server.metrics.replied(&bytes);
+                    wire.output().extend_from_slice(&bytes);
+                }
                 Some(Action::StartTls) => return Ok((acted, Next::StartTls)),
                 Some(Action::Close) => return Ok((acted, Next::Close)),
                 _ => {}
             }
+        }
+        if has_waited || self.resolving.is_empty() {
+            self.flush(wire).await?;
         }
         Ok((acted, Next::Read))
     }
@@ -319,9 +334,11 @@ impl Session {
         }
     }
 
-    async fn send(&self, wire: &mut Wire, bytes: &Bytes) -> Result<(), SessionError> {
-        self.server.metrics.replied(bytes);
-        in_time(self.server.config.write_timeout.get(), wire.send(bytes)).await
+    async fn flush(&self, wire: &mut Wire) -> Result<(), SessionError> {
+        if wire.output().is_empty() {
+            return Ok(());
+        }
+        in_time(self.server.config.write_timeout.get(), wire.flush()).await
     }
 
     fn idle_deadline(&self) -> Instant {

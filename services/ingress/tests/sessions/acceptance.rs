@@ -60,6 +60,19 @@ async fn a_letter_is_taken_with_its_trace_and_what_imap_needs() {
     assert_eq!(talk.reply().await, "");
 }
 
+#[tokio::test]
+async fn the_replies_to_a_pipelined_envelope_share_one_write() {
+    let ingress = Ingress::start().await;
+    ingress.node.local("slow@example.org", 7, 3);
+    let mut talk = Talk::with(ingress.smtp).await;
+    talk.hello().await;
+    let envelope = "MAIL FROM:<carol@example.com>\r\nRCPT TO:<slow@example.org>\r\nDATA";
+    assert!(talk.say(envelope).await.starts_with("250 "));
+    let unread = talk.unread();
+    let codes: Vec<&str> = unread.lines().map(|line| &line[..3]).collect();
+    assert_eq!(codes, ["250", "354"]);
+}
+
 /// Its first line was taken for a part of our trace field.
 #[tokio::test]
 async fn a_letter_that_begins_with_a_blank_adds_nothing_to_the_trace() {

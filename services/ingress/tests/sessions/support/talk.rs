@@ -101,6 +101,11 @@ impl Talk {
         }
     }
 
+    /// What has arrived after the last reply.
+    pub(crate) fn unread(&self) -> String {
+        String::from_utf8_lossy(&self.input).into_owned()
+    }
+
     /// Greets, and gives what is offered.
     pub(crate) async fn hello(&mut self) -> String {
         self.say("EHLO client.example.com").await
