@@ -49,7 +49,7 @@ impl SpoolService {
             match self.history.publish(group).await {
                 Ok(true) => {}
                 Ok(false) => {
-                    let earliest = Instant::now() + INTERVAL;
+                    let earliest = Instant::now() + until_next_tick(postino_clock::now_ms());
                     follower.arrived().await;
                     sleep_until(earliest.max(Instant::now() + TRACKING_DELAY)).await;
                 }
@@ -100,6 +100,13 @@ impl History {
         unlogged.iter().for_each(Tracker::log);
         Ok(pending.more)
     }
+}
+
+/// The time to the next multiple of [`INTERVAL`]. The batches of all shards then share their rounds and syncs,
+/// instead of each delaying a commit of mail.
+fn until_next_tick(now_ms: u64) -> Duration {
+    let passed = u128::from(now_ms) % INTERVAL.as_millis();
+    INTERVAL - Duration::from_millis(u64::try_from(passed).unwrap_or(0))
 }
 
 fn read(rows: &impl Rows, space: Space) -> Result<Pending, DbError> {
@@ -188,6 +195,12 @@ mod tests {
     use postino_types::ShardId;
 
     use super::*;
+
+    #[test]
+    fn all_shards_wait_for_the_same_tick() {
+        let ticks = [7_000, 7_001, 7_999].map(|now| until_next_tick(now).as_millis());
+        assert_eq!(ticks, [1000, 999, 1]);
+    }
 
     #[test]
     fn a_large_row_takes_several_batches_and_an_unused_number_none() {
