@@ -278,6 +278,13 @@ impl RaftNode {
         self.inner.starter.sync.expect(count);
     }
 
+    /// How long the last two syncs took together. On a busy disk, a commit waits for the sync that is under
+    /// way and then for its own.
+    #[doc(hidden)]
+    pub fn recent_sync_time(&self) -> Duration {
+        self.inner.starter.sync.recent_time()
+    }
+
     /// Raft messages that this node has sent since it started: requests and responses.
     pub fn messages_sent(&self) -> u64 {
         self.inner.network.messages_sent()

@@ -110,6 +110,11 @@ impl SyncQueue {
         self.shared.lock().callbacks.len()
     }
 
+    /// How long the last two syncs took together.
+    pub(crate) fn recent_time(&self) -> Duration {
+        self.shared.lock().took.iter().sum()
+    }
+
     pub(crate) fn pace(&self) -> Pace {
         let waiting = self.shared.lock();
         Pace {

@@ -1,6 +1,8 @@
 //! Taking a body in: small ones are kept for the command that files them, large ones go ahead in
 //! chunks, so that no body is ever held whole.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{BodySource, UploadChunkCommand};
@@ -286,14 +288,15 @@ pub async fn charge_inline(
     }
 }
 
-/// Proposes one chunk until it is in. Repeating it is harmless: it has a number.
+/// Proposes one chunk until it is in. Repeating it is harmless: it has a number. Returns the time of
+/// the node's latest syncs.
 async fn send_chunk(
     context: &Uploads,
     group: &Group,
     command: UploadChunkCommand,
     chunk: Bytes,
     share: Option<ShareId>,
-) -> Result<(), Status> {
+) -> Result<Duration, Status> {
     let deadline = Instant::now() + context.config.upload_patience.get();
     loop {
         let kind = Kind::UploadChunk(command.clone());
@@ -302,9 +305,12 @@ async fn send_chunk(
             .propose_shared_following(group, kind, Some(chunk.clone()), share)
             .await
         {
-            Ok(_) => return Ok(()),
+            Ok(_) => {
+                let node = context.shards.node();
+                return Ok(node.map_or(Duration::ZERO, |node| node.recent_sync_time()));
+            }
             Err(status) if waits(&status) && group.has_room() && Instant::now() < deadline => {
-                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+                tokio::time::sleep(Duration::from_millis(20)).await;
             }
             // The letter itself was not submitted, whatever became of its chunks.
             Err(status) if is_unknown(&status) => {

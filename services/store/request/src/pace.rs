@@ -2,7 +2,8 @@
 //!
 //! Every small commit and read waits behind those chunks, on all nodes. The window therefore grows while chunks
 //! commit almost as fast as the fastest recent one, and shrinks when they queue up. A distant peer or a slow
-//! sync delays the fastest chunk too, so it does not shrink the window.
+//! sync delays the fastest chunk too, so it does not shrink the window. Syncs that are slow only under load
+//! count as queueing only beyond a limit, since a smaller window would need more of them for the same bytes.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,6 +17,8 @@ use tonic::Status;
 const LEAST: usize = 3;
 /// How much longer than the fastest chunk another may take.
 const QUEUEING: Duration = Duration::from_millis(100);
+/// How much time in syncs it may take beyond that.
+const SYNCING: Duration = Duration::from_millis(100);
 /// The fastest commit counts for one or two of these periods.
 const PERIOD: Duration = Duration::from_secs(300);
 /// A chunk leaves the window after this time, so that a stuck shard does not stop the others' uploads.
@@ -40,13 +43,21 @@ impl Window {
         }
     }
 
-    /// Notes a commit, and returns how many chunks may follow it: 0, 1 or 2.
-    fn committed(&mut self, took: Duration, may_grow: bool, now: Instant) -> usize {
+    /// Notes a commit, and returns how many chunks may follow it: 0, 1 or 2. `syncs` is the time of the
+    /// node's latest syncs.
+    fn committed(
+        &mut self,
+        took: Duration,
+        syncs: Duration,
+        may_grow: bool,
+        now: Instant,
+    ) -> usize {
         if now >= self.period_began + PERIOD {
             (self.fastest, self.period_began) = ([Duration::MAX, self.fastest[0]], now);
         }
         self.fastest[0] = self.fastest[0].min(took);
-        let has_queued = took > self.fastest[0].min(self.fastest[1]) + QUEUEING;
+        let fastest = self.fastest[0].min(self.fastest[1]);
+        let has_queued = took > fastest + QUEUEING + syncs.min(SYNCING);
         let following = match has_queued {
             true if self.size > LEAST => 0,
             false if may_grow && self.size < self.most => 2,
@@ -78,26 +89,25 @@ impl Pace {
         place.expect("the semaphore is never closed")
     }
 
-    /// Awaits a chunk's commit in its place, and adjusts the window.
+    /// Awaits a chunk's commit in its place, and adjusts the window. The commit returns the time of the latest syncs.
     pub(super) async fn commit(
         &self,
         place: OwnedSemaphorePermit,
-        commit: impl Future<Output = Result<(), Status>>,
+        commit: impl Future<Output = Result<Duration, Status>>,
     ) -> Result<(), Status> {
         let (began, mut commit) = (Instant::now(), pin!(commit));
         let Ok(outcome) = timeout(STUCK, &mut commit).await else {
-            self.leave(place, STUCK);
-            return commit.await;
+            self.leave(place, STUCK, Duration::ZERO);
+            return commit.await.map(drop);
         };
-        outcome?;
-        self.leave(place, began.elapsed());
+        self.leave(place, began.elapsed(), outcome?);
         Ok(())
     }
 
-    fn leave(&self, place: OwnedSemaphorePermit, took: Duration) {
+    fn leave(&self, place: OwnedSemaphorePermit, took: Duration, syncs: Duration) {
         let may_grow = took < STUCK && self.free.available_permits() == 0;
         let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
-        let following = window.committed(took, may_grow, Instant::now());
+        let following = window.committed(took, syncs, may_grow, Instant::now());
         place.forget();
         self.free.add_permits(following);
     }
@@ -113,7 +123,7 @@ mod tests {
     fn settled(window: &mut Window, base: u64, each: u64, now: Instant) -> usize {
         for _ in 0..200 {
             let took = Duration::from_millis(base + each * window.size as u64);
-            window.committed(took, true, now);
+            window.committed(took, Duration::ZERO, true, now);
         }
         window.size
     }
@@ -138,7 +148,18 @@ mod tests {
     #[test]
     fn an_unused_window_does_not_grow() {
         let now = Instant::now();
-        assert_eq!(Window::new(32, now).committed(QUEUEING, false, now), 1);
+        let following = Window::new(32, now).committed(QUEUEING, Duration::ZERO, false, now);
+        assert_eq!(following, 1);
+    }
+
+    #[test]
+    fn time_in_syncs_is_queueing_only_beyond_a_limit() {
+        let (now, ms) = (Instant::now(), Duration::from_millis);
+        for (took, syncs, following) in [(150, 4, 0), (150, 60, 2), (250, 240, 0)] {
+            let mut window = Window::new(32, now);
+            assert_eq!(window.committed(ms(5), ms(4), true, now), 2);
+            assert_eq!(window.committed(ms(took), ms(syncs), true, now), following);
+        }
     }
 
     #[tokio::test]
