@@ -263,6 +263,12 @@ pub(super) enum Merging {
     Never,
 }
 
+/// Bytes of a memory table of bodies, which grows with a `write_buffer` above the default. A flush takes
+/// about seven syncs, whatever its size.
+pub(super) fn body_table(write_buffer: usize) -> usize {
+    Family::Bodies.memory_table().max(write_buffer / 64 * 7)
+}
+
 /// What RocksDB needs to open every family.
 pub(super) fn descriptors(
     settings: &DbSettings,
@@ -274,6 +280,9 @@ pub(super) fn descriptors(
     for family in Family::ALL {
         for column in family.columns() {
             let mut options = family.options(&cache);
+            if family == Family::Bodies {
+                options.set_write_buffer_size(body_table(settings.write_buffer));
+            }
             options.set_disable_auto_compactions(merging != Merging::Automatic);
             if encryption.is_some_and(Encryption::is_complete) {
                 family.expect_ciphertext(&mut options);

@@ -178,6 +178,12 @@ fn the_flush_backlog_is_known_and_empty_at_rest() {
 }
 
 #[test]
+fn a_larger_write_buffer_gives_larger_tables_of_bodies() {
+    let sizes = [16, 64, 256].map(|mib: usize| crate::family::body_table(mib << 20) >> 20);
+    assert_eq!(sizes, [7, 7, 28]);
+}
+
+#[test]
 fn where_bodies_lie_is_golden() {
     let space = Space::new(ShardId::new(3), 1);
     let column = |index: u64| Family::Bodies.column(space.key().u64(index).u32(7).as_slice());
