@@ -7,7 +7,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use postino_clock::now_ms;
-use postino_proto::collections::ALERT_TYPE;
 use postino_proto::store::v1::push_server::Push;
 use postino_proto::store::v1::{
     Account, ChangedAccount, ChangedAccounts, Document, DocumentKind, PushSubscription,
@@ -165,12 +164,7 @@ fn reminder_work(
     subscriptions: &[Document],
     now_ms: u64,
 ) -> Result<Option<ReminderWork>, DbError> {
-    let wanting = subscriptions.iter().filter_map(|document| {
-        let subscription = PushSubscription::decode(document.value.clone()).ok()?;
-        let wants = subscription.types.iter().any(|it| it == ALERT_TYPE);
-        wants.then_some((document.expires_ms, subscription.time_zone))
-    });
-    let zone = wanting.max().map(|(_, zone)| zone);
+    let zone = reminders::wanted_zone(subscriptions);
     let is_needed = match (reminders::plan(rows, space, id, now_ms)?, &zone) {
         (None, None) => false,
         (None, Some(_)) => levels::of_space(rows, space)? >= Some(levels::REMINDERS),

@@ -242,6 +242,9 @@ pub const FOLLOWING_TARGETS: u32 = 10;
 /// The level at which apply follows chains of aliases as far as the other users of the resolver.
 #[doc(hidden)]
 pub const LONG_ALIAS_CHAINS: u32 = 11;
+/// The level at which the commit of a push subscription also stores the reminder plan that it needs.
+#[doc(hidden)]
+pub const SUBSCRIBED_PLANS: u32 = 11;
 /// The level that brings the limits of domains.
 const DOMAIN_LIMITS: u32 = 10;
 /// The level that brings the document of quota warnings.

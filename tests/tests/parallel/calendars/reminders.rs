@@ -56,9 +56,9 @@ async fn an_accepted_meeting_reminds_by_push_after_a_move_and_a_failover() -> Re
         .set("web_egress.allowed_networks", r#"["127.0.0.1/32"]"#)
         .set("web_egress.ca_file", ca.file().display());
     let (cluster, _, alice) = start(builder).await?;
-    until_status(&cluster, "store-1", "level 10", |status| {
+    until_status(&cluster, "store-1", "level 11", |status| {
         let shards = list(status, "shards");
-        shards.iter().all(|it| it["level"].as_u64() >= Some(10))
+        shards.iter().all(|it| it["level"].as_u64() >= Some(11))
     })
     .await?;
     let bob = Jmap::connect(alice.server, basic(BOB, PASSWORD)).await?;

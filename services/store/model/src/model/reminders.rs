@@ -1,7 +1,7 @@
 //! An account's [`ReminderPlan`], which is a document. Feature level 10.
 
-use postino_proto::collections::REMINDER_PLAN;
-use postino_proto::store::v1::{DocumentKind, ReminderPlan};
+use postino_proto::collections::{ALERT_TYPE, REMINDER_PLAN};
+use postino_proto::store::v1::{Document, DocumentKind, PushSubscription, ReminderPlan};
 use postino_store_db::{DbError, Space};
 use prost::Message;
 
@@ -23,4 +23,17 @@ pub fn plan(
     let version = Home::new(space, account).counters(rows)?.version;
     let is_stale = plan.due_ms <= now_ms || plan.version != version;
     Ok(Some((plan, is_stale)))
+}
+
+/// The time zone of the verified subscription to reminders that expires last. `None` if there is none.
+///
+/// Apply calls this, so a change needs a feature level.
+#[doc(hidden)]
+pub fn wanted_zone(subscriptions: &[Document]) -> Option<String> {
+    let wanting = subscriptions.iter().filter_map(|document| {
+        let subscription = PushSubscription::decode(document.value.clone()).ok()?;
+        let wants = subscription.verified && subscription.types.iter().any(|it| it == ALERT_TYPE);
+        wants.then_some((document.expires_ms, subscription.time_zone))
+    });
+    wanting.max().map(|(_, zone)| zone)
 }

@@ -61,8 +61,10 @@ pub(super) fn write(commit: &mut Commit<'_>, command: WriteDocumentsCommand) -> 
         }
         for kind in kinds {
             enforce_limit(commit, account, kind)?;
-            if kind == DocumentKind::Reminders {
-                super::reminders::written(commit, account)?;
+            match kind {
+                DocumentKind::Reminders => super::reminders::written(commit, account)?,
+                DocumentKind::PushSubscription => super::reminders::subscribed(commit, account)?,
+                _ => {}
             }
         }
         // Watchers learn of the change through the account's mod-sequence.

@@ -67,7 +67,6 @@ pub(super) fn wake(commit: &mut Commit<'_>, command: WakeEmailsCommand) -> Outco
         id,
         due.iter().map(|it| document(it, Vec::new())).collect(),
     )?;
-    super::reminders::wake(commit, id)?;
     Ok(Answer::Done(Done {}))
 }
 

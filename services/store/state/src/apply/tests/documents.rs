@@ -96,6 +96,70 @@ fn the_alarm_of_a_reminder_plan_repeats_until_the_plan_is_renewed() {
 }
 
 #[test]
+fn a_subscription_to_reminders_gets_an_alarm_even_if_its_report_is_lost() {
+    use postino_proto::collections::{ALERT_TYPE, REMINDER_PLAN};
+    use postino_proto::store::v1::PushSubscription;
+
+    use crate::model::{reminders, snooze};
+
+    let subscribe = |bench: &mut Bench, verified: bool, zone: &str| {
+        let subscription = PushSubscription {
+            verified,
+            types: vec![ALERT_TYPE.to_owned()],
+            time_zone: zone.to_owned(),
+            ..PushSubscription::default()
+        };
+        let document = DocumentWrite {
+            value: subscription.encode_to_vec().into(),
+            expires_ms: u64::MAX,
+            ..write(DocumentKind::PushSubscription, "a", "")
+        };
+        assert!(written(bench, vec![document]));
+        drop(bench.notifier.take_changes(SHARD));
+    };
+    let plan = |bench: &Bench| reminders::plan(&bench.db, bench.space, 1, bench.now_ms).unwrap();
+    // Fires the first alarm, which must come within 70 s and report the account.
+    let fire = |bench: &mut Bench| {
+        let (due_ms, account) = snooze::due(&bench.db, bench.space, u64::MAX, 1).unwrap()[0];
+        assert!(due_ms <= bench.now_ms + 70_000);
+        bench.now_ms = due_ms + 1;
+        bench.done(Kind::WakeEmails(WakeEmailsCommand { account, due_ms }));
+        assert!(!bench.notifier.take_changes(SHARD).is_empty());
+    };
+    let mut bench = bench();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
+    subscribe(&mut bench, true, "UTC");
+    assert_eq!(plan(&bench), None);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 11 }));
+    subscribe(&mut bench, false, "UTC");
+    assert_eq!(plan(&bench), None);
+
+    subscribe(&mut bench, true, "UTC");
+    let (first, is_stale) = plan(&bench).unwrap();
+    assert!(is_stale && first.checked_ms == bench.now_ms);
+    fire(&mut bench);
+
+    let renewed = ReminderPlan {
+        due_ms: bench.now_ms + 3_600_000,
+        ..first
+    };
+    let deletion = write(DocumentKind::Reminders, REMINDER_PLAN, "");
+    let renewal = DocumentWrite {
+        value: renewed.encode_to_vec().into(),
+        ..deletion.clone()
+    };
+    assert!(written(&mut bench, vec![renewal]));
+    assert!(!plan(&bench).unwrap().1);
+    subscribe(&mut bench, true, "Europe/Rome");
+    let (rezoned, is_stale) = plan(&bench).unwrap();
+    assert!(is_stale && rezoned.checked_ms == renewed.checked_ms);
+    fire(&mut bench);
+
+    assert!(written(&mut bench, vec![deletion]));
+    assert!(!bench.notifier.take_changes(SHARD).is_empty());
+}
+
+#[test]
 fn writes_are_conditional_atomic_and_repeatable() {
     let mut bench = bench();
     let at = |version, id, value| DocumentWrite {
