@@ -6,7 +6,7 @@ use postino_calendar::{Component, Period, Series, Zone};
 use postino_groupware::{Home, floating_zone, takes_events};
 use postino_jmap::MethodError;
 use postino_proto::store::v1::read_objects_request::Select;
-use postino_proto::store::v1::{ObjectPeriod, ReadObjectsRequest};
+use postino_proto::store::v1::{CollectionObject, ObjectPeriod, ReadObjectsRequest};
 
 use super::source::{Owner, is_event};
 use super::values;
@@ -18,6 +18,8 @@ const LEAD: i64 = 31 * DAY;
 const LAG: i64 = DAY;
 /// An alarm at or after an event's end is shown for this long, as in `due.ts`.
 const GRACE: i64 = 15 * 60;
+/// An alarm still counts if its event was stored up to this long after it.
+const MAX_DELAY_OF_NEW: i64 = 120;
 /// The most alerts of one search; the latest are kept.
 const MAX_ALERTS: usize = 10;
 
@@ -74,7 +76,9 @@ impl Alerts {
             let mut last = 0;
             if let Some(since) = since {
                 let changed = Select::ChangedSince(since);
-                (self, last) = self.read(&owner, calendar.id, changed, &zone).await?;
+                (self, last) = self
+                    .read(&owner, calendar.id, changed, Some(since), &zone)
+                    .await?;
             }
             // Without a changed object, it is the calendar that has changed, perhaps its zone.
             if since.is_none() || last < calendar.version {
@@ -83,7 +87,7 @@ impl Alerts {
                     start: period.start,
                     end: period.end,
                 });
-                (self, _) = self.read(&owner, calendar.id, near, &zone).await?;
+                (self, _) = self.read(&owner, calendar.id, near, since, &zone).await?;
             }
         }
         Ok((self, listing.version))
@@ -94,12 +98,24 @@ impl Alerts {
         Period::new(self.after - LAG, self.next + LEAD)
     }
 
+    /// The time up to which an event's alarms are past. In a search of changes, it depends on when the
+    /// event was stored, because the search itself can be late.
+    fn past_until(&self, object: &CollectionObject, since: Option<u64>) -> i64 {
+        let changed = match since {
+            None => return self.after,
+            Some(since) if object.version > since => (object.modified_ms / 1000).cast_signed(),
+            Some(_) => self.now,
+        };
+        self.after.max(changed.min(self.now) - MAX_DELAY_OF_NEW)
+    }
+
     /// Also returns the highest version that was read.
     async fn read(
         mut self,
         owner: &Owner,
         collection: u64,
         select: Select,
+        since: Option<u64>,
         zone: &Zone,
     ) -> Result<(Self, u64), MethodError> {
         let mut request = ReadObjectsRequest {
@@ -118,7 +134,8 @@ impl Alerts {
                 for object in objects.iter().filter(|it| is_event(it)) {
                     // One event beyond the limits must not silence the others.
                     let id = values::id(&owner.home, object.id);
-                    let _ = self.add(&id, &object.data, &zone, &is_declined);
+                    let after = self.past_until(object, since);
+                    let _ = self.add(&id, &object.data, after, &zone, &is_declined);
                 }
                 self
             })
@@ -134,6 +151,7 @@ impl Alerts {
         &mut self,
         id: &str,
         data: &[u8],
+        after: i64,
         zone: &Zone,
         is_declined: &dyn Fn(&Component) -> bool,
     ) -> Result<(), postino_calendar::Error> {
@@ -150,7 +168,7 @@ impl Alerts {
             let times = series.alerts(&occurrence).into_iter();
             let (past, future): (Vec<_>, Vec<_>) = times.partition(|it| *it <= self.now);
             self.next = future.into_iter().fold(self.next, i64::min);
-            let Some(time) = past.into_iter().max().filter(|it| *it > self.after) else {
+            let Some(time) = past.into_iter().max().filter(|it| *it > after) else {
                 continue;
             };
             let expires = occurrence.end.max(time + GRACE);
@@ -189,10 +207,34 @@ mod tests {
         let is_declined = |item: &Component| item.has_value("SUMMARY", "declined");
         let rome = Zone::named("Europe/Rome").unwrap();
         alerts
-            .add("a", text.as_bytes(), &rome, &is_declined)
+            .add(
+                "a",
+                text.as_bytes(),
+                START + after * 60,
+                &rome,
+                &is_declined,
+            )
             .unwrap();
         let due = alerts.due.keys().map(|it| (it.0 - START) / 60);
         (due.collect(), (alerts.next - START) / 60)
+    }
+
+    #[test]
+    fn a_late_search_finds_the_alarms_since_an_event_was_stored() {
+        let alerts = Alerts::new(START - 3600, START, START + DAY);
+        let past_until = |age: i64, since: Option<u64>| {
+            let object = CollectionObject {
+                version: 5,
+                modified_ms: (START - age).cast_unsigned() * 1000,
+                ..CollectionObject::default()
+            };
+            alerts.past_until(&object, since) - START
+        };
+        assert_eq!(past_until(0, Some(4)), -120);
+        assert_eq!(past_until(600, Some(4)), -720);
+        assert_eq!(past_until(9000, Some(4)), -3600);
+        assert_eq!(past_until(600, Some(5)), -120);
+        assert_eq!(past_until(0, None), -3600);
     }
 
     #[test]

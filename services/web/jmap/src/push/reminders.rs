@@ -22,8 +22,6 @@ use crate::failure::failed;
 const HORIZON: i64 = 86_400;
 /// Seconds by which a reminder may be late, as after an outage or a restore.
 const MAX_DELAY: i64 = 3600;
-/// The same for an event that has just been stored.
-const MAX_DELAY_OF_NEW: i64 = 120;
 
 /// A push message, and the seconds for which it is worth delivering.
 pub(super) type Reminder = (Value, u32);
@@ -94,11 +92,10 @@ fn scope(old: Option<&ReminderPlan>, work: &ReminderWork) -> (i64, Alerts, Optio
     };
     let (checked, due) = (seconds(old.checked_ms), seconds(old.due_ms));
     let now = now.max(checked);
+    let after = checked.max(now - MAX_DELAY);
     if due > now && old.time_zone == work.time_zone {
-        let after = checked.max(now - MAX_DELAY_OF_NEW);
         return (now, Alerts::new(after, now, due), Some(old.version));
     }
-    let after = checked.max(now - MAX_DELAY);
     (now, Alerts::new(after, now, now + HORIZON), None)
 }
 
