@@ -2,6 +2,8 @@
 //!
 //! The plan is written first, by compare-and-set, so only one process pushes a reminder.
 
+use std::time::Duration;
+
 use postino_calendar::Zone;
 use postino_client::StoreClient;
 use postino_groupware::User;
@@ -13,7 +15,9 @@ use postino_proto::store::v1::{
 };
 use prost::Message as _;
 use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
 
+use super::RETRY;
 use crate::calendar::alerts::Alerts;
 use crate::documents;
 use crate::failure::failed;
@@ -22,6 +26,8 @@ use crate::failure::failed;
 const HORIZON: i64 = 86_400;
 /// Seconds by which a reminder may be late, as after an outage or a restore.
 const MAX_DELAY: i64 = 3600;
+/// How long a write of the plan is repeated.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A push message, and the seconds for which it is worth delivering.
 pub(super) type Reminder = (Value, u32);
@@ -99,6 +105,7 @@ fn scope(old: Option<&ReminderPlan>, work: &ReminderWork) -> (i64, Alerts, Optio
     (now, Alerts::new(after, now, now + HORIZON), None)
 }
 
+/// Repeats a failed write: it may have been committed, and then no other process pushes its reminders.
 async fn write(
     store: &StoreClient,
     account: Account,
@@ -108,9 +115,15 @@ async fn write(
         account: Some(account),
         writes: vec![write],
     };
-    Ok(store
-        .write_documents(request)
-        .await
-        .map_err(failed)?
-        .written)
+    let deadline = Instant::now() + WRITE_TIMEOUT;
+    loop {
+        let error = match store.write_documents(request.clone()).await {
+            Ok(response) => return Ok(response.written),
+            Err(error) => error,
+        };
+        if !(error.is_temporary() || error.is_unknown()) || Instant::now() >= deadline {
+            return Err(failed(error));
+        }
+        sleep(RETRY).await;
+    }
 }
