@@ -121,7 +121,7 @@ async fn write(
             Ok(response) => return Ok(response.written),
             Err(error) => error,
         };
-        if !(error.is_temporary() || error.is_unknown()) || Instant::now() >= deadline {
+        if !error.is_temporary() || Instant::now() >= deadline {
             return Err(failed(error));
         }
         sleep(RETRY).await;
