@@ -68,6 +68,7 @@ impl Finish<'_> {
                 tracestate,
             }),
             event: accepted.to_bytes(),
+            application: bytes::Bytes::new(),
         }
     }
 

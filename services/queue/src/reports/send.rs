@@ -210,6 +210,7 @@ impl Reporter {
             }),
             email: is_local.then(|| deliver(&structure, b"", return_path.as_bytes()).into()),
             event: Bytes::new(),
+            application: Bytes::new(),
         };
         let mut upload = self.store.accept(id, structure.size);
         for chunk in message.chunks(CHUNK) {

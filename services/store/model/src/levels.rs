@@ -191,6 +191,9 @@ const MERGED_OUTCOMES: u32 = 11;
 /// The level at which the commit that accepts, settles or removes a recipient records its tracking events.
 #[doc(hidden)]
 pub const PENDING_EVENTS: u32 = 11;
+/// The level that brings API keys, and the records and webhooks of mail that applications send.
+#[doc(hidden)]
+pub const APPLICATIONS: u32 = 11;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;

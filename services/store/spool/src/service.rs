@@ -621,6 +621,7 @@ fn letter_command(
         trace: trace.unwrap_or_default().encode_to_vec().into(),
         body: Some(source),
         event: Bytes::new(),
+        application: Bytes::new(),
     })
 }
 

@@ -174,6 +174,7 @@ impl Node {
             trace: None,
             email: Some(email(message.len() as u64)),
             event: Bytes::new(),
+            application: Bytes::new(),
         })));
         let accepted = self.spool.accept(tokio_stream::iter(steps)).await;
         accepted.unwrap().into_inner()

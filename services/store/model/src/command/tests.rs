@@ -48,6 +48,7 @@ fn notice() -> proto::AcceptCommand {
         trace: bytes("T"),
         body: Some(body()),
         event: bytes(""),
+        application: bytes(""),
     }
 }
 
@@ -809,6 +810,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 floor: 0,
                 pending_from: None,
                 pending_to: None,
+                sent: Vec::new(),
             }),
             "01e2082109010000000000000010021a0c0a016510011a0174200428032200280530063807",
         ),

@@ -55,6 +55,8 @@ pub mod acls;
 pub mod addresses;
 pub mod aliases;
 #[doc(hidden)]
+pub mod applications;
+#[doc(hidden)]
 pub mod archive;
 pub mod blobs;
 pub mod catalog;

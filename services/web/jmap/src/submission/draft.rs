@@ -109,6 +109,7 @@ impl Draft {
                 recipients,
                 release_ms: release_ms.unwrap_or(0),
                 traceparent: call.traceparent.clone(),
+                application: Bytes::new(),
             },
             start: [&header[..], body].concat().into(),
             rest,

@@ -334,6 +334,7 @@ fn accept_command(number: u64, local: &[(u32, u64)], recipients: u32) -> AcceptC
             ..BodySource::default()
         }),
         event: Bytes::new(),
+        application: Bytes::new(),
     }
 }
 

@@ -1,0 +1,40 @@
+//! Names and limits of the mail that applications send by HTTP.
+
+use crate::store::v1::{SentEvent, SentState};
+
+/// The id of the only document of the kind `Application`.
+pub const SETTINGS: &str = "settings";
+/// The `RecordKind::Push` record that exists from the first API key on.
+pub const IN_USE: &str = "applications";
+/// The header field with a message's queue id, a dot, and its reference in hexadecimal digits.
+pub const REFERENCE_FIELD: &str = "X-Postino-Reference";
+/// The endpoint whose events suppress their recipients.
+pub const SUPPRESSOR: u64 = 0;
+/// Webhooks of one account.
+pub const MAX_WEBHOOKS: usize = 5;
+
+impl SentState {
+    /// Whether the queue has ended its work for the recipient.
+    #[doc(hidden)]
+    pub fn is_final(self) -> bool {
+        !matches!(self, Self::Scheduled | Self::Sent | Self::Delayed)
+    }
+}
+
+impl SentEvent {
+    /// The id that a receiver deduplicates by. All final states of a recipient share one.
+    #[doc(hidden)]
+    pub fn id(&self) -> String {
+        let name = match self.state() {
+            SentState::Scheduled | SentState::Sent => return format!("msg_{}_sent", self.queue_id),
+            SentState::Delayed => "delayed",
+            SentState::BouncedLate => "late",
+            SentState::Complained => "complaint",
+            SentState::Delivered
+            | SentState::Bounced
+            | SentState::Canceled
+            | SentState::Suppressed => "final",
+        };
+        format!("msg_{}_{}_{name}", self.queue_id, self.recipient)
+    }
+}
