@@ -17,7 +17,7 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, ShardRow, UploadRow};
-use postino_store_state::model::{Rows, archive, decode, epoch, merge, scheduling};
+use postino_store_state::model::{Rows, applications, archive, decode, epoch, merge, scheduling};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -174,7 +174,7 @@ fn is_due(
     if furthest > now_ms && shard.level() >= levels::SOUND_TIME {
         return Ok(true);
     }
-    if archive::has_leftovers(rows, space)? {
+    if archive::has_leftovers(rows, space)? || applications::has_expired(rows, space, now_ms)? {
         return Ok(true);
     }
     let ranges = [

@@ -3,6 +3,7 @@
 //! `proto/postino/store/v1/command.proto` lists them; `apply/` says what each one does.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use postino_proto::store::v1::application_command::Change as ApplicationChange;
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -135,6 +136,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
                 && command.scheduling.iter().all(|it| it.messages.is_empty())
         }
         Kind::PutRecord(command) => command.value.is_empty(),
+        Kind::Application(command) => !matches!(command.change, Some(ApplicationChange::Unsent(_))),
         Kind::Delegated(command) => command.urgent,
         Kind::LostBody(command) => matches!(command.step, Some(LostStep::Discard(_))),
         Kind::SetAcl(_) | Kind::SetShareHints(_) | Kind::SetSendGrant(_) => true,
@@ -255,6 +257,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::Delegated(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
+        | Kind::Application(_)
         | Kind::Merge(_)
         | Kind::BackfillCatalog(_)
         | Kind::WakeEmails(_)

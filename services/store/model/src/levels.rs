@@ -317,6 +317,11 @@ pub fn needed(kind: &Kind) -> u32 {
     };
     let one_time = |it: &Option<Credential>| it.iter().any(Credential::is_one_time);
     match kind {
+        Kind::Application(_) => APPLICATIONS,
+        Kind::Accept(accept) if !accept.application.is_empty() => APPLICATIONS,
+        Kind::SetWebLogins(set) if has_send_key(set) => APPLICATIONS,
+        Kind::WriteDocuments(command) if command.writes.iter().any(is_application) => APPLICATIONS,
+        Kind::ImportRows(import) if has_application_rows(import) => APPLICATIONS,
         // An older store would take the grant for a full one.
         Kind::SetGrant(set) if set.grant.iter().any(|grant| grant.role != 0) => HELP_DESK,
         Kind::CreateAccount(create) if one_time(&create.credential) => HELP_DESK,
@@ -355,7 +360,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::BackfillCatalog(_) | Kind::UpdateEmails(_) | Kind::EditMailbox(_) => CATALOG,
         Kind::WriteDocuments(command) if command.writes.iter().any(is_reminder_plan) => REMINDERS,
         Kind::ImportRows(import) if has_extra_keywords(import) => EXTRA_KEYWORDS,
-        Kind::ImportRows(import) if has_reminder_plan(import) => REMINDERS,
+        Kind::ImportRows(import) if has_document(import, DocumentKind::Reminders) => REMINDERS,
         Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
@@ -546,8 +551,21 @@ fn is_reminder_plan(write: &DocumentWrite) -> bool {
     write.kind() == DocumentKind::Reminders
 }
 
-fn has_reminder_plan(import: &ImportRowsCommand) -> bool {
-    let wanted = [documents::DOCUMENT, DocumentKind::Reminders as u8];
+fn is_application(write: &DocumentWrite) -> bool {
+    write.kind() == DocumentKind::Application
+}
+
+fn has_send_key(command: &postino_proto::store::v1::SetWebLoginsCommand) -> bool {
+    let mut tokens = command.logins.iter().flat_map(|it| &it.tokens);
+    tokens.any(|it| it.kind() == postino_proto::store::v1::LoginTokenKind::Send)
+}
+
+fn has_application_rows(import: &ImportRowsCommand) -> bool {
+    kind_of(import) == Some(RowType::Application) || has_document(import, DocumentKind::Application)
+}
+
+fn has_document(import: &ImportRowsCommand, kind: DocumentKind) -> bool {
+    let wanted = [documents::DOCUMENT, kind as u8];
     let mut tags = import.rows.iter().filter_map(|row| row.key.get(8..10));
     import.family == Family::Mailbox.name() && tags.any(|tags| *tags == wanted)
 }

@@ -1600,7 +1600,108 @@ fn golden() -> Vec<(Kind, &'static str)> {
             }),
             "01 a21a04 0807 1002",
         ),
+        (
+            Kind::Accept(proto::AcceptCommand {
+                application: bytes("a"),
+                ..Default::default()
+            }),
+            "01 0a04 923a0161",
+        ),
+        (
+            Kind::AppendEvents(proto::AppendEventsCommand {
+                sent: vec![proto::SentUpdate::default()],
+                ..Default::default()
+            }),
+            "01 e20803 923a00",
+        ),
+        (
+            application(ApplicationChange::Unsent(proto::SentMessage {
+                queue_id: "q".into(),
+                account: 2,
+                from: "f".into(),
+                subject: "s".into(),
+                reply_to: vec!["r".into()],
+                recipients: vec![proto::SentRecipient {
+                    address: "a".into(),
+                    field: 2,
+                    state: 3,
+                    reply: "r".into(),
+                    seen: 5,
+                }],
+                tags: vec![proto::SentTag {
+                    name: "n".into(),
+                    value: "v".into(),
+                }],
+                created_ms: 8,
+                release_ms: 9,
+                reference: bytes("x"),
+                key: Some(proto::IdempotencyKey {
+                    hash: bytes("h"),
+                    fingerprint: bytes("f"),
+                    item: 3,
+                }),
+                webhooks: vec![7],
+                message_id: "m".into(),
+            })),
+            "01 923a44 0a42 0a0171 1002 1a0166 220173 2a0172 320c 0a0161 1002 1803 220172 2805
+             3a06 0a016e 120176 4008 4809 520178 5a08 0a0168 120166 1803
+             6208 0700000000000000 6a016d",
+        ),
+        (
+            application(ApplicationChange::Update(proto::SentUpdate {
+                queue_id: "q".into(),
+                recipient: 2,
+                state: 3,
+                reply: "r".into(),
+                suppress: true,
+            })),
+            "01 923a0e 120c 0a0171 1002 1803 220172 2801",
+        ),
+        (
+            application(ApplicationChange::Suppressed(
+                proto::ChangeSuppressedRequest {
+                    account: Some(proto::Account {
+                        account: 1,
+                        shard: 2,
+                    }),
+                    add: vec![proto::SuppressedAddress {
+                        address: "a".into(),
+                        complaint: true,
+                        created_ms: 3,
+                        queue_id: "q".into(),
+                    }],
+                    lift: vec!["l".into()],
+                },
+            )),
+            "01 923a17 1a15 0a04 0801 1002 120a 0a0161 1001 1803 220171 1a016c",
+        ),
+        (
+            application(ApplicationChange::Finish(proto::FinishSentEventsRequest {
+                shard: 1,
+                account: 2,
+                webhook: 3,
+                done: vec![4],
+                failed: vec![5],
+            })),
+            "01 923a15 2213 0801 1002 190300000000000000 220104 2a0105",
+        ),
+        (
+            application(ApplicationChange::Reschedule(
+                proto::RescheduleSentRequest {
+                    account: 1,
+                    queue_id: "q".into(),
+                    release_ms: 3,
+                },
+            )),
+            "01 923a09 2a07 0801 120171 1803",
+        ),
     ]
+}
+
+fn application(change: ApplicationChange) -> Kind {
+    Kind::Application(proto::ApplicationCommand {
+        change: Some(change),
+    })
 }
 
 fn from_hex(hex: &str) -> Vec<u8> {

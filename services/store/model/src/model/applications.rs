@@ -8,18 +8,21 @@
 //! | Mailbox account, 150, 2, expires ms, hash, item | nothing             |
 //! | Mailbox account, 150, 3, address                | `SuppressedAddress` |
 //! | Mailbox account, 150, 4                         | [`CountRow`]        |
+//! | Mailbox account, 150, 5                         | [`CountRow`]        |
 //! | Spool 151, 1, queue id                          | `SentMessage`       |
 //! | Spool 151, 2, expires ms, queue id              | nothing             |
 //! | Spool 151, 3, account, webhook, number          | `SentEvent`         |
 //! | Spool 151, 4, account, webhook                  | [`CountRow`]        |
 
 use postino_proto::application::SETTINGS;
-use postino_proto::store::v1::{ApplicationSettings, DocumentKind, SentMessage, UsedKey};
+use postino_proto::store::v1::{
+    ApplicationSettings, DocumentKind, SentEvent, SentMessage, UsedKey,
+};
 use postino_store_db::{DbError, Family, Key, Space};
 use postino_types::QueueId;
 use prost::Message as _;
 
-use super::{Range, Rows, decode, documents};
+use super::{Range, Rows, decode, documents, last_u64};
 
 /// The tag of an account's keys and suppressions.
 pub const OF_ACCOUNT: u8 = 150;
@@ -34,7 +37,7 @@ pub const MESSAGE_MS: u64 = 30 * DAY_MS;
 /// How long an event waits for its endpoint.
 pub const EVENT_MS: u64 = 3 * DAY_MS;
 /// Events that wait for one endpoint on one shard. Beyond this, the oldest is dropped.
-pub const MAX_EVENTS: u64 = 100_000;
+pub const MAX_EVENTS: u64 = 1_000_000;
 /// Suppressions of one account. Beyond this, none is added.
 pub const MAX_SUPPRESSED: u64 = 100_000;
 
@@ -47,6 +50,10 @@ pub struct CountRow {
     /// Of a queue: the number of its next event.
     #[prost(uint64, tag = "2")]
     pub next: u64,
+    /// Where a scan starts, so that it passes no tombstones: no event has a lower number, or no key an
+    /// earlier expiry.
+    #[prost(uint64, tag = "3")]
+    pub first: u64,
 }
 
 fn of_account(space: Space, account: u64, part: u8) -> Key {
@@ -65,6 +72,11 @@ pub fn key_items(space: Space, account: u64, hash: &[u8]) -> Key {
 /// The prefix of an account's keys by their expiry.
 pub fn key_expiries(space: Space, account: u64) -> Key {
     of_account(space, account, 2)
+}
+
+/// The key of the row whose `first` is the earliest expiry of an account's keys.
+pub fn key_floor(space: Space, account: u64) -> Key {
+    of_account(space, account, 5)
 }
 
 /// The key of a suppression. With an empty address, the prefix of all.
@@ -87,6 +99,11 @@ pub fn message_expiries(space: Space) -> Key {
     of_shard(space, 2)
 }
 
+/// The expiry rows of the messages that have expired.
+pub fn expired_messages(space: Space, now_ms: u64) -> Range {
+    Range::prefix(message_expiries(space)).below(message_expiries(space).u64(now_ms))
+}
+
 /// The prefix of an endpoint's events.
 pub fn events(space: Space, account: u64, webhook: u64) -> Key {
     of_shard(space, 3).u64(account).u64(webhook)
@@ -95,6 +112,54 @@ pub fn events(space: Space, account: u64, webhook: u64) -> Key {
 /// The prefix of the endpoints that have events.
 pub fn endpoints(space: Space) -> Key {
     of_shard(space, 4)
+}
+
+/// The key of an endpoint's [`CountRow`].
+pub fn endpoint(space: Space, account: u64, webhook: u64) -> Key {
+    endpoints(space).u64(account).u64(webhook)
+}
+
+/// The account, webhook and row of each endpoint that has events.
+pub fn queues(rows: &impl Rows, space: Space) -> Result<Vec<(u64, u64, CountRow)>, DbError> {
+    let mut queues = Vec::new();
+    let range = Range::prefix(endpoints(space));
+    for (key, row) in rows.page(Family::Spool, &range, usize::MAX)? {
+        let account = last_u64(&key[..key.len() - 8])?;
+        queues.push((account, last_u64(&key)?, decode(row)?));
+    }
+    Ok(queues)
+}
+
+/// The oldest events of the endpoint that has this row.
+pub fn waiting(
+    rows: &impl Rows,
+    space: Space,
+    account: u64,
+    webhook: u64,
+    row: &CountRow,
+    limit: usize,
+) -> Result<Vec<SentEvent>, DbError> {
+    let prefix = events(space, account, webhook);
+    let range = Range::prefix(prefix.clone()).from(prefix.u64(row.first));
+    let page = rows.page(Family::Spool, &range, limit)?;
+    page.into_iter().map(|(_, row)| decode(row)).collect()
+}
+
+/// Whether an event has waited too long for its endpoint.
+pub fn is_expired(event: &SentEvent, now_ms: u64) -> bool {
+    event.at_ms.saturating_add(EVENT_MS) < now_ms
+}
+
+/// Whether `Reap` would delete a message or an event.
+pub fn has_expired(rows: &impl Rows, space: Space, now_ms: u64) -> Result<bool, DbError> {
+    for (account, webhook, row) in queues(rows, space)? {
+        let head = waiting(rows, space, account, webhook, &row, 1)?;
+        if head.iter().any(|event| is_expired(event, now_ms)) {
+            return Ok(true);
+        }
+    }
+    let messages = expired_messages(space, now_ms);
+    Ok(rows.head(Family::Spool, &messages)?.is_some())
 }
 
 /// One message.

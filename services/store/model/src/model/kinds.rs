@@ -131,6 +131,8 @@ row_kinds! {
     Quarantined: Spool, super::quarantine::BY_ID, Shard;
     QuarantineExpiry: Spool, super::quarantine::BY_EXPIRY, Shard;
     PendingEvents: Spool, super::pending_events::PENDING, Shard;
+    Application: Mailbox, super::applications::OF_ACCOUNT, Catalog;
+    SentMail: Spool, super::applications::OF_SHARD, Shard;
 }
 
 impl RowType {
@@ -275,6 +277,7 @@ mod tests {
             ("mailbox", account(126)),
             ("mailbox", account(135)),
             ("mailbox", account(136)),
+            ("mailbox", account(150)),
         ];
         assert_eq!(moved, golden);
     }

@@ -45,6 +45,7 @@
 //! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
 //! | `pending_events` | Spool          | tracking events that are not in the history yet         |
+//! | `applications` | Mailbox, Spool   | idempotency keys, suppressions, sent messages, events   |
 //! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 

@@ -33,7 +33,7 @@ pub struct PendingRow {
     /// Encoded; set with `filed` or `removed`.
     #[prost(bytes = "bytes", tag = "5")]
     pub envelope: Bytes,
-    /// Set with `removed`.
+    /// Set with `removed`. Alone, it names an application's message that has changed without an event.
     #[prost(string, tag = "6")]
     pub queue_id: String,
     /// Encoded; set with `removed`.

@@ -213,6 +213,10 @@ pub struct ShardExtension {
     #[prost(uint64, tag = "622")]
     #[doc(hidden)]
     pub events_from_ms: u64,
+    /// The shard has accepted an application's message. Until then, apply does not look for such rows.
+    #[prost(bool, tag = "623")]
+    #[doc(hidden)]
+    pub has_sent_mail: bool,
 }
 
 /// Encodes both parts of the shard's row.

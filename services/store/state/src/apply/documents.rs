@@ -37,6 +37,7 @@ fn limit(kind: DocumentKind) -> (usize, Overflow) {
         DocumentKind::Snooze => (2000, Overflow::Refuse),
         DocumentKind::PushSubscription => (50, Overflow::Evict),
         DocumentKind::Reminders => (1, Overflow::Refuse),
+        DocumentKind::Application => (1, Overflow::Refuse),
     }
 }
 
@@ -55,7 +56,10 @@ pub(super) fn write(commit: &mut Commit<'_>, command: WriteDocumentsCommand) -> 
         kinds.sort_unstable();
         kinds.dedup();
         // A login must not change the state that mail clients see.
-        let is_watched = kinds != [DocumentKind::Login] && kinds != [DocumentKind::Reminders];
+        let is_watched = !matches!(
+            kinds[..],
+            [DocumentKind::Login | DocumentKind::Reminders | DocumentKind::Application]
+        );
         for write in command.writes {
             put(commit, account, write)?;
         }

@@ -50,6 +50,7 @@ pub(super) fn apply(commit: &mut Commit<'_>, command: &MergedOutcomes) -> Outcom
         }
     }
     if answer.known.contains(&false) {
+        super::pending_events::changed(commit, &id)?;
         quarantine::index(commit, &id)?;
         quarantine::update_progress(commit, &id, states, &settled)?;
     }

@@ -11,6 +11,7 @@ mod acls;
 mod aliases;
 mod append;
 mod append_all;
+mod applications;
 mod archived;
 mod audit;
 mod blobs;
@@ -263,6 +264,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ControlRecipients(command) => control::recipients(commit, &command),
         Kind::SetSuspension(command) => control::set_suspension(commit, command),
         Kind::EndSchedule(command) => schedule::end(commit, &command),
+        Kind::Application(command) => applications::change(commit, command),
         Kind::WriteBlob(command) => blobs::write(commit, command),
         Kind::WriteDocuments(command) => documents::write(commit, command),
         Kind::ChangeCollections(command) => collections::change(commit, command),

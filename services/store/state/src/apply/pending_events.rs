@@ -35,6 +35,9 @@ pub(super) fn accepted(
     filed: &[u32],
 ) -> Result<(), DbError> {
     if command.event.is_empty() {
+        if !command.application.is_empty() {
+            name_message(commit, id);
+        }
         return Ok(());
     }
     let mut row = PendingRow {
@@ -54,20 +57,44 @@ pub(super) fn accepted(
 }
 
 /// Records the events of the recipients that a `Settle` has `moved`. A repeated one moves none.
-pub(super) fn settled(commit: &mut Commit<'_>, all: Vec<RecipientEvent>, moved: &[RecipientState]) {
+pub(super) fn settled(
+    commit: &mut Commit<'_>,
+    id: &QueueId,
+    all: Vec<RecipientEvent>,
+    moved: &[RecipientState],
+) -> Result<(), DbError> {
     let is_moved = |it: &RecipientEvent| moved.iter().any(|state| state.recipient == it.recipient);
     let events: Vec<Bytes> = all
         .into_iter()
         .filter(is_moved)
         .map(|it| it.event)
         .collect();
-    if !events.is_empty() {
-        let row = PendingRow {
-            events,
-            ..PendingRow::default()
-        };
-        add(commit, row);
+    if events.is_empty() {
+        return changed(commit, id);
     }
+    let row = PendingRow {
+        events,
+        ..PendingRow::default()
+    };
+    add(commit, row);
+    Ok(())
+}
+
+/// Notes a change that has no event, if it concerns an application's message. The leader then updates that
+/// message's states. The queued message's row must still exist.
+pub(super) fn changed(commit: &mut Commit<'_>, id: &QueueId) -> Result<(), DbError> {
+    if let Some(origin) = super::applications::origin(commit, id)? {
+        name_message(commit, &origin);
+    }
+    Ok(())
+}
+
+fn name_message(commit: &mut Commit<'_>, id: &QueueId) {
+    let row = PendingRow {
+        queue_id: id.to_string(),
+        ..PendingRow::default()
+    };
+    add(commit, row);
 }
 
 /// Records the removals among `ends`. The message's row must still exist.

@@ -30,6 +30,7 @@ pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
         super::archived::reap(commit, limit)?,
         doomed(commit, limit)?,
         super::scheduling::expire(commit, command.filed_before_ms, limit)?,
+        super::applications::reap(commit, limit)?,
     ];
     Ok(Answer::Reaped(ReapAnswer {
         more: more.contains(&true),
@@ -146,6 +147,9 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
     if !commit.has_recovery() {
         // `DoomedRow` has a place for each kind, and must equal that of a replica with an older build.
         kinds.truncate(LEVEL_8_KINDS);
+    }
+    if commit.shard.level() < levels::APPLICATIONS {
+        kinds.retain(|(kind, _)| *kind != RowType::Application);
     }
     catalog::begin_reaping(commit, account)?;
     let mut progress: DoomedRow = decode(progress)?;

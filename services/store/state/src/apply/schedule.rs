@@ -11,7 +11,7 @@ use postino_store_db::Family;
 use super::commit::{Commit, Outcome};
 use super::settle::close_or_plan;
 use super::spool::queue_id;
-use super::{control, story};
+use super::{applications, control, pending_events, story};
 use crate::model::Rows;
 use crate::model::spool::{self, ProgressRow};
 
@@ -24,6 +24,12 @@ pub(super) fn end(commit: &mut Commit<'_>, command: &EndScheduleCommand) -> Outc
     };
     let mut states = spool::recipient_states(&commit.rows, space, &id)?;
     states.retain(|state| state.scheduled);
+    if !command.cancel && !states.is_empty() {
+        if applications::is_postponed(commit, &id, &states)? {
+            return Ok(Answer::Done(Done {}));
+        }
+        pending_events::changed(commit, &id)?;
+    }
     let was_quarantined = states.iter().any(RecipientState::is_quarantined);
     for state in &mut states {
         state.scheduled = false;

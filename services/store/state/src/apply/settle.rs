@@ -68,7 +68,7 @@ pub(super) fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> 
     if moved.is_empty() {
         return Ok(());
     }
-    pending_events::settled(commit, settled.events, &moved);
+    pending_events::settled(commit, &id, settled.events, &moved)?;
     let told = story::told(commit, &moved, &settled.notifications);
     for notification in settled.notifications {
         let derived = queue_id(&notification.queue_id)?;

@@ -30,7 +30,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 use postino_types::QueueId;
 
-use super::commit::{Commit, Outcome, refuse};
+use super::commit::{Commit, Outcome, Rejection, refuse};
 use crate::model::email::BodyPart;
 use crate::model::spool::{self, LetterRow, MarkRow, ProgressRow};
 use crate::model::{Rows, fixed, moves};
@@ -79,16 +79,23 @@ pub(super) fn mark_of(commit: &Commit<'_>, id: &QueueId) -> Outcome<Option<MarkR
     Ok(is_here.then(|| mark_now(commit, false)))
 }
 
+pub(super) fn abandoned() -> Rejection {
+    let why = "the message with this id was abandoned";
+    refuse(RefusalKind::FailedPrecondition, why)
+}
+
 pub(super) fn accept_letter(commit: &mut Commit<'_>, command: AcceptCommand) -> Outcome<MarkRow> {
     let space = commit.space();
     let id = queue_id(&command.queue_id)?;
     if let Some(mark) = mark_of(commit, &id)? {
         if mark.given_up {
-            let why = "the message with this id was abandoned";
-            return Err(refuse(RefusalKind::FailedPrecondition, why));
+            return Err(abandoned());
         }
         commit.drop_source(command.body.as_ref())?;
         return Ok(mark);
+    }
+    if !command.application.is_empty() {
+        super::applications::accept(commit, &id, &command.application)?;
     }
     let body = commit.take_source(command.body.clone())?;
     let (filed, is_stored) = file_local(commit, &id, &command, &body)?;

@@ -33,6 +33,7 @@ pub(super) fn append(commit: &mut Commit<'_>, command: AppendEventsCommand) -> O
     }
     if let Some(to) = command.pending_to {
         super::pending_events::publish(commit, command.pending_from.unwrap_or_default(), to)?;
+        super::applications::update(commit, &command.sent)?;
     }
     head.cursor = head.cursor.max(command.floor);
     let ms = command.keep_ms;

@@ -71,6 +71,8 @@ impl RowType {
             | Self::Quarantined
             | Self::QuarantineExpiry
             | Self::PendingEvents
+            | Self::Application
+            | Self::SentMail
             | Self::Senders
             | Self::Acl
             | Self::CollectionCounters

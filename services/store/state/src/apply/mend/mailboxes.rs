@@ -19,12 +19,12 @@ use crate::model::mailbox::{self, INBOX, MailboxRow};
 use crate::model::message::{self, MessageRow};
 use crate::model::recovery::{self, KeptRow, KeptState};
 use crate::model::{
-    Flow, Range, Rows, account_status, acls, blobs, collections, decode, documents, email, fixed,
-    last_u32, last_u64, metadata, runs, scheduling, senders, sieve, spool,
+    Flow, Range, Rows, account_status, acls, applications, blobs, collections, decode, documents,
+    email, fixed, last_u32, last_u64, metadata, runs, scheduling, senders, sieve, spool,
 };
 
 /// The first and the last tag of each kind of data that stays whole or goes.
-const KINDS: [(u8, u8, &str); 8] = [
+const KINDS: [(u8, u8, &str); 9] = [
     (metadata::METADATA, metadata::METADATA, "IMAP metadata"),
     (sieve::SIEVE, sieve::SIEVE, "Sieve scripts"),
     (blobs::BLOB, blobs::CHUNK, "uploads"),
@@ -37,6 +37,11 @@ const KINDS: [(u8, u8, &str); 8] = [
         "calendars and contacts",
     ),
     (scheduling::PENDING, scheduling::STATE, "new invitations"),
+    (
+        applications::OF_ACCOUNT,
+        applications::OF_ACCOUNT,
+        "idempotency keys and suppressions",
+    ),
 ];
 
 pub(super) fn repair(

@@ -10,10 +10,17 @@ use prost::Message as _;
 use super::{Findings, Shard};
 use crate::apply::spool::put_progress;
 use crate::model::spool::{self, LetterRow, ProgressRow};
-use crate::model::{Flow, Rows, decode, quarantine, records, tracking};
+use crate::model::{Flow, Rows, applications, decode, quarantine, records, tracking};
 
 pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     drop_tracking(shard, findings)?;
+    // Counts and expiry rows cannot do without some of the others.
+    if shard.may_lack_tags(Family::Spool, &[applications::OF_SHARD])
+        && shard.clear(Family::Spool, &shard.tagged(applications::OF_SHARD))?
+    {
+        let what = "the records and waiting webhook events of applications' messages are lost";
+        findings.lost(shard.number(), "", what);
+    }
     for (family, tag, what) in [
         (Family::Spool, spool::LETTER, "queued messages"),
         (Family::Spool, spool::SUSPENSIONS, "the queue's suspensions"),

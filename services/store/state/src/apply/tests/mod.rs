@@ -3,6 +3,7 @@
 mod account_status;
 mod accounts;
 mod aliases;
+mod applications;
 mod archiving;
 mod auditing;
 mod blobs;
