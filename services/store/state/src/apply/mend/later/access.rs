@@ -1,12 +1,18 @@
 //! Keeps later revocations. No app password, token or right is taken over that was granted later.
 
-use postino_proto::store::v1::{AdminRole, Credential, Grant, LoginTokenKind, SetDisabledCommand};
+use postino_proto::application::SETTINGS;
+use postino_proto::store::v1::{
+    AdminRole, Credential, DocumentKind, DocumentWrite, Grant, LoginTokenKind, SetDisabledCommand,
+    WriteDocumentsCommand,
+};
 use postino_store_db::{DbError, Family};
+use prost::Message as _;
 
 use super::{Account, Newest};
 use crate::apply::directory::record_disabled;
+use crate::apply::documents;
 use crate::apply::mend::{Finding, NO_PASSWORD, Shard};
-use crate::model::{Rows, account, directory, grants, names};
+use crate::model::{Rows, account, applications, directory, grants, names};
 
 pub(super) fn keep_credential(
     account: &Account<'_>,
@@ -92,6 +98,39 @@ fn revoke(old: &Credential, new: Credential) -> (Credential, Vec<String>) {
             .take_if(|it| Some(&*it) != newest.enrolment.as_ref());
     }
     (kept, said)
+}
+
+/// Deletes the webhooks that the account no longer has.
+pub(super) fn keep_webhooks(
+    account: &Account<'_>,
+    newest: &Newest<'_>,
+) -> Result<Option<Finding>, DbError> {
+    let (id, home) = (account.id, account.home);
+    let mut kept = applications::settings(&home.db, home.space, id)?;
+    let new = applications::settings(&newest.home.db, newest.home.space, id)?.webhooks;
+    let before = kept.webhooks.len();
+    kept.webhooks
+        .retain(|old| new.iter().any(|it| it.id == old.id));
+    let removed = before - kept.webhooks.len();
+    if removed == 0 {
+        return Ok(None);
+    }
+    let write = DocumentWrite {
+        kind: DocumentKind::Application.into(),
+        id: SETTINGS.to_owned(),
+        value: kept.encode_to_vec().into(),
+        ..DocumentWrite::default()
+    };
+    let command = WriteDocumentsCommand {
+        account: id,
+        writes: vec![write],
+    };
+    // A removed account takes no writes, and gets no events.
+    let written = home.change(|commit| documents::write(commit, command).map(drop));
+    let what = format!("webhooks that are removed: {removed}");
+    Ok(super::refusal(written)?
+        .is_none()
+        .then(|| account.finding(what)))
 }
 
 pub(super) fn keep_grant(

@@ -230,6 +230,7 @@ impl Later {
             home,
         };
         self.kept.extend(access::keep_credential(account, &newest)?);
+        self.kept.extend(access::keep_webhooks(account, &newest)?);
         if then.stage().is_none() && now.stage().is_some() {
             let what = "it was removed later, and is in use again";
             self.undone.push(account.finding(what));
