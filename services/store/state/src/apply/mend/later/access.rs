@@ -2,8 +2,8 @@
 
 use postino_proto::application::SETTINGS;
 use postino_proto::store::v1::{
-    AdminRole, Credential, DocumentKind, DocumentWrite, Grant, LoginTokenKind, SetDisabledCommand,
-    WriteDocumentsCommand,
+    AdminRole, ApplicationSettings, Credential, DocumentKind, DocumentWrite, Grant, LoginTokenKind,
+    SetDisabledCommand, WriteDocumentsCommand,
 };
 use postino_store_db::{DbError, Family};
 use prost::Message as _;
@@ -115,22 +115,24 @@ pub(super) fn keep_webhooks(
     if removed == 0 {
         return Ok(None);
     }
+    // A removed account takes no writes, and gets no events.
+    let refusal = super::refusal(put_settings(home, id, &kept))?;
+    let what = format!("webhooks that are removed: {removed}");
+    Ok(refusal.is_none().then(|| account.finding(what)))
+}
+
+fn put_settings(home: &Shard, account: u64, settings: &ApplicationSettings) -> Result<(), DbError> {
     let write = DocumentWrite {
         kind: DocumentKind::Application.into(),
         id: SETTINGS.to_owned(),
-        value: kept.encode_to_vec().into(),
+        value: settings.encode_to_vec().into(),
         ..DocumentWrite::default()
     };
     let command = WriteDocumentsCommand {
-        account: id,
+        account,
         writes: vec![write],
     };
-    // A removed account takes no writes, and gets no events.
-    let written = home.change(|commit| documents::write(commit, command).map(drop));
-    let what = format!("webhooks that are removed: {removed}");
-    Ok(super::refusal(written)?
-        .is_none()
-        .then(|| account.finding(what)))
+    home.change(|commit| documents::write(commit, command).map(drop))
 }
 
 pub(super) fn keep_grant(
@@ -188,7 +190,10 @@ fn common(old: &Grant, new: &Grant) -> Grant {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use postino_proto::store::v1::{AppPassword, LoginToken, WebLogins};
+    use postino_proto::store::v1::{AccountWebhook, AppPassword, LoginToken, WebLogins};
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_raft::Place;
+    use postino_types::ShardId;
 
     use super::*;
 
@@ -252,5 +257,51 @@ mod tests {
         assert_eq!(common(&all, &Grant::default()), Grant::default());
         let both = grant(&["a", "b"], AdminRole::ReadOnly);
         assert_eq!(common(&both, &a), grant(&["a"], AdminRole::ReadOnly));
+    }
+
+    #[test]
+    fn a_webhook_stays_only_if_both_states_have_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let db = Db::open(folder.path(), &DbSettings::default()).unwrap();
+        let settings = |ids: &[u64]| {
+            let webhook = |id: &u64| AccountWebhook {
+                id: *id,
+                ..AccountWebhook::default()
+            };
+            ApplicationSettings {
+                webhooks: ids.iter().map(webhook).collect(),
+                suppression: true,
+            }
+        };
+        let shard = |number: u32, ids: &[u64]| {
+            let shard = Shard {
+                db: db.clone(),
+                space: db.space(ShardId::new(number)).unwrap(),
+                end: Place::default(),
+                gaps: Vec::new(),
+            };
+            let created = shard.change(|commit| {
+                commit.put_account(7, &account::AccountRow::default());
+                Ok(())
+            });
+            created.unwrap();
+            put_settings(&shard, 7, &settings(ids)).unwrap();
+            shard
+        };
+        let (then, now) = (shard(1, &[1, 2]), shard(2, &[2, 3]));
+        let account = Account {
+            id: 7,
+            address: String::new(),
+            directory: &then,
+            home: &then,
+        };
+        let newest = Newest {
+            directory: &now,
+            home: &now,
+        };
+        assert!(keep_webhooks(&account, &newest).unwrap().is_some());
+        let kept = applications::settings(&db, then.space, 7).unwrap();
+        assert_eq!(kept, settings(&[2]));
+        assert_eq!(keep_webhooks(&account, &newest).unwrap(), None);
     }
 }
