@@ -109,7 +109,7 @@ pub(super) fn check_archive_works(commit: &Commit<'_>, id: u64) -> Outcome<()> {
 }
 
 fn not_archived() -> super::Rejection {
-    let why = "the account's latest redirects, replies or moved messages are not archived yet";
+    let why = "the account's latest sent or moved messages are not archived yet";
     refuse(RefusalKind::Held, why)
 }
 

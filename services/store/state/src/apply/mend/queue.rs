@@ -14,7 +14,7 @@ use crate::model::{Flow, Rows, applications, decode, quarantine, records, tracki
 
 pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     drop_tracking(shard, findings)?;
-    // Counts and expiry rows cannot do without some of the others.
+    // A gap could leave a wrong count, or a message that never expires, so all of these rows go.
     if shard.may_lack_tags(Family::Spool, &[applications::OF_SHARD])
         && shard.clear(Family::Spool, &shard.tagged(applications::OF_SHARD))?
     {
