@@ -9,6 +9,7 @@ mod accounts;
 mod addresses;
 mod administrators;
 mod aliases;
+mod applications;
 mod archive;
 mod audit;
 mod cluster;

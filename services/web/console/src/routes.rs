@@ -5,10 +5,10 @@ use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
     Console, account_details, account_source, accounts, addresses, administrators, aliases,
-    archive, audit, cluster, deleted_mail, directories, directory_syncs, domain_aliases,
-    domain_limits, domains, flow, global_scripts, groups, help_desk, holds, import, logins,
-    mail_rules, messages, moves, names, offboarding, openapi, organisations, quarantine, queue,
-    removed, reports, retention, rooms, scripts, security, shares, sites, spam,
+    applications, archive, audit, cluster, deleted_mail, directories, directory_syncs,
+    domain_aliases, domain_limits, domains, flow, global_scripts, groups, help_desk, holds, import,
+    logins, mail_rules, messages, moves, names, offboarding, openapi, organisations, quarantine,
+    queue, removed, reports, retention, rooms, scripts, security, shares, sites, spam,
 };
 
 macro_rules! routes {
@@ -93,6 +93,13 @@ routes! {
     delete "/api/admin/accounts/{address}/totp" => logins::reset_totp;
     post "/api/admin/accounts/{address}/app-passwords" => logins::add_app_password;
     delete "/api/admin/accounts/{address}/app-passwords/{name}" => logins::revoke_app_password;
+    get "/api/admin/accounts/{address}/application" => applications::get_application;
+    post "/api/admin/accounts/{address}/api-keys" => applications::add_api_key;
+    delete "/api/admin/accounts/{address}/api-keys/{name}" => applications::remove_api_key;
+    post "/api/admin/accounts/{address}/webhooks" => applications::add_webhook;
+    delete "/api/admin/accounts/{address}/webhooks/{id}" => applications::remove_webhook;
+    put "/api/admin/accounts/{address}/suppression" => applications::set_suppression;
+    delete "/api/admin/accounts/{address}/suppressions/{recipient}" => applications::lift_suppression;
     post "/api/admin/users" => help_desk::add_user;
     post "/api/admin/accounts/{address}/one-time-password" => help_desk::reset_password;
     get "/api/admin/accounts/{address}/logins" => help_desk::list_recent_logins;

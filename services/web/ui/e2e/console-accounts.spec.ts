@@ -184,3 +184,31 @@ test("the help desk sees failures, sets a vacation reply and resets a password",
   await expect(page.getByRole("link", { name: "Inbox" })).toBeVisible();
   await server.jmap({ ...bob, password: "walnut ferry compass" }, "Mailbox/get");
 });
+
+test("an account's page manages its API keys, webhooks and suppression", async ({ page, server, alice, bob }) => {
+  await openConsole(page, server, alice, `#/accounts?q=${bob.address}`);
+  await page.getByRole("link", { name: bob.address }).click();
+  const add = async (button: string, label: string, value: string): Promise<string> => {
+    await page.getByRole("button", { name: button }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel(label, { exact: true }).fill(value);
+    await dialog.getByRole("button", { name: "Add", exact: true }).click();
+    const secret = await dialog.locator("code").innerText();
+    await page.keyboard.press("Escape");
+    await expect(dialog).toHaveCount(0);
+    return secret;
+  };
+  const headers = { Authorization: `Bearer ${await add("New API key", "Name", "shop")}` };
+  const status = async () => (await fetch(`${server.url}/api/send/suppressions`, { headers })).status;
+  expect(await status()).toBe(200);
+  expect(await add("New webhook", "URL", "https://hooks.test/mail")).toMatch(/^whsec_/);
+  await page.getByRole("button", { name: "Turn suppression on" }).click();
+  await expect(page.getByRole("button", { name: "Turn suppression off" })).toBeVisible();
+  await inspect(page, "application");
+  for (const name of ["shop", "https://hooks.test/mail"]) {
+    await act(page, name, "Remove");
+    await fill(page, {}, "Remove");
+    await expect(row(page, name)).toHaveCount(0);
+  }
+  expect(await status()).toBe(403);
+});

@@ -16,17 +16,22 @@ export const own = messages("oneTime", {
   once: "Pass this password to the user now: it cannot be shown again. It is only good for choosing a new one, in web mail or on the password page.",
 });
 
-export function showPassword(address: string, { password }: Schemas["IssuedPassword"]): void {
+/** A dialog with a secret that the server returns only once. `name` labels the copy button. */
+export function showSecret(title: string, note: string, secret: string, name: string): void {
   show(
-    `${own.title}: ${address}`,
+    title,
     <div class="stack">
-      <p>{own.once}</p>
+      <p>{note}</p>
       <div class="row">
-        <code>{password}</code>
-        <CopyButton value={password} name={own.title} />
+        <code>{secret}</code>
+        <CopyButton value={secret} name={name} />
       </div>
     </div>,
   );
+}
+
+export function showPassword(address: string, { password }: Schemas["IssuedPassword"]): void {
+  showSecret(`${own.title}: ${address}`, own.once, password, own.title);
 }
 
 /** The action that gives an account a one-time password, and shows it. */

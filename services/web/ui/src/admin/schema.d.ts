@@ -198,10 +198,30 @@ export interface components {
             /** Format: int64 */
             messages: number;
         };
+        ApiKey: {
+            /** Format: int64 */
+            createdAt: number;
+            name: string;
+            /**
+             * Format: int64
+             * @description Up to an hour behind. Null if no use is recorded.
+             */
+            usedAt?: number | null;
+        };
         AppPassword: {
             /** Format: int64 */
             createdAt: number;
             name: string;
+        };
+        Application: {
+            apiKeys: components["schemas"]["ApiKey"][];
+            /** @description `after` for the next suppressions; null on the last page. */
+            next?: string | null;
+            /** @description Whether bounces and complaints suppress their recipients. */
+            suppression: boolean;
+            /** @description At most 500, in order of address. */
+            suppressions: components["schemas"]["Suppression"][];
+            webhooks: components["schemas"]["Webhook"][];
         };
         Archive: {
             /**
@@ -699,6 +719,11 @@ export interface components {
             /** @description It cannot be shown again. */
             password: string;
         };
+        IssuedSecret: {
+            id: string;
+            /** @description It cannot be shown again. */
+            secret: string;
+        };
         IssuedToken: {
             /** @description It cannot be shown again. */
             token: string;
@@ -877,6 +902,9 @@ export interface components {
             /** @description A shared mailbox, which has no login. */
             shared?: boolean;
         };
+        NewApiKey: {
+            name: string;
+        };
         NewAppPassword: {
             name: string;
         };
@@ -957,6 +985,9 @@ export interface components {
             address: string;
             /** @description The display name. */
             name?: string;
+        };
+        NewWebhook: {
+            url: string;
         };
         Node: {
             alive: boolean;
@@ -1918,6 +1949,16 @@ export interface components {
             /** @description A list has only its largest 200 rows. */
             truncated: boolean;
         };
+        Suppression: {
+            address: string;
+            /** Format: int64 */
+            createdAt: number;
+            /** @description `bounce` stops all mail to the address, and `complaint` only bulk mail. */
+            reason: string;
+        };
+        SuppressionSwitch: {
+            enabled: boolean;
+        };
         SyncChange: {
             /** @description Such as `create`, `disable` or `add-member`. */
             action: string;
@@ -2009,6 +2050,13 @@ export interface components {
              * @description Replies are sent until before this time.
              */
             until?: number | null;
+        };
+        Webhook: {
+            /** Format: int64 */
+            createdAt: number;
+            id: string;
+            /** @description Without its query. */
+            url: string;
         };
         Zone: {
             hostname: string;

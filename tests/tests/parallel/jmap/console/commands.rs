@@ -56,6 +56,16 @@ account spam: (users choose this in web mail)
 account app-password add: POST /accounts/{address}/app-passwords
 account app-password list: GET /accounts/{address}/details
 account app-password revoke: DELETE /accounts/{address}/app-passwords/{name}
+account api-key add: POST /accounts/{address}/api-keys
+account api-key list: GET /accounts/{address}/application
+account api-key remove: DELETE /accounts/{address}/api-keys/{name}
+account webhook add: POST /accounts/{address}/webhooks
+account webhook list: GET /accounts/{address}/application
+account webhook remove: DELETE /accounts/{address}/webhooks/{id}
+account suppression on: PUT /accounts/{address}/suppression
+account suppression off: PUT /accounts/{address}/suppression
+account suppression list: GET /accounts/{address}/application
+account suppression lift: DELETE /accounts/{address}/suppressions/{recipient}
 account forward set: PUT /accounts/{address}/forwarding
 account forward show: GET /accounts/{address}/details
 account forward clear: PUT /accounts/{address}/forwarding

@@ -99,6 +99,10 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /accounts/{address}/vacation",
         "GET /accounts/{address}/time-zone",
         "DELETE /accounts/{address}/app-passwords/{name}",
+        "GET /accounts/{address}/application",
+        "DELETE /accounts/{address}/api-keys/{name}",
+        "DELETE /accounts/{address}/webhooks/{id}",
+        "DELETE /accounts/{address}/suppressions/{recipient}",
         "GET /accounts/{address}/scripts",
         "GET /accounts/{address}/scripts/{name}",
         "DELETE /accounts/{address}/scripts/{name}",
@@ -142,6 +146,15 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             json!({"targets": [OLGA]}),
         ),
         ("POST /accounts/{address}/app-passwords", named.clone()),
+        ("POST /accounts/{address}/api-keys", named.clone()),
+        (
+            "POST /accounts/{address}/webhooks",
+            json!({"url": "https://hooks.test/"}),
+        ),
+        (
+            "PUT /accounts/{address}/suppression",
+            json!({"enabled": true}),
+        ),
         ("PUT /accounts/{address}/scripts/{name}", source.clone()),
         ("PUT /accounts/{address}/active-script", named.clone()),
         (
@@ -306,6 +319,7 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             .replace("{name}", "n")
             .replace("{stage}", "before")
             .replace("{grantee}", OLGA)
+            .replace("{recipient}", OLGA)
             .replace("{id}", "1")
             .replace("{role}", "trash")
             .replace("{address}", BOB);

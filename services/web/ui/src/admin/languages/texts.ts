@@ -9,6 +9,7 @@ export interface ConsoleTexts extends SharedTexts {
   administratorsPage: typeof import("../pages/Administrators").own;
   aliasesPage: typeof import("../pages/Aliases").own;
   apiPage: typeof import("../pages/Api").own;
+  applicationPage: typeof import("../pages/Application").own;
   archivePage: typeof import("../pages/Archive").own;
   auditPage: typeof import("../pages/Audit").own;
   backupsPage: typeof import("../pages/Backups").own;

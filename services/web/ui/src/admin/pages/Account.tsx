@@ -17,6 +17,7 @@ import type { AccountDetails } from "../types";
 import { AccountLogins } from "./AccountLogins";
 import { AccountSource } from "./AccountSource";
 import { AccountState, Actions, usage } from "./Accounts";
+import { Application } from "./Application";
 import { DeletedMail } from "./DeletedMail";
 import { OwnerShares } from "./Shares";
 import { Vacation } from "./Vacation";
@@ -151,6 +152,7 @@ export function Account({ address }: { address: string }): JSX.Element {
             {account.logins && !account.shared && (
               <AccountLogins address={address} logins={account.logins} onDone={details.reload} />
             )}
+            {!account.shared && <Application key={`application ${account.disabled}`} address={address} />}
             <DeletedMail address={address} onDone={details.reload} />
           </>
         )}

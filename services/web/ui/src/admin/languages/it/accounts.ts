@@ -169,3 +169,31 @@ export const roomZone: ConsoleTexts["roomZone"] = {
   none: "Nessuno",
   hint: "Vale per le prenotazioni di un giorno intero. Senza fuso, si usa quello dell’altra prenotazione.",
 };
+
+export const applicationPage: ConsoleTexts["applicationPage"] = {
+  title: "Posta delle applicazioni",
+  keys: "Chiavi API",
+  noKeys: "Questo account non ha chiavi API.",
+  addKey: "Nuova chiave API",
+  keyOnce:
+    "Copia subito questa chiave: non potrà essere mostrata di nuovo. Può inviare a nome dell’account, ma non leggerne la posta.",
+  keyRemoval: "Le applicazioni che usano questa chiave non potranno più inviare.",
+  created: "Creazione",
+  used: "Ultimo uso",
+  webhooks: "Webhook",
+  noWebhooks: "Questo account non ha webhook.",
+  addWebhook: "Nuovo webhook",
+  url: "URL",
+  secretOnce: "Copia subito questo segreto di firma: non potrà essere mostrato di nuovo.",
+  webhookRemoval: "Gli eventi in attesa per questo webhook saranno eliminati.",
+  suppressions: "Destinatari soppressi",
+  noSuppressions: "Nessun destinatario è soppresso.",
+  turnOn: "Attiva la soppressione",
+  turnOff: "Disattiva la soppressione",
+  off: "La soppressione è disattivata, quindi questi destinatari ricevono la posta.",
+  reason: "Motivo",
+  bounce: "Mancato recapito: non riceve posta",
+  complaint: "Reclamo: non riceve invii di massa",
+  lifting: "Le applicazioni potranno di nuovo inviare a questo destinatario.",
+  next: "Pagina successiva",
+};
