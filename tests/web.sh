@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests web mail, the console, JMAP and DAV: the front end's unit tests, then Chromium and other clients against the
-# binary. The binary is $POSTINO_BIN, or the one that tests/run.sh builds.
+# Tests web mail, the console, JMAP, DAV and /api/send: the front end's unit tests, then Chromium and other clients
+# against the binary. The binary is $POSTINO_BIN, or the one that tests/run.sh builds.
 # usage: web.sh [ARGUMENT…]      arguments of `playwright test`, such as a file; they skip the unit tests
 #        web.sh --cluster [ARGUMENT…]   the same with three stores and a process for each role, not `postino dev`
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
@@ -29,6 +29,7 @@ fi
 jmapc=jmapc==0.4.0
 # Decrypts push messages.
 ece=http-ece==1.2.1
+resend=resend==2.61.3
 scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.4 httpx2==2.18.2)
 dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.10.3 vobject==0.9.13)
 # python_with VARIABLE PACKAGE…: exports the path of a Python that has these packages.
@@ -45,7 +46,7 @@ python_with() {
     export "$1=$venv/bin/python3"
 }
 # Two environments: caldav replaces urllib3 with a fork, with which jmapc hangs.
-python_with POSTINO_JMAPC_PYTHON "$jmapc" "$ece" "${scim[@]}"
+python_with POSTINO_JMAPC_PYTHON "$jmapc" "$ece" "$resend" "${scim[@]}"
 python_with POSTINO_DAV_PYTHON "${dav[@]}"
 export POSTINO_BIN
 
