@@ -1,6 +1,7 @@
 //! JMAP, web logins and the console's API, against the real server.
 
 mod account;
+mod applications;
 mod client;
 mod console;
 mod emails;

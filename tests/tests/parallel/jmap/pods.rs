@@ -174,8 +174,19 @@ impl Service {
         ))
     }
 
+    pub(crate) fn url(&self, path: &str) -> Result<String> {
+        Ok(format!("https://{}{path}", self.0.local_addr()?))
+    }
+
     /// Answers the next request, and returns its path and body.
     pub(crate) async fn next(&self, status: u16) -> Result<(String, Value)> {
+        let (head, body) = self.next_with_head(status).await?;
+        let path = head.split(' ').nth(1).context("a path")?;
+        Ok((path.to_owned(), body))
+    }
+
+    /// The same with the request line and header instead of the path.
+    pub(crate) async fn next_with_head(&self, status: u16) -> Result<(String, Value)> {
         let accepted = tokio::time::timeout(seconds(60), self.0.accept()).await;
         let mut stream = BufReader::new(self.1.accept(accepted.context("no push")??.0).await?);
         let mut head = String::new();
@@ -190,13 +201,12 @@ impl Service {
             .await?;
         stream.flush().await?;
         let _ = stream.read_to_end(&mut Vec::new()).await;
-        let path = head.split(' ').nth(1).context("a path")?;
-        Ok((path.to_owned(), serde_json::from_slice(&body)?))
+        Ok((head, serde_json::from_slice(&body)?))
     }
 
     /// Creates a subscription, and returns its id and the code that is pushed to it.
     pub(crate) async fn subscribe(&self, jmap: &Jmap, path: &str) -> Result<(String, Value)> {
-        let url = format!("https://{}{path}", self.0.local_addr()?);
+        let url = self.url(path)?;
         let new = json!({"deviceClientId": path, "url": url, "types": ["EmailDelivery"]});
         let set = jmap
             .call("PushSubscription/set", json!({"create": {"k": new}}))
