@@ -13,6 +13,7 @@
 #        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh directory [--accounts N]             1,000 accounts beside many: see bench/directory.py
 #        bench.sh groups [--members N]                 one message to a large group: see bench/groups.py
+#        bench.sh send [rate | kills --requests N]     sending by HTTP beside SMTP, and under kills: see bench/send.py
 #        bench.sh encryption [--messages N]            three stores with and without a key: see bench/encryption.py
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
@@ -47,7 +48,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 deploy/refuse-quick.sh "$bin/postino"
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(office|neighbours|providers|archive|rules|mail|cluster|tracing|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(office|neighbours|providers|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
