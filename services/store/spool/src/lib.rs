@@ -2,7 +2,9 @@
 //!
 //! `service` accepts and settles messages, `dispatch` and `follow` hand due ones to the queue, and
 //! `outbox` shows them to their sender. `greylist`, `rates` and `sending` keep ingress's counts in memory.
+//! `applications` serves the records and events of mail that was sent by HTTP.
 
+mod applications;
 mod dispatch;
 mod due;
 mod follow;
@@ -23,6 +25,7 @@ pub mod tracking;
 
 use std::sync::Arc;
 
+use postino_proto::store::v1::application_mail_server::ApplicationMailServer;
 use postino_proto::store::v1::client_rates_server::ClientRatesServer;
 use postino_proto::store::v1::dispatch_server::DispatchServer;
 use postino_proto::store::v1::greylist_server::GreylistServer;
@@ -43,6 +46,7 @@ use postino_store_request::uploads::Uploads;
 use postino_store_request::work::Work;
 use postino_store_state::notify::Notifier;
 
+use applications::Applications;
 use greylist::Greylisting;
 use lease::Leases;
 use rates::SharedRates;
@@ -102,5 +106,6 @@ impl SpoolService {
         add_routes!(router, SharedRates::new(self.shards.clone()) => ClientRatesServer);
         add_routes!(router, SendingLimits::new(self.shards.clone()) => SendingServer);
         add_routes!(router, Greylisting::new(self.shards.clone()) => GreylistServer);
+        add_routes!(router, Applications::new(self.clone()) => ApplicationMailServer);
     }
 }

@@ -1,6 +1,6 @@
 //! `Outbox`: an account's view of the messages that it has submitted, and their release.
 
-mod progress;
+pub(crate) mod progress;
 mod release;
 
 use postino_client::outcome_spans;

@@ -69,6 +69,9 @@ impl Spool for SpoolService {
         }
         let (mut taken, charge) = intake.finish_charged(finish.prefix).await?;
         let mut envelope = required(finish.envelope, "the envelope")?;
+        if !finish.application.is_empty() {
+            self.check_application(&id, &envelope, &finish.application)?;
+        }
         let submission = self.filter.submission(id.shard(), &envelope).await?;
         let held = HeldCopies::take(&mut envelope, submission.as_ref());
         // The delivery of a copy waits for upload memory too, possibly for this very part of it.
@@ -82,6 +85,7 @@ impl Spool for SpoolService {
             taken.source,
             taken.octets,
         )?;
+        command.application = finish.application;
         let tracked = self.records_events(id.shard(), id.unix_millis())?;
         if tracked {
             command.event = finish.event;

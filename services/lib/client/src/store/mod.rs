@@ -2,6 +2,7 @@
 
 mod account;
 mod append;
+mod applications;
 mod blobs;
 mod bodies;
 mod cached;

@@ -23,7 +23,7 @@ use crate::{letter, trace};
 
 /// What the spool and the delivery history hold of one message.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(crate) struct Known {
     fate: LetterFate,
     /// `None` if the message was delivered on acceptance, or the history did not keep it.
     envelope: Option<Envelope>,
@@ -33,7 +33,7 @@ pub(super) struct Known {
 }
 
 /// Whether this account has submitted the message.
-pub(super) fn is_of(envelope: &Envelope, account: u64) -> bool {
+pub(crate) fn is_of(envelope: &Envelope, account: u64) -> bool {
     let origin = envelope.origin.as_ref();
     account != 0 && origin.is_some_and(|origin| origin.authenticated_account == account)
 }
@@ -69,7 +69,11 @@ impl Known {
         })
     }
 
-    pub(super) fn progress(&self, account: u64, recipients: &[String]) -> MessageProgress {
+    pub(crate) fn envelope(&self) -> Option<&Envelope> {
+        self.envelope.as_ref()
+    }
+
+    pub(crate) fn progress(&self, account: u64, recipients: &[String]) -> MessageProgress {
         let stage = self.stage(account);
         let alike = |state| vec![plain(state); recipients.len()];
         let mut shown = match (stage, &self.envelope) {

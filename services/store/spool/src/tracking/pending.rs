@@ -1,14 +1,17 @@
 //! Moves a shard's pending events to its history, on its leader.
 //!
 //! One command appends a batch and deletes its rows, so no failure loses or repeats an event. Events get
-//! their cursors only then, so acceptance does not wait for the readers' floor.
+//! their cursors only then, so acceptance does not wait for the readers' floor. The same command
+//! brings the records of applications' messages up to date.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use postino_client::{TRACKING_DELAY, Tracker};
 use postino_proto::mail::v1::{Envelope, TraceContext};
-use postino_proto::store::v1::{AppendEventsCommand, PendingPlace, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{
+    AppendEventsCommand, PendingPlace, SentUpdate, TrackingEvent, TrackingKind,
+};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
@@ -21,6 +24,7 @@ use tonic::Status;
 
 use super::{History, batch, limits};
 use crate::SpoolService;
+use crate::applications::states::Updates;
 
 /// The time between two batches of a busy shard, unless they are full.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -36,6 +40,7 @@ struct Pending {
     from: PendingPlace,
     to: PendingPlace,
     events: Vec<TrackingEvent>,
+    sent: Vec<SentUpdate>,
     more: bool,
 }
 
@@ -94,6 +99,7 @@ impl History {
             mail: batch(pending.events),
             pending_from: Some(pending.from),
             pending_to: Some(pending.to),
+            sent: pending.sent,
             ..limits(&self.config.tracking)
         };
         self.propose(group.clone(), command).await?;
@@ -115,15 +121,23 @@ fn read(rows: &impl Rows, space: Space) -> Result<Pending, DbError> {
     let from = shard.published.unwrap_or_default();
     let end = shard.pending_rows.min(from.rows + BATCH_ROWS);
     let (mut to, mut events, mut bytes) = (from, Vec::new(), 0);
-    'batch: while to.rows < end {
+    let mut sent = Updates::new(rows, space)?;
+    'batch: while to.rows < end && bytes < BATCH_BYTES {
         let key = pending_events::key(space, to.rows);
         let row: Option<PendingRow> = rows.row(Family::Spool, key)?;
+        if let Some(row) = &row {
+            bytes += sent.add(rows, space, &row.queue_id)?;
+        }
         let own = row.map(events_of).unwrap_or_default();
         for event in own.into_iter().skip(to.events as usize) {
-            if bytes >= BATCH_BYTES {
+            // A batch has at least one event, however many updates its first row has.
+            if bytes >= BATCH_BYTES && !events.is_empty() {
                 break 'batch;
             }
             bytes += event.wire_size();
+            bytes += sent.add(rows, space, &event.queue_id)?;
+            // The event of a child's child names the first message only here.
+            bytes += sent.add(rows, space, &event.first_queue_id)?;
             events.push(event);
             to.events += 1;
         }
@@ -133,6 +147,7 @@ fn read(rows: &impl Rows, space: Space) -> Result<Pending, DbError> {
         from,
         to,
         events,
+        sent: sent.finish(),
         more: to.rows < shard.pending_rows,
     })
 }
@@ -188,11 +203,14 @@ fn removals(row: &PendingRow, envelope: &Envelope) -> Vec<TrackingEvent> {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::mail::v1::Recipient;
-    use postino_proto::store::v1::AttemptEnd;
+    use postino_proto::mail::v1::{Origin, Recipient};
+    use postino_proto::store::v1::{
+        AttemptEnd, RecipientStatus, SentMessage, SentRecipient, SentState,
+    };
     use postino_store_db::{Db, DbSettings};
-    use postino_store_state::model::encode;
-    use postino_types::ShardId;
+    use postino_store_state::model::spool::StoryRow;
+    use postino_store_state::model::{applications, encode, fixed};
+    use postino_types::{QueueId, ShardId};
 
     use super::*;
 
@@ -240,5 +258,89 @@ mod tests {
             found.extend(pending.events.into_iter().flat_map(|it| it.recipients));
         }
         assert_eq!(found, addresses);
+    }
+
+    #[test]
+    fn a_batch_updates_each_application_message_once() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let ids = [1, 2, 3, 4].map(|it| QueueId::mint(space.shard(), 1_000, it).unwrap());
+        let envelope = Envelope {
+            origin: Some(Origin {
+                authenticated_account: 7,
+                ..Origin::default()
+            }),
+            recipients: vec![Recipient {
+                address: "x@far.test".to_owned(),
+                ..Recipient::default()
+            }],
+            ..Envelope::default()
+        };
+        let history = StoryRow {
+            ends: vec![AttemptEnd {
+                recipients: vec![0],
+                status: RecipientStatus::Bounced.into(),
+                reply: "550 5.1.1 No such user".to_owned(),
+                ..AttemptEnd::default()
+            }],
+            envelope: envelope.encode_to_vec().into(),
+            ..StoryRow::default()
+        };
+        let mut batch = db.batch();
+        for id in &ids {
+            batch.put(Family::Spool, spool::story(space, id, 0), encode(&history));
+        }
+        let [by_row, by_child, damaged, plain] = ids.map(|id| id.to_string());
+        for id in &ids[..2] {
+            let message = SentMessage {
+                queue_id: id.to_string(),
+                account: 7,
+                recipients: vec![SentRecipient {
+                    address: "x@FAR.test".to_owned(),
+                    ..SentRecipient::default()
+                }],
+                ..SentMessage::default()
+            };
+            let key = applications::message(space, id);
+            batch.put(Family::Spool, key, encode(&message));
+        }
+        let key = applications::message(space, &ids[2]);
+        batch.put(Family::Spool, key, Bytes::from_static(b"\xff"));
+        let key = applications::message_expiries(space).u64(9);
+        batch.put(Family::Spool, key, fixed(&[]));
+        let event = TrackingEvent {
+            queue_id: plain,
+            first_queue_id: by_child.clone(),
+            ..TrackingEvent::default()
+        };
+        let named = |queue_id: &String| PendingRow {
+            queue_id: queue_id.clone(),
+            ..PendingRow::default()
+        };
+        let of_child = PendingRow {
+            events: vec![event.to_bytes()],
+            ..PendingRow::default()
+        };
+        let rows = [named(&damaged), named(&by_row), of_child, named(&by_row)];
+        for (number, row) in (0..).zip(&rows) {
+            let key = pending_events::key(space, number);
+            batch.put(Family::Spool, key, encode(row));
+        }
+        let mut shard = ShardExtension::default();
+        shard.pending_rows = 4;
+        batch.put(Family::Spool, spool::shard(space), encode(&shard));
+        db.write(batch).unwrap();
+
+        let bounced = |queue_id| SentUpdate {
+            queue_id,
+            recipient: 0,
+            state: SentState::Bounced.into(),
+            reply: "550 5.1.1 No such user".to_owned(),
+            suppress: true,
+        };
+        let pending = read(&db, space).unwrap();
+        assert_eq!(pending.sent, [bounced(by_row), bounced(by_child)]);
+        assert_eq!((pending.to.rows, pending.more), (4, false));
     }
 }

@@ -50,7 +50,7 @@ impl Floors {
 
 impl History {
     /// Appends a batch to a shard that this node leads.
-    pub(super) async fn append(
+    pub(crate) async fn append(
         &self,
         group: Group,
         request: AppendEventsRequest,

@@ -12,11 +12,7 @@ use super::Known;
 
 impl Known {
     /// As [`Self::read_own`], with the state that each recipient has in its child.
-    pub(in crate::outbox) fn read(
-        rows: &impl Rows,
-        space: Space,
-        id: &QueueId,
-    ) -> Result<Self, DbError> {
+    pub(crate) fn read(rows: &impl Rows, space: Space, id: &QueueId) -> Result<Self, DbError> {
         let mut known = Self::read_own(rows, space, id)?;
         for (child, indexes) in known.children() {
             if let Ok(child) = child.parse() {
