@@ -77,4 +77,11 @@ impl Submission for SubmissionService {
         let refusals = ended.map_err(|_| Status::internal("the submission was aborted"))??;
         Ok(Response::new(SubmitResponse { refusals }))
     }
+
+    async fn submit_for_application(
+        &self,
+        request: Request<Streaming<SubmitRequest>>,
+    ) -> Result<Response<SubmitResponse>, Status> {
+        self.submit(request).await
+    }
 }

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use postino_client::credential::Authenticated;
 use postino_proto::ingress::v1::submit_request::Step;
 use postino_proto::ingress::v1::{Path, Refusal, RefusalSubject, SubmitBegin, SubmitRequest};
@@ -28,6 +28,8 @@ pub(super) struct Delegation {
     pub(super) release_ms: u64,
     /// The header of the user's HTTP request, or empty.
     pub(super) traceparent: String,
+    /// An encoded `SentMessage` for the commit that accepts the message, or empty.
+    pub(super) application: Bytes,
 }
 
 /// A session, and the replies that it has sent.
@@ -83,6 +85,7 @@ impl Delegated {
             queue_id: begin.queue_id.parse().ok()?,
             release_ms: begin.release_ms,
             traceparent: begin.traceparent.clone(),
+            application: begin.application.clone(),
         }));
         Some(Self {
             session,

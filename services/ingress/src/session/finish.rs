@@ -52,6 +52,7 @@ impl Finish<'_> {
         let seconds = i64::try_from(now / 1000).unwrap_or(i64::MAX);
         let prefix = [self.top, self.prefix(id, seconds).as_bytes()].concat();
         let (traceparent, tracestate) = span_to_record(span);
+        let delegation = self.session.delegation.as_ref();
         AcceptFinish {
             email: self.email(&prefix),
             envelope: Some(Envelope {
@@ -68,7 +69,9 @@ impl Finish<'_> {
                 tracestate,
             }),
             event: accepted.to_bytes(),
-            application: bytes::Bytes::new(),
+            application: delegation
+                .map(|it| it.application.clone())
+                .unwrap_or_default(),
         }
     }
 

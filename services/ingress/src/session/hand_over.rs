@@ -219,6 +219,10 @@ impl Session {
             if let Some(reply) = rejection(&error).filter(|_| tie == Tie::Loose) {
                 return Err(reply);
             }
+            if tie == Tie::Loose && self.is_for_application() && needs_new_id(&error) {
+                tracing::debug!(%error, mail.queue_id = %id, "the store refused an application's message");
+                return Err(unavailable());
+            }
             let retry = tie.after(&error);
             let is_over = !is_whole || Instant::now() >= deadline || retry == Retry::Never;
             let took = began.elapsed() + PAUSE;
@@ -261,6 +265,11 @@ impl Session {
         };
         self.track_accepted(id, event, &finish, &response);
         Ok(id)
+    }
+
+    fn is_for_application(&self) -> bool {
+        let delegation = self.delegation.as_ref();
+        delegation.is_some_and(|it| !it.application.is_empty())
     }
 
     /// Counts a letter for which no memory is left, and gives the error.
@@ -327,6 +336,17 @@ fn rejection(error: &UploadError) -> Option<Reply> {
             Some(Reply::new(550, status, error.to_string().as_str()))
         }
         _ => None,
+    }
+}
+
+/// Whether the idempotency key is used, or the account is leaving the shard. Access then asks again.
+fn needs_new_id(error: &UploadError) -> bool {
+    let UploadError::NotAccepted(error) = error else {
+        return false;
+    };
+    match error {
+        CallError::Fault(fault) => fault.kind == FaultKind::Moving || fault.shard.is_some(),
+        error => error.code() == Some(Code::AlreadyExists),
     }
 }
 
