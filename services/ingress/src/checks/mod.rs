@@ -7,6 +7,7 @@
 mod authentication;
 mod builtin;
 mod edit;
+mod feedback;
 mod filters;
 mod findings;
 mod gateway;
@@ -77,6 +78,7 @@ impl Checks {
         ));
         let reports = reports::Reports::new(clients.store.clone(), &surroundings.registry);
         checks.push(Box::new(reports));
+        checks.push(Box::new(feedback::Feedback(clients.store.clone())));
         Self(checks)
     }
 

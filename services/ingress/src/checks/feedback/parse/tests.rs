@@ -1,0 +1,215 @@
+use super::*;
+
+const ID: &str = "000200000003X2J7GTQ70P1S";
+const RETURNED: &str = "\
+Received: from mail.example.org by mx.far.test;
+\tFri, 1 Jan 2027 08:00:00 +0000
+X-Postino-Reference:
+ 000200000003X2J7GTQ70P1S.000102030405060708090a0b0c0d0e0F
+From: Shop <shop@example.org>
+Subject: Your order
+";
+
+/// A report with a text for people, and these two further parts.
+fn report(kind: &str, fields: &str, returned_type: &str, returned: &str) -> Vec<u8> {
+    let report = format!(
+        "\
+From: Mail Delivery System <MAILER-DAEMON@far.test>
+MIME-Version: 1.0
+Content-Type:
+ Multipart/Report; report-type={kind};
+\tboundary=\"4F2A.17/far\"
+
+This is a MIME-encapsulated message.
+
+--4F2A.17/far
+Content-Type: multipart/alternative; boundary=inner
+
+--inner
+Content-Type: text/plain
+
+Action: failed
+--inner--
+
+--4F2A.17/far
+Content-Type: message/{kind}
+
+{fields}
+--4F2A.17/far
+Content-Type: {returned_type}
+
+{returned}
+--4F2A.17/far--
+"
+    );
+    report.replace('\n', "\r\n").into_bytes()
+}
+
+fn dsn(recipients: &str) -> Vec<u8> {
+    let fields = format!("Reporting-MTA: dns; mx.far.test\n\n{recipients}");
+    report("delivery-status", &fields, "text/rfc822-headers", RETURNED)
+}
+
+/// Each request as `recipient|reply`, where a complaint has the reply `complaint`.
+fn read(report: &[u8]) -> Vec<String> {
+    assert!(is_report(report));
+    let line = |request: ReportSentRequest| {
+        assert_eq!(request.queue_id, ID);
+        assert_eq!(request.reference, Vec::from_iter(0..16_u8));
+        match request.complaint {
+            true => format!("{}|complaint{}", request.recipient, request.reply),
+            false => format!("{}|{}", request.recipient, request.reply),
+        }
+    };
+    requests(report).into_iter().map(line).collect()
+}
+
+const UNKNOWN: &str = "Final-Recipient: rfc822; a@far.test\nAction: failed\nStatus: 5.1.1\n";
+
+#[test]
+fn a_dsn_gives_its_failed_recipients() {
+    let recipients = "\
+Final-Recipient: rfc822; a@far.test
+Original-Recipient: rfc822;alias@far.test
+Action: failed
+Status: 5.1.1
+Remote-MTA: dns; store.far.test
+Diagnostic-Code: smtp; 550 5.1.1 <a@far.test>: Recipient address rejected:
+    User unknown in virtual mailbox table
+
+Final-Recipient: rfc822; slow@far.test
+Action: delayed
+Status: 4.4.1
+
+
+action: Failed (permanent)
+final-recipient: RFC822;<b@far.test>
+status: 5.2.2 (mailbox full)
+
+Final-Recipient: rfc822; good@far.test
+Action: delivered
+Status: 2.0.0
+
+Action: failed
+Status: 5.1.1
+";
+    let unknown = "a@far.test|550 5.1.1 <a@far.test>: Recipient address rejected: \
+                   User unknown in virtual mailbox table";
+    assert_eq!(read(&dsn(recipients)), [unknown, "b@far.test|550 5.2.2"]);
+    let many = format!("{UNKNOWN}\n").repeat(MAX_RECIPIENTS + 1);
+    assert_eq!(read(&dsn(&many)).len(), MAX_RECIPIENTS);
+}
+
+#[test]
+fn status_and_diagnostic_become_one_reply() {
+    for (status, diagnostic, expected) in [
+        (
+            "5.1.1",
+            "smtp; 550-5.1.1 No 550 5.1.1 user",
+            "550 5.1.1 No 550 5.1.1 user",
+        ),
+        ("5.0.0", "smtp; 550 5.1.1 No user", "550 5.1.1 No user"),
+        ("5.0.0", "smtp; 553 No user", "553 5.0.0 No user"),
+        (
+            "5.1.10",
+            "smtp;550 5.1.10 RESOLVER.ADR; no",
+            "550 5.1.10 RESOLVER.ADR; no",
+        ),
+        (
+            "5.1.1",
+            "X-Postfix; unknown user: \"a\"",
+            "550 5.1.1 unknown user: \"a\"",
+        ),
+        ("5.1.1", "550 No user; sorry", "550 5.1.1 No user; sorry"),
+        ("5.1.1", "smtp; 550 5.7.1 No", "550 5.7.1 No"),
+        ("5.7.1", "smtp; 550 5.1.1 No", "550 5.7.1 No"),
+        ("4.4.7", "smtp; 550 5.1.1 No user", "450 4.4.7 No user"),
+        ("5.4.7", "smtp; 550 5.1.1 No user", "550 5.4.7 No user"),
+        ("5.0.0", "smtp; 451 User unknown", "451 5.0.0 User unknown"),
+        ("2.0.0", "smtp; 250 é", "550 5.0.0 250 é"),
+        ("", "", "550 5.0.0"),
+    ] {
+        assert_eq!(reply(Some(status), untyped(diagnostic)), expected);
+    }
+}
+
+#[test]
+fn the_reference_is_found_in_each_form_of_the_returned_message() {
+    let expected = ["a@far.test|550 5.1.1"];
+    let whole = format!("{RETURNED}\n{}", "A line of the body.\n".repeat(100));
+    let whole = report("delivery-status", UNKNOWN, "message/rfc822", &whole);
+    assert_eq!(read(&whole), expected);
+    assert_eq!(read(&whole[..whole.len() - 1000]), expected);
+
+    let encoded = "message/global-headers\nContent-Transfer-Encoding: quoted-printable";
+    let folded = RETURNED.replace("0405", "04=\n05");
+    let global = report("global-delivery-status", UNKNOWN, encoded, &folded);
+    assert_eq!(read(&global), expected);
+}
+
+#[test]
+fn a_report_without_a_valid_reference_gives_nothing() {
+    for returned in [
+        RETURNED.replace("X-Postino", "X-Other"),
+        RETURNED.replace("0e0F", "0e"),
+        RETURNED.replace("0e0F", "0e0g"),
+        RETURNED.replace("0002000", "x"),
+        format!("Subject: In the body\n\n{RETURNED}"),
+    ] {
+        let report = report("delivery-status", UNKNOWN, "message/rfc822", &returned);
+        assert!(read(&report).is_empty(), "{returned}");
+    }
+    let receipt = "Disposition: manual-action/MDN-sent-manually; displayed\n";
+    let receipt = report(
+        "disposition-notification",
+        receipt,
+        "message/rfc822",
+        RETURNED,
+    );
+    assert!(read(&receipt).is_empty());
+}
+
+#[test]
+fn an_abuse_report_is_a_complaint() {
+    let arf = |fields: &str| {
+        read(&report(
+            "feedback-report",
+            fields,
+            "message/rfc822",
+            RETURNED,
+        ))
+    };
+    let named = "\
+Feedback-Type: abuse
+User-Agent: FeedbackLoop/2.0
+Version: 1
+Original-Mail-From: <shop@example.org>
+Original-Rcpt-To: <a@far.test>
+Original-Rcpt-To: b@far.test
+Reported-Domain: example.org
+";
+    assert_eq!(arf(named), ["a@far.test|complaint", "b@far.test|complaint"]);
+    assert_eq!(arf("Version: 0.1\nFeedback-Type: Fraud\n"), ["|complaint"]);
+    for other in [
+        "Feedback-Type: not-spam\n",
+        "Feedback-Type: auth-failure\n",
+        "Version: 1\n",
+    ] {
+        assert!(arf(other).is_empty(), "{other}");
+    }
+}
+
+#[test]
+fn other_mail_is_not_kept_and_any_truncation_is_read() {
+    for header in [
+        "Content-Type: multipart/mixed; boundary=b\r\n",
+        "Content-Type:\r\n",
+        "",
+    ] {
+        assert!(!is_report(header.as_bytes()), "{header}");
+    }
+    let report = dsn(UNKNOWN);
+    for length in 0..report.len() {
+        assert!(requests(&report[..length]).len() <= 1);
+    }
+}
