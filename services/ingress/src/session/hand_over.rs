@@ -339,15 +339,14 @@ fn rejection(error: &UploadError) -> Option<Reply> {
     }
 }
 
-/// Whether the idempotency key is used, or the account is leaving the shard. Access then asks again.
+/// Whether the idempotency key is used, the account has moved, or a streamed message would have to be sent
+/// again, as during a move. Access then looks up the key and the shard.
 fn needs_new_id(error: &UploadError) -> bool {
     let UploadError::NotAccepted(error) = error else {
         return false;
     };
-    match error {
-        CallError::Fault(fault) => fault.kind == FaultKind::Moving || fault.shard.is_some(),
-        error => error.code() == Some(Code::AlreadyExists),
-    }
+    error.fault() == Some(FaultKind::Moved)
+        || matches!(error.code(), Some(Code::AlreadyExists | Code::Aborted))
 }
 
 /// Whether a letter is tied to the shard that its id names.
@@ -456,6 +455,20 @@ mod tests {
             let mut after = tie;
             assert_eq!(after.after(&error), retry, "{tie:?} {error:?}");
             assert_eq!(after, then, "{tie:?} {error:?}");
+        }
+    }
+
+    #[test]
+    fn a_used_key_or_a_move_needs_a_new_id() {
+        for (error, expected) in [
+            (refused(Code::AlreadyExists, "the key is used"), true),
+            (refused(Code::Aborted, "the leader changed"), true),
+            (fault(FaultKind::Moved), true),
+            (fault(FaultKind::TooBig), false),
+            (unavailable(), false),
+            (unknown(), false),
+        ] {
+            assert_eq!(needs_new_id(&error), expected, "{error:?}");
         }
     }
 

@@ -26,7 +26,6 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_request::pages::Pages;
 use postino_store_request::{accounts, convert};
-use postino_store_state::levels;
 use postino_store_state::model::{Range, Rows, applications, decode};
 use postino_types::QueueId;
 use prost::Message as _;
@@ -174,27 +173,20 @@ impl ApplicationMail for Applications {
     }
 }
 
-impl SpoolService {
-    /// Checks the record that an `Accept` carries: apply trusts it.
-    pub(crate) fn check_application(
-        &self,
-        id: &QueueId,
-        envelope: &Envelope,
-        encoded: &Bytes,
-    ) -> Result<(), Status> {
-        if self.shards.level(id.shard()) < levels::APPLICATIONS {
-            let why = "mail from applications waits for the shard's feature level to rise";
-            return Err(Status::unavailable(why));
-        }
-        let is_valid = SentMessage::decode(encoded.clone()).is_ok_and(|message| {
-            message.queue_id == id.to_string() && progress::is_of(envelope, message.account)
-        });
-        match is_valid {
-            true => Ok(()),
-            false => Err(Status::invalid_argument(
-                "the application's record does not belong to the message",
-            )),
-        }
+/// Checks the record that an `Accept` carries: apply trusts it.
+pub(crate) fn check_record(
+    id: &QueueId,
+    envelope: &Envelope,
+    encoded: &Bytes,
+) -> Result<(), Status> {
+    let is_valid = SentMessage::decode(encoded.clone()).is_ok_and(|message| {
+        message.queue_id == id.to_string() && progress::is_of(envelope, message.account)
+    });
+    match is_valid {
+        true => Ok(()),
+        false => Err(Status::invalid_argument(
+            "the application's record does not belong to the message",
+        )),
     }
 }
 

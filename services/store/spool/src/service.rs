@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::other_shard::alone;
-use super::{SpoolService, due, follow, letter};
+use super::{SpoolService, applications, due, follow, letter};
 
 /// Letters in one page for operators.
 const LETTERS_PAGE: u32 = 500;
@@ -70,7 +70,7 @@ impl Spool for SpoolService {
         let (mut taken, charge) = intake.finish_charged(finish.prefix).await?;
         let mut envelope = required(finish.envelope, "the envelope")?;
         if !finish.application.is_empty() {
-            self.check_application(&id, &envelope, &finish.application)?;
+            applications::check_record(&id, &envelope, &finish.application)?;
         }
         let submission = self.filter.submission(id.shard(), &envelope).await?;
         let held = HeldCopies::take(&mut envelope, submission.as_ref());
