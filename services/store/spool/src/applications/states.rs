@@ -55,8 +55,8 @@ impl Updates {
                 None => Ok(Vec::new()),
             });
         let found = match found {
-            // A damaged message must not block the shard's history.
-            Err(error) if error.is_damage() || matches!(error, DbError::Corrupt(_)) => {
+            // An invalid row must not block the shard's history. After a disk error, another leader goes on.
+            Err(error @ DbError::Corrupt(_)) => {
                 tracing::warn!(%error, queue_id, "the state of an application's message cannot be read");
                 return Ok(0);
             }
