@@ -153,7 +153,7 @@ impl ApplicationMail for Applications {
         let (group, _) = accounts::of(&self.spool.shards, request.account)?;
         let added = request.add.iter_mut().map(|entry| &mut entry.address);
         for address in added.chain(&mut request.lift) {
-            address.make_ascii_lowercase();
+            *address = address.to_lowercase();
         }
         self.commit(&group, Change::Suppressed(request)).await
     }
