@@ -112,15 +112,17 @@ fn judge(message: &SentMessage, report: &ReportSentRequest) -> Option<SentUpdate
         return None;
     }
     let is_alone = message.recipients.len() == 1;
-    // A complaint may redact the address. In a bounce, another address may be a forwarding target.
-    let index = if is_alone && report.complaint {
-        0
-    } else {
-        let folded = |address: &str| address.parse::<EmailAddress>().ok().map(|it| it.folded());
-        let named = folded(&report.recipient)?;
-        let is_named = |it: &SentRecipient| folded(&it.address).is_some_and(|it| it == named);
-        message.recipients.iter().position(is_named)?
-    };
+    // A complaint may omit the address, or redact its local part (RFC 6590). Any other address may be a
+    // forwarding target.
+    let may_be_redacted = is_alone && report.complaint;
+    let named = report.recipient.parse::<EmailAddress>().ok();
+    let is_named =
+        |recipient: &SentRecipient| match (&named, recipient.address.parse::<EmailAddress>()) {
+            (Some(named), Ok(own)) if may_be_redacted => named.domain() == own.domain(),
+            (Some(named), Ok(own)) => named.folded() == own.folded(),
+            _ => may_be_redacted,
+        };
+    let index = message.recipients.iter().position(is_named)?;
     let state = if report.complaint {
         Complained
     } else {
@@ -187,6 +189,8 @@ mod tests {
             ),
             (&one, "target@other.test", UNKNOWN, None),
             (&one, "redacted@far.test", "", Some((0, Complained, true))),
+            (&one, "", "", Some((0, Complained, true))),
+            (&one, "target@other.test", "", None),
             (&two, "b@far.test", UNKNOWN, Some((1, BouncedLate, false))),
             (&two, "b@far.test", "", Some((1, Complained, false))),
             (&two, "", "", None),
