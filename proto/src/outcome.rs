@@ -82,7 +82,10 @@ impl Outcome {
             TrackingKind::Discarded => Some(Self::Discarded),
             TrackingKind::Delivered => Some(Self::of_delivery(event)),
             TrackingKind::Cancelled => Self::of_stop(removal_cause(&event.reason)),
-            TrackingKind::Refused | TrackingKind::TlsFailed | TrackingKind::Unspecified => None,
+            TrackingKind::Refused
+            | TrackingKind::TlsFailed
+            | TrackingKind::Complained
+            | TrackingKind::Unspecified => None,
         }
     }
 

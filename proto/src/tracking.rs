@@ -11,7 +11,7 @@ use crate::store::v1::{FilterReport, TrackingEvent, TrackingKind};
 const RECIPIENTS: usize = 100;
 
 impl TrackingKind {
-    /// The kinds that a reader gets without asking for more: all but `Cancelled`.
+    /// The kinds that a reader gets without asking for more: all but `Cancelled` and `Complained`.
     pub const ALL: [Self; 7] = [
         Self::Accepted,
         Self::Refused,
@@ -34,6 +34,7 @@ impl TrackingKind {
             Self::TlsFailed => "tls_failed",
             Self::Discarded => "discarded",
             Self::Cancelled => "cancelled",
+            Self::Complained => "complained",
         }
     }
 }

@@ -41,6 +41,7 @@ pub async fn run(arguments: EventsArgs) -> Result<(), AdminError> {
         after: arguments.after.or(is_from_start.then_some(0)),
         since_ms: arguments.since.map_or(0, unix_ms),
         cancelled: true,
+        complained: true,
     };
     let mut has_begun = false;
     loop {

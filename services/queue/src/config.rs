@@ -400,14 +400,15 @@ pub struct WebhookConfig {
     pub url: String,
     /// The file with the secret that requests are signed with. It is read for each request.
     pub secret_file: PathBuf,
-    /// The events to send, such as ["deferred", "bounced"]; empty: all but "cancelled".
+    /// The events to send, such as ["deferred", "bounced"]; empty: all but "cancelled" and "complained".
     pub events: Vec<String>,
 }
 
 impl WebhookConfig {
     pub(crate) fn check(&self) -> Result<(), SettingError> {
         let is_event = |name: &String| {
-            let mut kinds = TrackingKind::ALL.iter().chain(&[TrackingKind::Cancelled]);
+            let on_request = [TrackingKind::Cancelled, TrackingKind::Complained];
+            let mut kinds = TrackingKind::ALL.into_iter().chain(on_request);
             kinds.any(|kind| kind.name() == name)
         };
         let rules = [
@@ -422,7 +423,7 @@ impl WebhookConfig {
             (
                 self.events.iter().all(is_event),
                 "events must be among accepted, refused, deferred, delivered, bounced, tls_failed, \
-                 discarded and cancelled",
+                 discarded, cancelled and complained",
             ),
         ];
         postino_config::check("queue.webhook", &rules)

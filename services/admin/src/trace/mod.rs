@@ -2,6 +2,7 @@
 
 mod event;
 mod outcomes;
+mod reports;
 mod rules;
 mod search;
 mod stopped;
@@ -91,6 +92,7 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     let place = story.events.len().min(1);
     story.events.splice(place..place, matched);
     add_resubmitted(&mut story, &known, &target).await?;
+    story.events.extend(tracked.iter().flat_map(reports::of));
     let mut waits = Waits::of(&target.admin()?, &story.remote_ids).await;
     let ids = story.remote_ids.iter();
     story.waits_for = ids.flat_map(|id| waits.take(id)).collect();

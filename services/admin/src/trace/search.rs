@@ -154,11 +154,15 @@ fn is_unfinished(events: &[TrackingEvent]) -> bool {
 
 /// One word for a timeline: the worst of its recipients' latest outcomes.
 fn state(events: &[TrackingEvent]) -> &'static str {
-    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, Discarded};
+    use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered, Discarded};
     if let [only] = events
         && (only.queue_id.is_empty() || only.kind() == Discarded)
     {
         return only.kind().name();
+    }
+    // A complaint changes no state, but may outlast the events of the delivery.
+    if events.first().is_some_and(|it| it.kind() == Complained) {
+        return Delivered.name();
     }
     let outcomes = events.iter();
     let outcomes =
@@ -234,7 +238,7 @@ fn print(first: &TrackingEvent, state: &str, timeline: &Timeline, stopped: &[Sto
 
 #[cfg(test)]
 mod tests {
-    use TrackingKind::{Accepted, Bounced, Deferred, Delivered};
+    use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered};
 
     use super::*;
 
@@ -253,6 +257,8 @@ mod tests {
             (&[("a", Deferred), ("a", Delivered)], "delivered"),
             (&[("a", Deferred), ("b", Delivered)], "deferred"),
             (&[("a", Bounced), ("b", Delivered)], "bounced"),
+            (&[("a", Bounced), ("a", Complained)], "bounced"),
+            (&[("a", Complained)], "delivered"),
         ] {
             let events: Vec<TrackingEvent> = events.iter().map(event).collect();
             assert_eq!(state(&events), expected, "{events:?}");

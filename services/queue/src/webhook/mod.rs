@@ -162,10 +162,8 @@ impl Webhook {
         let request = ReadEventsRequest {
             after: Some(progress.cursor),
             since_ms: progress.since_ms,
-            cancelled: self
-                .events
-                .iter()
-                .any(|it| it == TrackingKind::Cancelled.name()),
+            cancelled: self.names(TrackingKind::Cancelled),
+            complained: self.names(TrackingKind::Complained),
         };
         let page = match self.rest.take() {
             Some((after, page)) if after == progress.cursor => page,
@@ -186,6 +184,11 @@ impl Webhook {
             version,
             deadline,
         }))
+    }
+
+    /// Whether `queue.webhook.events` names a kind.
+    fn names(&self, kind: TrackingKind) -> bool {
+        self.events.iter().any(|it| it == kind.name())
     }
 
     /// The next page of the history, with only the events that the endpoint wants.

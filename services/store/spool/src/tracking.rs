@@ -173,8 +173,11 @@ impl TrackingLog for History {
             }
         }
         let mut page = self.merged_page(request).await?;
-        page.events
-            .retain(|event| request.cancelled || event.kind() != TrackingKind::Cancelled);
+        page.events.retain(|event| match event.kind() {
+            TrackingKind::Cancelled => request.cancelled,
+            TrackingKind::Complained => request.complained,
+            _ => true,
+        });
         Ok(Response::new(page))
     }
 }

@@ -124,6 +124,7 @@ enum EventKind {
     TlsFailed,
     Discarded,
     Cancelled,
+    Complained,
 }
 
 impl From<TrackingEvent> for Event {
@@ -139,6 +140,7 @@ impl From<TrackingEvent> for Event {
                 TrackingKind::TlsFailed => EventKind::TlsFailed,
                 TrackingKind::Discarded => EventKind::Discarded,
                 TrackingKind::Cancelled => EventKind::Cancelled,
+                TrackingKind::Complained => EventKind::Complained,
             },
             recipients: event.recipients,
             original_recipient: event.original_recipient,
@@ -172,6 +174,9 @@ fn state(events: &[TrackingEvent]) -> MessageState {
             TrackingKind::TlsFailed | TrackingKind::Cancelled | TrackingKind::Unspecified => {
                 continue;
             }
+            // A complaint changes no state, but may outlast the events of the delivery.
+            TrackingKind::Complained if states.is_empty() => TrackingKind::Delivered,
+            TrackingKind::Complained => continue,
             kind => kind,
         };
         // An attempt for an alias's target stands for the alias.
@@ -315,13 +320,13 @@ pub(crate) async fn get_message(
 
 #[cfg(test)]
 mod tests {
-    use TrackingKind::{Accepted, Bounced, Deferred, Delivered, Discarded, TlsFailed};
+    use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered, Discarded, TlsFailed};
 
     use super::*;
 
     #[test]
     fn a_message_has_the_least_final_state_of_its_recipients() {
-        let table: [(&[(TrackingKind, &str)], MessageState); 8] = [
+        let table: [(&[(TrackingKind, &str)], MessageState); 10] = [
             (&[(Accepted, "a")], MessageState::Queued),
             (&[(Accepted, "a"), (TlsFailed, "a")], MessageState::Queued),
             (
@@ -336,6 +341,8 @@ mod tests {
                 MessageState::Discarded,
             ),
             (&[(TlsFailed, "")], MessageState::TlsFailed),
+            (&[(Bounced, "a"), (Complained, "a")], MessageState::Bounced),
+            (&[(Complained, "a")], MessageState::Delivered),
         ];
         for (events, expected) in table {
             let events = events.iter().map(|(kind, to)| TrackingEvent {

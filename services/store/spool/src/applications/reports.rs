@@ -20,8 +20,7 @@ use crate::{letter, trace};
 /// What a report changes.
 struct Reported {
     update: SentUpdate,
-    /// Of a bounce, for the tracking history.
-    event: Option<TrackingEvent>,
+    event: TrackingEvent,
 }
 
 impl Applications {
@@ -34,14 +33,12 @@ impl Applications {
             return Ok(Response::new(ApplicationDone {}));
         };
         // The event comes first, since a report that is repeated after the update changes nothing.
-        if let Some(event) = event {
-            Tracker::log(&event);
-            let request = AppendEventsRequest {
-                events: vec![event],
-                ..AppendEventsRequest::default()
-            };
-            self.spool.history.append(group.clone(), request).await?;
-        }
+        let request = AppendEventsRequest {
+            events: vec![event.clone()],
+            ..AppendEventsRequest::default()
+        };
+        self.spool.history.append(group.clone(), request).await?;
+        Tracker::log(&event);
         self.commit(&group, Change::Update(update)).await
     }
 }
@@ -66,18 +63,16 @@ fn read(
     if !is_remote(recipient, envelope.as_ref()) {
         return Ok(None);
     }
-    if report.complaint {
-        return Ok(Some(Reported {
-            update,
-            event: None,
-        }));
-    }
+    let (kind, reason) = match report.complaint {
+        true => (TrackingKind::Complained, "reported as spam"),
+        false => (TrackingKind::Bounced, report.reply.as_str()),
+    };
     let about = envelope.map(|it| TrackingEvent::about(&message.queue_id, &it));
     let mut event = TrackingEvent {
-        kind: TrackingKind::Bounced.into(),
+        kind: kind.into(),
         trace_id: context.unwrap_or_default().trace_id().to_owned(),
         recipients: vec![recipient.address.clone()],
-        reason: report.reply.clone(),
+        reason: reason.to_owned(),
         queue_id: message.queue_id,
         message_id: message.message_id,
         ..about.unwrap_or_default()
@@ -85,10 +80,7 @@ fn read(
     // This bounds the reply, and takes out its control characters.
     Tracker::prepare(&mut event);
     update.reply.clone_from(&event.reason);
-    Ok(Some(Reported {
-        update,
-        event: Some(event),
-    }))
+    Ok(Some(Reported { update, event }))
 }
 
 /// Whether the message goes straight to another server. A report about a hosted address comes from a
@@ -148,6 +140,9 @@ fn judge(message: &SentMessage, report: &ReportSentRequest) -> Option<SentUpdate
 mod tests {
     use SentState::{Bounced, BouncedLate, Complained, Delivered};
     use bytes::Bytes;
+    use postino_store_db::{Db, DbSettings, Family};
+    use postino_store_state::model::encode;
+    use postino_types::ShardId;
 
     use super::*;
     use crate::applications::states::tests::recipient;
@@ -233,6 +228,29 @@ mod tests {
             assert!(!is_remote(&recipient, None));
             recipient.reply = "250 2.0.0 Queued".to_owned();
             assert!(is_remote(&recipient, None));
+        }
+    }
+
+    #[test]
+    fn a_bounce_and_a_complaint_each_give_a_tracking_event() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let id = QueueId::mint(space.shard(), 1_000, 1).unwrap();
+        let mut row = message(&["a@far.test"], &[Delivered]);
+        row.queue_id = id.to_string();
+        row.recipients[0].reply = "250 2.0.0 Queued".to_owned();
+        let (mut batch, key) = (db.batch(), applications::message(space, &id));
+        batch.put(Family::Spool, key, encode(&row));
+        db.write(batch).unwrap();
+        for (reply, kind) in [
+            (UNKNOWN, TrackingKind::Bounced),
+            ("", TrackingKind::Complained),
+        ] {
+            let found = read(&db, space, &id, &report("a@far.test", reply));
+            let event = found.unwrap().unwrap().event;
+            assert_eq!((event.kind(), &event.queue_id), (kind, &row.queue_id));
+            assert_eq!(event.recipients, ["a@far.test"]);
         }
     }
 

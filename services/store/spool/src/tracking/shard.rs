@@ -156,6 +156,7 @@ impl ShardEvents for History {
             after: Some(request.after),
             since_ms: request.since_ms,
             cancelled: true,
+            complained: true,
         };
         let page = self.shards.read(&group, move |snapshot, space| {
             page::read(snapshot, space, wanted).map_err(broken)

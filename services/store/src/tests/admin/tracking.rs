@@ -83,6 +83,7 @@ async fn read_all(store: &Store, mut after: u64, since_ms: u64) -> (Vec<Tracking
             after: Some(after),
             since_ms,
             cancelled: false,
+            complained: false,
         });
         let page = history.read_events(request).await.unwrap().into_inner();
         assert!(page.events.len() <= 500 && !page.gap);
@@ -169,6 +170,7 @@ async fn pages_give_each_event_once_from_any_cursor() {
             after,
             since_ms: 0,
             cancelled: false,
+            complained: false,
         });
         history.read_events(request).await.map(Response::into_inner)
     };

@@ -555,7 +555,7 @@ export interface components {
             user: string;
         };
         /** @enum {string} */
-        EventKind: "accepted" | "refused" | "deferred" | "delivered" | "bounced" | "tlsFailed" | "discarded" | "cancelled";
+        EventKind: "accepted" | "refused" | "deferred" | "delivered" | "bounced" | "tlsFailed" | "discarded" | "cancelled" | "complained";
         ExistingKey: {
             /** @description PKCS#8 or PKCS#1 PEM, or rspamd's Ed25519 format. */
             privateKey: string;

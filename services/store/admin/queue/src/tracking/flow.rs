@@ -114,6 +114,7 @@ impl Counts {
                 after: Some(self.cursor),
                 since_ms,
                 cancelled: true,
+                complained: true,
             };
             // No page: a concurrent request has counted a later snapshot.
             let Some(page) = page::read(rows, space, request)? else {
@@ -153,6 +154,7 @@ impl Counts {
             TrackingKind::TlsFailed
             | TrackingKind::Discarded
             | TrackingKind::Cancelled
+            | TrackingKind::Complained
             | TrackingKind::Unspecified => {}
         }
     }

@@ -18,6 +18,7 @@ export const states: ConsoleTexts["states"] = {
   bounced: "Respinto",
   cancelled: "Annullato",
   clientsCutOff: "Client isolati",
+  complained: "Segnalato come spam",
   complete: "Completo",
   creating: "In creazione",
   dead: "Nessuna casella",
