@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use postino_message::{Field, Structure};
+use postino_message::Structure;
 use postino_proto::mail::v1::{
     Envelope, Handover, Notify, Recipient as Target, ReturnContent, TlsOption,
 };
@@ -95,7 +95,7 @@ impl Options {
         }
         envelope.utf8_header =
             self.smtputf8 && structure.fields().any(|field| !field.unfolded().is_ascii());
-        envelope.bulk = structure.fields().any(|field| marks_bulk(&field));
+        envelope.bulk = structure.fields().any(|field| field.marks_bulk());
         envelope.set_tls(self.tls(structure));
         // RFC 8689 section 5: the way back may be less secure. The sender of spam may be forged.
         let withholds_body = self.mail.require_tls || envelope.spam;
@@ -122,16 +122,6 @@ impl Options {
             false => TlsOption::Unspecified,
         }
     }
-}
-
-/// Whether a header field marks bulk or list mail (RFC 2369, RFC 2919, RFC 2076 section 3.9).
-fn marks_bulk(field: &Field<'_>) -> bool {
-    if !field.is("Precedence") {
-        return field.is("List-Id") || field.is("List-Unsubscribe");
-    }
-    let value = field.unfolded().to_ascii_lowercase();
-    let mut words = value.trim_ascii().split(|it| b" \t(;,".contains(it));
-    matches!(words.next(), Some(b"bulk" | b"list" | b"junk"))
 }
 
 /// Withdraws NOTIFY=SUCCESS. A DSN to a forged sender would be backscatter.

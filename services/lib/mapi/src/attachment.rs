@@ -8,21 +8,6 @@ use crate::{Attachment, MAX_DEPTH, Object, keys, object};
 pub(crate) const MESSAGE: &str = "message/rfc822";
 const UNKNOWN: &str = "application/octet-stream";
 
-/// For attachments that name no media type.
-const EXTENSIONS: [(&str, &str); 11] = [
-    ("bmp", "image/bmp"),
-    ("eml", MESSAGE),
-    ("gif", "image/gif"),
-    ("ics", "text/calendar"),
-    ("jpeg", "image/jpeg"),
-    ("jpg", "image/jpeg"),
-    ("pdf", "application/pdf"),
-    ("png", "image/png"),
-    ("txt", "text/plain"),
-    ("vcf", "text/vcard"),
-    ("zip", "application/zip"),
-];
-
 pub(crate) struct File<'a> {
     pub(crate) name: Option<String>,
     /// A valid `type/subtype` in lower case, never a multipart.
@@ -140,12 +125,6 @@ fn media_type(stated: Option<String>, name: Option<&str>) -> String {
     {
         return stated.to_owned();
     }
-    let extension = name
-        .and_then(|it| it.rsplit_once('.'))
-        .unwrap_or_default()
-        .1;
-    let known = EXTENSIONS
-        .iter()
-        .find(|it| it.0.eq_ignore_ascii_case(extension));
-    known.map_or(UNKNOWN, |it| it.1).to_owned()
+    let known = name.and_then(postino_message::media_type_of);
+    known.unwrap_or(UNKNOWN).to_owned()
 }

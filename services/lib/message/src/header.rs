@@ -32,6 +32,17 @@ impl<'a> Field<'a> {
     pub fn decoded(&self) -> String {
         decode_text(&self.unfolded())
     }
+
+    /// Whether this field marks bulk or list mail (RFC 2369, RFC 2919, RFC 2076 section 3.9).
+    #[doc(hidden)]
+    pub fn marks_bulk(&self) -> bool {
+        if !self.is("Precedence") {
+            return self.is("List-Id") || self.is("List-Unsubscribe");
+        }
+        let value = self.unfolded().to_ascii_lowercase();
+        let mut words = value.trim_ascii().split(|it| b" \t(;,".contains(it));
+        matches!(words.next(), Some(b"bulk" | b"list" | b"junk"))
+    }
 }
 
 /// Iterator over the fields of a header block; see [`fields`].

@@ -17,6 +17,7 @@ pub mod dsn;
 mod email;
 mod envelope;
 mod envelope_header;
+mod file_type;
 mod filter;
 mod header;
 mod headline;
@@ -42,6 +43,8 @@ pub use content::{ContentType, Disposition, MimeValue, Parameter, PartFields};
 pub use date::{DateTime, format_date, parse_date};
 pub use email::{Delivery, Email, Part, PartKind, Segment, deliver, keep};
 pub use envelope::EnvelopeFields;
+#[doc(hidden)]
+pub use file_type::media_type_of;
 pub use filter::{FieldFilter, FieldSelection, append_fields, filter_fields};
 pub use header::{Field, Fields, fields, first_field, without_comments};
 pub use headline::Headline;
