@@ -1,4 +1,4 @@
-//! Which applications a listener serves: JMAP, DAV and web mail, and the admin console.
+//! Which applications a listener serves: JMAP, DAV, web mail and the send API, and the admin console.
 
 use axum::Router;
 use postino_client::credential::Authenticator;
@@ -50,6 +50,11 @@ impl Backends {
                 jmap,
             ));
             router = router.merge(postino_web_dav::router(logins.clone()));
+            router = router.merge(postino_web_send::router(
+                logins.clone(),
+                self.ingress.clone(),
+                self.message_size,
+            ));
             router = router.merge(postino_web_ui::mail());
         }
         if applications.console {

@@ -34,6 +34,9 @@ impl Gate {
             Kind::Jmap(_) | Kind::Application(_) => &self.application_requests,
         };
         if !rate.takes(self.client(peer, headers)) {
+            if kind == Kind::SEND {
+                return Some(postino_web_send::too_many_requests());
+            }
             // Seconds: the limit is per minute.
             let after = [(header::RETRY_AFTER, "60")];
             let text = "Too many requests. Try again later.\n";

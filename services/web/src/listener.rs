@@ -149,8 +149,11 @@ pub async fn serve_sharing(
     let metrics = Arc::new(Metrics::new(&around.registry));
     report_waiting(&around.registry, memory.clone());
     let store = around.directory.store();
-    let egress = egress.filter(|_| config.mail && ports.web.is_some());
-    let outside = egress.map(|it| Outside::new(it, store.clone(), &around.backends.hostname));
+    let serves_mail = config.mail && ports.web.is_some();
+    let egress = egress.filter(|_| serves_mail);
+    let outside = egress
+        .clone()
+        .map(|it| Outside::new(it, store.clone(), &around.backends.hostname));
     let listen = |name: &'static str, port: Port, router: Router| {
         let mut acceptor = Acceptor {
             config: around.net.clone(),
@@ -238,7 +241,13 @@ pub async fn serve_sharing(
             shutdown.until_begun(outside.push()).await;
         }
     };
-    tokio::join!(web, console, publish, push);
+    let webhooks = async {
+        if serves_mail {
+            let follow = postino_web_send::follow(store.clone(), egress);
+            shutdown.until_begun(follow).await;
+        }
+    };
+    tokio::join!(web, console, publish, push, webhooks);
 }
 
 impl Server {

@@ -78,6 +78,9 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
+    /// A request of the send API, whose clients expect JSON in every response.
+    pub(crate) const SEND: Self = Self::Application("send");
+
     pub(crate) fn label(self) -> &'static str {
         let (Self::Public(label) | Self::Jmap(label) | Self::Application(label)) = self;
         label
@@ -99,6 +102,7 @@ pub(crate) fn kind(method: &Method, path: &str) -> Kind {
         _ if postino_web_dav::serves(path) => Kind::Application("dav"),
         "/api/session" if method == Method::POST => Kind::Public("login"),
         "/api/sso/callback" => Kind::Public("login"),
+        _ if path.starts_with("/api/send/") => Kind::SEND,
         _ if path.starts_with("/api/admin/") => Kind::Application("console"),
         _ if path.starts_with("/scim/") => Kind::Application("console"),
         _ if path.starts_with("/api/") => Kind::Application("account"),

@@ -72,11 +72,12 @@ const STORE: [&str; 28] = [
     "postino-store",
 ];
 /// The crates of the web service, bottom first.
-const WEB: [&str; 7] = [
+const WEB: [&str; 8] = [
     "postino-web-login",
     "postino-web-egress",
     "postino-web-jmap",
     "postino-web-dav",
+    "postino-web-send",
     "postino-web-console",
     "postino-web-ui",
     "postino-web",

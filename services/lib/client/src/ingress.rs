@@ -41,6 +41,7 @@ pub struct IngressClient {
 }
 
 /// An ingress process that has just answered.
+#[derive(Clone)]
 pub struct Submitter {
     stub: SubmissionClient<Channel>,
     /// Its limits for a message.
@@ -111,6 +112,16 @@ impl Submitter {
         S: Stream<Item = SubmitRequest> + Send + 'static,
     {
         answer(self.stub.submit(steps), SUBMIT_TIMEOUT).await
+    }
+
+    /// The same for a message with `SubmitBegin.application`.
+    #[doc(hidden)]
+    pub async fn submit_for_application(
+        &mut self,
+        steps: Vec<SubmitRequest>,
+    ) -> Result<SubmitResponse, CallError> {
+        let steps = futures::stream::iter(steps);
+        answer(self.stub.submit_for_application(steps), SUBMIT_TIMEOUT).await
     }
 }
 

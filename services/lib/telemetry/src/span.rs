@@ -3,7 +3,8 @@
 //! `tracing` wants literals in its macros; what is written there is held against this list by the
 //! end-to-end tests, which know no other name. A call of a service is a span of its own, named
 //! `Service/Method`, and so is an IMAP command that asks the store, named `imap.fetch` and the like.
-//! A JMAP method is named like `jmap.Email/get`, and a DAV request like `dav.PROPFIND`.
+//! A JMAP method is named like `jmap.Email/get`, a DAV request like `dav.PROPFIND`, and a request
+//! of the send API like `send.emails`.
 //! Keys that have an OpenTelemetry semantic convention use it. Addresses appear as domains only.
 
 /// Names of spans.
@@ -173,14 +174,14 @@ fn is_call(name: &str) -> bool {
         .is_some_and(|(service, method)| is_word(service) && is_word(method))
 }
 
-/// `jmap.Type/method` or `dav.METHOD`.
+/// `jmap.Type/method`, `dav.METHOD` or `send.route`.
 fn is_web_request(name: &str) -> bool {
     let is_word = |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_alphabetic());
     match name.split_once('.') {
         Some(("jmap", method)) => method
             .split_once('/')
             .is_some_and(|(kind, verb)| is_word(kind) && is_word(verb)),
-        Some(("dav", method)) => is_word(method),
+        Some(("dav" | "send", method)) => is_word(method),
         _ => false,
     }
 }

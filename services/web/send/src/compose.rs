@@ -1,0 +1,364 @@
+//! Checks a new message, and writes it as MIME by way of a JMAP Email object.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use postino_jmap::{Object, SetError};
+use postino_jmap_email::{Defaults, Draft};
+use postino_message::{fields, first_field, media_type_of};
+use postino_proto::application::REFERENCE_FIELD;
+use postino_proto::store::v1::sent_recipient::Field;
+use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
+use postino_types::EmailAddress;
+use serde_json::{Value, json};
+
+use crate::address::{Mailbox, one_line};
+use crate::error::ApiError;
+use crate::request::{Addresses, Attachment, Email, MAX_RECIPIENTS, Tag, items};
+use crate::time;
+
+/// Bytes of a tag's name or value.
+const MAX_TAG: usize = 256;
+/// Bytes of the subject in the message's row. The header has all of it.
+const STORED_SUBJECT: usize = 1000;
+/// Header fields that `headers` cannot set, besides `Content-*`.
+const RESERVED: [&str; 8] = [
+    "From",
+    "Sender",
+    "To",
+    "Cc",
+    "Bcc",
+    "Subject",
+    "MIME-Version",
+    REFERENCE_FIELD,
+];
+
+/// A message that is ready to be submitted under any queue id.
+pub(crate) struct Message {
+    /// Without the queue id, the account and the idempotency key.
+    pub(crate) row: SentMessage,
+    pub(crate) sender: EmailAddress,
+    /// Without the reference field.
+    pub(crate) content: Bytes,
+    pub(crate) is_bulk: bool,
+    pub(crate) needs_smtputf8: bool,
+}
+
+impl Message {
+    pub(crate) fn compose(email: Email, now_ms: u64) -> Result<Self, ApiError> {
+        if email.template.is_some() {
+            return Err(ApiError::unsupported("template"));
+        }
+        if email.topic_id.is_some() {
+            return Err(ApiError::unsupported("topic_id"));
+        }
+        let from_text = email.from.ok_or_else(|| ApiError::missing("from"))?;
+        let from = Mailbox::parse("from", &from_text)?;
+        let (to, cc) = (mailboxes("to", email.to)?, mailboxes("cc", email.cc)?);
+        let bcc = mailboxes("bcc", email.bcc)?;
+        let reply_to = mailboxes("reply_to", email.reply_to)?;
+        if to.is_empty() {
+            return Err(ApiError::missing("to"));
+        }
+        let subject = one_line(&email.subject.ok_or_else(|| ApiError::missing("subject"))?);
+        let scheduled_at = email.scheduled_at.map(|it| time::release_ms(&it, now_ms));
+        let release_ms = scheduled_at.transpose()?.flatten();
+
+        let mut object = bodies(email.text, email.html)?;
+        let blobs = attach(&mut object, items(email.attachments))?;
+        for (name, value) in email.headers.map(|it| it.0).unwrap_or_default() {
+            let (property, value) = custom_field(&name, value)?;
+            object.insert(property, value.into());
+        }
+        object.insert("from".into(), address_list(std::slice::from_ref(&from)));
+        object.insert("to".into(), address_list(&to));
+        object.insert("cc".into(), address_list(&cc));
+        object.insert("replyTo".into(), address_list(&reply_to));
+        object.insert("subject".into(), subject.as_str().into());
+
+        let mut random = [0; 32];
+        getrandom::fill(&mut random).map_err(ApiError::unavailable)?;
+        let (reference, unique) = random.split_at(16);
+        let unique = HEXLOWER.encode(unique);
+        let defaults = Defaults {
+            now: (release_ms.unwrap_or(now_ms) / 1000).cast_signed(),
+            unique: &unique,
+            domain: from.address.domain().as_str(),
+        };
+        let content = Draft::parse(&object)
+            .map_err(refused)?
+            .write(&blobs, defaults);
+
+        let message_id = first_field(&content, "Message-ID");
+        let message_id = message_id.map(|it| String::from_utf8_lossy(&it.unfolded()).into_owned());
+        let row = SentMessage {
+            from: one_line(&from_text),
+            subject: subject[..subject.floor_char_boundary(STORED_SUBJECT)].to_owned(),
+            reply_to: reply_to.iter().map(|it| it.address.to_string()).collect(),
+            recipients: recipients([(Field::To, to), (Field::Cc, cc), (Field::Bcc, bcc)])?,
+            tags: tags(items(email.tags))?,
+            created_ms: now_ms,
+            release_ms: release_ms.unwrap_or(0),
+            reference: Bytes::copy_from_slice(reference),
+            message_id: message_id.unwrap_or_default(),
+            ..SentMessage::default()
+        };
+        let needs_smtputf8 = fields(&content).any(|field| !field.raw.is_ascii())
+            || row.recipients.iter().any(|it| !it.address.is_ascii());
+        let is_bulk = fields(&content).any(|field| field.marks_bulk());
+        Ok(Self {
+            row,
+            sender: from.address,
+            content: content.into(),
+            is_bulk,
+            needs_smtputf8,
+        })
+    }
+}
+
+fn mailboxes(field: &str, list: Option<Addresses>) -> Result<Vec<Mailbox>, ApiError> {
+    let list = items(list);
+    list.iter()
+        .map(|text| Mailbox::parse(field, text))
+        .collect()
+}
+
+fn address_list(list: &[Mailbox]) -> Value {
+    let object = |it: &Mailbox| json!({"name": it.name, "email": it.address.to_string()});
+    list.iter().map(object).collect()
+}
+
+/// Each address once, under the first field that has it.
+fn recipients(lists: [(Field, Vec<Mailbox>); 3]) -> Result<Vec<SentRecipient>, ApiError> {
+    let (mut seen, mut recipients) = (Vec::new(), Vec::new());
+    for (field, list) in lists {
+        for Mailbox { address, .. } in list {
+            if !seen.contains(&address) {
+                recipients.push(SentRecipient {
+                    address: address.to_string(),
+                    field: field.into(),
+                    ..SentRecipient::default()
+                });
+                seen.push(address);
+            }
+        }
+    }
+    if recipients.len() > MAX_RECIPIENTS {
+        let text = format!("`to`, `cc` and `bcc` may have {MAX_RECIPIENTS} recipients in all.");
+        return Err(ApiError::invalid(text));
+    }
+    Ok(recipients)
+}
+
+fn tags(list: Vec<Tag>) -> Result<Vec<SentTag>, ApiError> {
+    let is_valid = |it: &Tag| (1..=MAX_TAG).contains(&it.name.len()) && it.value.len() <= MAX_TAG;
+    if !list.iter().all(is_valid) {
+        let text = format!("Each of `tags` needs a name and a value of at most {MAX_TAG} bytes.");
+        return Err(ApiError::invalid(text));
+    }
+    let stored = |Tag { name, value }| SentTag { name, value };
+    Ok(list.into_iter().map(stored).collect())
+}
+
+/// An Email object with these bodies. An empty text is left out beside HTML.
+fn bodies(text: Option<String>, html: Option<String>) -> Result<Object, ApiError> {
+    let text = text.filter(|it| !it.is_empty() || html.is_none());
+    let (mut object, mut values) = (Object::new(), Object::new());
+    for (property, body) in [("textBody", text), ("htmlBody", html)] {
+        let Some(body) = body else {
+            continue;
+        };
+        let value = Object::from_iter([("value".to_owned(), Value::String(body))]);
+        values.insert(property.into(), Value::Object(value));
+        object.insert(property.into(), json!([{"partId": property}]));
+    }
+    if values.is_empty() {
+        return Err(ApiError::missing("html` or `text"));
+    }
+    object.insert("bodyValues".into(), Value::Object(values));
+    Ok(object)
+}
+
+/// Adds the attachments to an Email object, and returns their contents by blob id.
+fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, Bytes>, ApiError> {
+    let (mut parts, mut blobs) = (Vec::new(), HashMap::new());
+    for attachment in list {
+        if attachment.path.is_some() {
+            return Err(ApiError::unsupported("path"));
+        }
+        let content = attachment
+            .content
+            .ok_or_else(|| ApiError::missing("content"))?
+            .0;
+        let (id, name) = (parts.len().to_string(), attachment.filename.as_deref());
+        let media_type = attachment.content_type.as_deref();
+        let media_type = media_type.or_else(|| name.and_then(media_type_of));
+        let is_text = media_type.is_some_and(|it| it.starts_with("text/"));
+        let charset = (is_text && std::str::from_utf8(&content).is_ok()).then_some("utf-8");
+        let cid = attachment.content_id.as_deref();
+        let cid = cid.map(|it| it.trim_matches(['<', '>']));
+        parts.push(json!({
+            "blobId": id,
+            "name": name.map(one_line),
+            "type": media_type,
+            "charset": charset,
+            "cid": cid,
+        }));
+        blobs.insert(id, Bytes::from(content));
+    }
+    object.insert("attachments".into(), Value::Array(parts));
+    Ok(blobs)
+}
+
+/// The JMAP property and value of a custom header field. A value that is not ASCII is encoded (RFC 2047).
+fn custom_field(name: &str, value: String) -> Result<(String, String), ApiError> {
+    let is_name = |byte: u8| byte.is_ascii_graphic() && byte != b':';
+    let is_reserved = RESERVED.iter().any(|it| it.eq_ignore_ascii_case(name))
+        || name.to_ascii_lowercase().starts_with("content-");
+    let fault = if name.is_empty() || !name.bytes().all(is_name) {
+        "is not a field name"
+    } else if is_reserved {
+        "is set by the server"
+    } else if value.contains(|c: char| c.is_control() && c != '\t') {
+        "has a line break or another control character"
+    } else if value.is_ascii() {
+        return Ok((format!("header:{name}"), format!(" {value}")));
+    } else {
+        return Ok((format!("header:{name}:asText"), value));
+    };
+    Err(ApiError::invalid(format!("`{name}` in `headers` {fault}.")))
+}
+
+fn refused(error: SetError) -> ApiError {
+    let property = error
+        .details
+        .get("properties")
+        .and_then(|it| it[0].as_str());
+    let (property, why) = (
+        property.unwrap_or("headers"),
+        error.description.unwrap_or_default(),
+    );
+    ApiError::invalid(format!("`{property}` is not valid: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request::parse;
+
+    /// Composes a minimal message with these fields replaced.
+    fn compose(changes: Value) -> Result<Message, ApiError> {
+        let mut email =
+            json!({"from": "A <a@b.test>", "to": "c@d.test", "subject": "S", "text": "T"});
+        for (name, value) in changes.as_object().expect("an object") {
+            email[name] = value.clone();
+        }
+        Message::compose(parse(email.to_string().as_bytes())?, 1000)
+    }
+
+    fn field(message: &Message, name: &str) -> Option<String> {
+        first_field(&message.content, name).map(|it| it.decoded())
+    }
+
+    #[test]
+    fn each_recipient_counts_once_and_bcc_is_not_in_the_header() {
+        let changes =
+            json!({"cc": ["C@D.test", "e@d.test"], "bcc": "blind@d.test", "template": null});
+        let message = compose(changes).expect("a message");
+        let recipients = message.row.recipients.iter();
+        let found: Vec<_> = recipients
+            .map(|it| (it.address.as_str(), it.field()))
+            .collect();
+        let expected = [
+            ("c@d.test", Field::To),
+            ("e@d.test", Field::Cc),
+            ("blind@d.test", Field::Bcc),
+        ];
+        assert_eq!(found, expected);
+        assert!(!String::from_utf8_lossy(&message.content).contains("blind"));
+        assert_eq!(
+            field(&message, "Message-ID"),
+            Some(message.row.message_id.clone())
+        );
+        assert!(!message.is_bulk && !message.needs_smtputf8);
+    }
+
+    #[test]
+    fn line_breaks_add_no_header_field() {
+        let changes = json!({"subject": "S\r\nX-A: 1", "from": "A\nX-B: 1 <a@b.test>"});
+        let message = compose(changes).expect("a message");
+        assert_eq!(field(&message, "Subject").as_deref(), Some("S X-A: 1"));
+        assert_eq!(
+            (field(&message, "X-A"), field(&message, "X-B")),
+            (None, None)
+        );
+    }
+
+    #[test]
+    fn only_an_address_needs_smtputf8() {
+        let headers = json!({"X-Note": "Grüße", "List-Unsubscribe": "<https://b.test/u>"});
+        let changes = json!({"subject": "ü", "from": "Jö <a@bü.test>", "headers": headers});
+        let message = compose(changes).expect("a message");
+        assert_eq!(field(&message, "X-Note").as_deref(), Some("Grüße"));
+        assert!(message.is_bulk && !message.needs_smtputf8);
+        for changes in [json!({"bcc": "ö@d.test"}), json!({"reply_to": "ö@d.test"})] {
+            assert!(compose(changes).expect("a message").needs_smtputf8);
+        }
+    }
+
+    #[test]
+    fn attachments_are_related_or_mixed() {
+        let image = json!({"content": [1, 2, 3], "filename": "a.PNG", "content_id": "logo"});
+        let file = json!({"content": "aGk=", "filename": "b.bin", "path": null});
+        let changes = json!({"html": "<img src=cid:logo>", "attachments": [image, file]});
+        let message = compose(changes).expect("a message");
+        let text = String::from_utf8_lossy(&message.content);
+        for expected in [
+            "multipart/mixed",
+            "multipart/alternative",
+            "multipart/related",
+            "image/png",
+            "Content-ID: <logo>",
+            "\r\n\r\nAQID",
+            "application/octet-stream",
+            "\r\n\r\naGk=",
+        ] {
+            assert!(text.contains(expected), "{expected} in {text}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_its_field() {
+        let many: Vec<_> = (0..50).map(|number| format!("{number}@d.test")).collect();
+        for (changes, expected) in [
+            (json!({"from": null}), "Missing `from`"),
+            (json!({"to": []}), "Missing `to`"),
+            (json!({"subject": null}), "Missing `subject`"),
+            (json!({"text": null}), "Missing `html` or `text`"),
+            (json!({"cc": "nobody"}), "`cc`"),
+            (json!({"cc": many}), "50 recipients"),
+            (json!({"template": {"id": "a"}}), "`template`"),
+            (json!({"topic_id": "a"}), "`topic_id`"),
+            (json!({"attachments": [{"path": "a"}]}), "`path`"),
+            (json!({"scheduled_at": "tomorrow"}), "`scheduled_at`"),
+            (json!({"tags": [{"name": "", "value": "a"}]}), "`tags`"),
+            (json!({"headers": {"bcc": "e@d.test"}}), "`bcc`"),
+            (
+                json!({"headers": {"Content-Type": "a/b"}}),
+                "`Content-Type`",
+            ),
+            (
+                json!({"headers": {"x-postino-reference": "a"}}),
+                "`x-postino-reference`",
+            ),
+            (json!({"headers": {"From:asRaw": "a"}}), "`From:asRaw`"),
+            (json!({"headers": {"X-A": "1\r\n X-B: 1"}}), "`X-A`"),
+            (json!({"headers": {"X-A": "a".repeat(999)}}), "X-A"),
+        ] {
+            let error = compose(changes).err().expect(expected);
+            assert_eq!(error.status.as_u16(), 422);
+            assert!(error.message.contains(expected), "{error:?}");
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! `/emails`: send, get, reschedule and cancel.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use bytes::Bytes;
+use postino_clock::now_ms;
+use postino_proto::store::v1::sent_recipient::Field;
+use postino_proto::store::v1::{
+    GetSentRequest, IdempotencyKey, OutboxMessageRequest, RescheduleSentRequest, SentMessage,
+    SentRecipient, SentState,
+};
+use postino_telemetry::{client, mark};
+use postino_types::QueueId;
+use postino_web_login::memory::Tenure;
+use postino_web_login::{JSON_LIMIT, Json, SendCaller};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tonic::Code;
+use tracing::Instrument as _;
+
+use crate::compose::Message;
+use crate::error::ApiError;
+use crate::request::{self, Batch};
+use crate::routes::{Answer, Api, Authorized, Segment};
+use crate::sending::Sending;
+use crate::time::{self, rfc3339};
+
+/// Bytes of an idempotency key.
+const MAX_KEY: usize = 256;
+/// Larger bodies are parsed on a blocking thread.
+const LARGE: usize = 256 << 10;
+
+/// Whether a request has one message or an array.
+#[derive(Clone, Copy)]
+enum Shape {
+    Single,
+    Batch,
+}
+
+impl Shape {
+    /// Part of a request's stored fingerprint, so it must not change.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Single => "emails",
+            Self::Batch => "batch",
+        }
+    }
+}
+
+pub(crate) async fn send(
+    State(api): State<Arc<Api>>,
+    Authorized(caller): Authorized,
+    headers: HeaderMap,
+    body: Body,
+) -> Answer {
+    let ids = traced(&api, &caller, Shape::Single, &headers, body).await?;
+    Ok(Json(json!({"id": ids.first()})))
+}
+
+pub(crate) async fn send_batch(
+    State(api): State<Arc<Api>>,
+    Authorized(caller): Authorized,
+    headers: HeaderMap,
+    body: Body,
+) -> Answer {
+    let validation = headers.get("x-batch-validation");
+    if validation.is_some_and(|mode| mode.as_bytes() != b"strict") {
+        return Err(ApiError::invalid(
+            "`x-batch-validation` supports only strict.",
+        ));
+    }
+    let ids = traced(&api, &caller, Shape::Batch, &headers, body).await?;
+    let data: Vec<_> = ids.iter().map(|id| json!({"id": id})).collect();
+    Ok(Json(json!({"data": data})))
+}
+
+async fn traced(
+    api: &Api,
+    caller: &SendCaller,
+    shape: Shape,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<Vec<String>, ApiError> {
+    let traceparent = client::traceparent(headers);
+    let span = client::request_span("send", shape.name(), caller.account.account, traceparent);
+    let sending = submit(api, caller, shape, headers, body);
+    let ids = sending.instrument(span.clone()).await;
+    let status = ids.as_ref().err().map_or(StatusCode::OK, |it| it.status);
+    span.record("http.response.status_code", i64::from(status.as_u16()));
+    if status.is_server_error() {
+        mark::failed(&span, "the request failed");
+    }
+    ids
+}
+
+async fn submit(
+    api: &Api,
+    caller: &SendCaller,
+    shape: Shape,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<Vec<String>, ApiError> {
+    let limit = api.message_size;
+    let body = caller.memory.read_body(body, limit).await?;
+    let key = idempotency_key(headers, shape, &body)?;
+    let messages = if body.len() > LARGE {
+        // For the composed messages. The memory of a small body has room for them.
+        let held = caller.memory.take(body.len() as u64, Tenure::Short).await?;
+        held.keep();
+        let composing = postino_task::blocking(move || compose(shape, body, limit));
+        composing.await.map_err(ApiError::unavailable)??
+    } else {
+        compose(shape, body, limit)?
+    };
+    let sending = Sending {
+        api,
+        caller,
+        key,
+        traceparent: client::traceparent(headers),
+    };
+    sending.run(messages).await
+}
+
+fn idempotency_key(
+    headers: &HeaderMap,
+    shape: Shape,
+    body: &[u8],
+) -> Result<Option<IdempotencyKey>, ApiError> {
+    let Some(value) = headers.get("idempotency-key") else {
+        return Ok(None);
+    };
+    if !(1..=MAX_KEY).contains(&value.len()) {
+        let text = format!("Idempotency-Key must have 1 to {MAX_KEY} bytes.");
+        return Err(ApiError::new(
+            StatusCode::BAD_REQUEST,
+            "invalid_idempotency_key",
+            text,
+        ));
+    }
+    let short = |hash: blake3::Hash| Bytes::copy_from_slice(&hash.as_bytes()[..16]);
+    let mut request = blake3::Hasher::new();
+    request.update(shape.name().as_bytes()).update(body);
+    Ok(Some(IdempotencyKey {
+        hash: short(blake3::hash(value.as_bytes())),
+        fingerprint: short(request.finalize()),
+        item: 0,
+    }))
+}
+
+/// Checks and composes all messages of a request. `limit` is the largest message, in bytes.
+fn compose(shape: Shape, body: Bytes, limit: usize) -> Result<Vec<Message>, ApiError> {
+    let emails = match shape {
+        Shape::Single => vec![request::parse(&body)?],
+        Shape::Batch => request::parse::<Batch>(&body)?.0,
+    };
+    drop(body);
+    if emails.is_empty() {
+        return Err(ApiError::invalid("A batch needs at least one message."));
+    }
+    let (now_ms, mut messages) = (now_ms(), Vec::with_capacity(emails.len()));
+    for (index, email) in emails.into_iter().enumerate() {
+        let message = Message::compose(email, now_ms).and_then(|it| within(it, limit));
+        messages.push(message.map_err(|error| match shape {
+            Shape::Single => error,
+            Shape::Batch => error.of_item(index),
+        })?);
+    }
+    Ok(messages)
+}
+
+fn within(message: Message, limit: usize) -> Result<Message, ApiError> {
+    if message.content.len() > limit {
+        let text = format!("The encoded message must not exceed {limit} bytes.");
+        return Err(ApiError::refused(StatusCode::PAYLOAD_TOO_LARGE, text));
+    }
+    Ok(message)
+}
+
+/// A message that the account has sent through this API.
+async fn find(api: &Api, caller: &SendCaller, id: &str) -> Result<SentMessage, ApiError> {
+    let not_found = || ApiError::not_found("Email not found.");
+    let id = id.parse::<QueueId>().map_err(|_| not_found())?;
+    let shards = api.store().mail_shards().await?;
+    if !(1..=shards).contains(&id.shard().get()) {
+        return Err(not_found());
+    }
+    let request = GetSentRequest {
+        account: caller.account.account,
+        queue_id: id.to_string(),
+    };
+    match api.store().get_sent(request).await {
+        Ok(message) => Ok(message),
+        Err(error) if error.is_not_found() => Err(not_found()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(crate) async fn show(
+    State(api): State<Arc<Api>>,
+    Authorized(caller): Authorized,
+    Segment(id): Segment,
+) -> Answer {
+    Ok(Json(describe(&find(&api, &caller, &id).await?)))
+}
+
+/// A state's name, and its rank. A message's `last_event` is the highest of its recipients.
+fn event(recipient: &SentRecipient) -> (u8, &'static str) {
+    match recipient.state() {
+        SentState::Suppressed => (0, "suppressed"),
+        SentState::Delivered => (1, "delivered"),
+        SentState::Canceled => (2, "canceled"),
+        SentState::Sent => (3, "sent"),
+        SentState::Scheduled => (4, "scheduled"),
+        SentState::Delayed => (5, "delivery_delayed"),
+        SentState::Bounced | SentState::BouncedLate => (6, "bounced"),
+        SentState::Complained => (7, "complained"),
+    }
+}
+
+fn describe(message: &SentMessage) -> Value {
+    let addresses = |field: Field| {
+        let listed = message.recipients.iter().filter(|it| it.field() == field);
+        listed.map(|it| it.address.clone()).collect::<Vec<_>>()
+    };
+    let recipient = |it: &SentRecipient| {
+        let (_, name) = event(it);
+        json!({"email": it.address, "last_event": name, "reply": it.reply})
+    };
+    let recipients: Vec<_> = message.recipients.iter().map(recipient).collect();
+    let tags = message.tags.iter();
+    let tags: Vec<_> = tags
+        .map(|it| json!({"name": it.name, "value": it.value}))
+        .collect();
+    let last_event = message.recipients.iter().map(event).max().map(|it| it.1);
+    let scheduled_at = (message.release_ms > 0).then(|| rfc3339(message.release_ms));
+    json!({
+        "object": "email",
+        "id": message.queue_id,
+        "message_id": message.message_id,
+        "from": message.from,
+        "to": addresses(Field::To),
+        "cc": addresses(Field::Cc),
+        "bcc": addresses(Field::Bcc),
+        "reply_to": message.reply_to,
+        "subject": message.subject,
+        "text": null,
+        "html": null,
+        "tags": tags,
+        "created_at": rfc3339(message.created_ms),
+        "scheduled_at": scheduled_at,
+        "last_event": last_event,
+        "recipients": recipients,
+    })
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Schedule {
+    scheduled_at: Option<String>,
+    /// The Python SDK repeats the id of the path.
+    #[serde(rename = "id")]
+    _id: Option<String>,
+}
+
+pub(crate) async fn reschedule(
+    State(api): State<Arc<Api>>,
+    Authorized(caller): Authorized,
+    Segment(id): Segment,
+    body: Body,
+) -> Answer {
+    let body = caller.memory.read_body(body, JSON_LIMIT).await?;
+    let scheduled_at = request::parse::<Schedule>(&body)?.scheduled_at;
+    let scheduled_at = scheduled_at.ok_or_else(|| ApiError::missing("scheduled_at"))?;
+    let release_ms = time::release_ms(&scheduled_at, now_ms())?;
+    let message = find(&api, &caller, &id).await?;
+    let request = RescheduleSentRequest {
+        account: message.account,
+        queue_id: message.queue_id.clone(),
+        release_ms: release_ms.unwrap_or_else(now_ms),
+    };
+    let Err(error) = api.store().reschedule_sent(request).await else {
+        return changed(&message);
+    };
+    Err(match error.code() {
+        Some(Code::FailedPrecondition | Code::NotFound) => not_scheduled(),
+        Some(Code::OutOfRange) => ApiError::invalid(format!("`scheduled_at`: {error}.")),
+        _ => error.into(),
+    })
+}
+
+pub(crate) async fn cancel(
+    State(api): State<Arc<Api>>,
+    Authorized(caller): Authorized,
+    Segment(id): Segment,
+    body: Body,
+) -> Answer {
+    // An unread body would close the connection.
+    caller.memory.read_body(body, JSON_LIMIT).await?;
+    // Found first, since a key must not cancel mail that the user has scheduled in a mail client.
+    let message = find(&api, &caller, &id).await?;
+    let request = OutboxMessageRequest {
+        account: message.account,
+        queue_id: message.queue_id,
+    };
+    api.store().cancel_message(request).await?;
+    let message = find(&api, &caller, &id).await?;
+    let is_canceled = |it: &SentRecipient| it.state() == SentState::Canceled;
+    match message.recipients.iter().any(is_canceled) {
+        true => changed(&message),
+        false => Err(not_scheduled()),
+    }
+}
+
+fn changed(message: &SentMessage) -> Answer {
+    Ok(Json(json!({"object": "email", "id": message.queue_id})))
+}
+
+fn not_scheduled() -> ApiError {
+    ApiError::invalid("The message is not scheduled, or its delivery has begun.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_is_checked_whole_and_names_its_bad_item() {
+        let good = json!({"from": "a@b.test", "to": "c@d.test", "subject": "S", "text": "T"});
+        let batch = |items: Value, limit| {
+            let messages = compose(Shape::Batch, items.to_string().into(), limit);
+            messages.map(|it| it.len()).map_err(|it| it.message)
+        };
+        assert_eq!(batch(json!([good, good]), 1000), Ok(2));
+        let missing = "Item 1: Missing `from` field.".to_owned();
+        assert_eq!(batch(json!([good, {}]), 1000), Err(missing));
+        assert!(batch(json!([good]), 10).is_err());
+        assert!(batch(json!([]), 1000).is_err());
+    }
+
+    #[test]
+    fn a_key_is_bound_to_its_path_and_body() {
+        let key = |value: &str, shape, body: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert("idempotency-key", value.parse().expect("a value"));
+            idempotency_key(&headers, shape, body.as_bytes())
+                .ok()
+                .flatten()
+        };
+        let first = key("k", Shape::Single, "a").expect("a key");
+        assert_eq!(key("k", Shape::Single, "a").as_ref(), Some(&first));
+        for other in [key("k", Shape::Single, "b"), key("k", Shape::Batch, "a")] {
+            let other = other.expect("a key");
+            assert_eq!(other.hash, first.hash);
+            assert_ne!(other.fingerprint, first.fingerprint);
+        }
+        assert_eq!(key("", Shape::Single, "a"), None);
+        assert_eq!(key(&"k".repeat(257), Shape::Single, "a"), None);
+    }
+}

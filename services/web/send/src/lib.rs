@@ -1,0 +1,22 @@
+//! The send API below `/api/send`, a subset of Resend's, and the webhooks of its messages.
+//!
+//! A request is parsed and composed here, and submitted to ingress like mail from JMAP. The commit that
+//! accepts a message also uses up its idempotency key, so this crate keeps no state.
+
+mod address;
+mod compose;
+mod emails;
+mod error;
+mod request;
+mod routes;
+mod sending;
+mod suppressions;
+mod time;
+mod webhooks;
+
+#[doc(hidden)]
+pub use error::too_many_requests;
+#[doc(hidden)]
+pub use routes::router;
+#[doc(hidden)]
+pub use webhooks::follow;

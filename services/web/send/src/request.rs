@@ -1,0 +1,229 @@
+//! The JSON of a new message. Every list is bounded while it is read, so that a parsed request is not much
+//! larger than its body.
+
+use std::fmt;
+use std::marker::PhantomData;
+
+use base64::Engine as _;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use serde::de::value::StrDeserializer;
+use serde::de::{self, DeserializeOwned, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+
+use crate::error::ApiError;
+
+/// Recipients of one message.
+pub(crate) const MAX_RECIPIENTS: usize = 50;
+const MAX_HEADERS: usize = 100;
+/// Bytes of a parser's error, which may quote the request.
+const MAX_ERROR: usize = 300;
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+pub(crate) type Batch = List<Email, 100>;
+pub(crate) type Addresses = List<String, MAX_RECIPIENTS>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Email {
+    pub(crate) from: Option<String>,
+    pub(crate) to: Option<Addresses>,
+    pub(crate) cc: Option<Addresses>,
+    pub(crate) bcc: Option<Addresses>,
+    pub(crate) reply_to: Option<Addresses>,
+    pub(crate) subject: Option<String>,
+    pub(crate) text: Option<String>,
+    pub(crate) html: Option<String>,
+    pub(crate) headers: Option<Headers>,
+    pub(crate) tags: Option<List<Tag, 50>>,
+    pub(crate) attachments: Option<List<Attachment, 100>>,
+    pub(crate) scheduled_at: Option<String>,
+    /// Not supported, but may be null.
+    pub(crate) template: Option<IgnoredAny>,
+    /// Not supported, but may be null.
+    pub(crate) topic_id: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Tag {
+    pub(crate) name: String,
+    pub(crate) value: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Attachment {
+    pub(crate) content: Option<Content>,
+    pub(crate) filename: Option<String>,
+    pub(crate) content_type: Option<String>,
+    pub(crate) content_id: Option<String>,
+    /// Not supported, but may be null.
+    pub(crate) path: Option<IgnoredAny>,
+}
+
+pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+    serde_json::from_slice(body).map_err(|error| {
+        let text = error.to_string();
+        let text = &text[..text.floor_char_boundary(MAX_ERROR)];
+        let unknown = text.strip_prefix("unknown field `");
+        match unknown.and_then(|rest| rest.split_once('`')) {
+            Some((field, _)) => ApiError::unsupported(field),
+            None => ApiError::invalid(format!("The body is not valid: {text}.")),
+        }
+    })
+}
+
+/// An array of at most `MAX` items. A string counts as an array with that string.
+pub(crate) struct List<T, const MAX: usize>(pub(crate) Vec<T>);
+
+/// The items of a list that may be absent.
+pub(crate) fn items<T, const MAX: usize>(list: Option<List<T, MAX>>) -> Vec<T> {
+    list.map(|it| it.0).unwrap_or_default()
+}
+
+struct ListVisitor<T, const MAX: usize>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MAX> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ListVisitor::<T, MAX>(PhantomData))
+    }
+}
+
+impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for ListVisitor<T, MAX> {
+    type Value = List<T, MAX>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an array")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
+        T::deserialize(StrDeserializer::<E>::new(text)).map(|item| List(vec![item]))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<Self::Value, A::Error> {
+        let mut items = Vec::new();
+        while let Some(item) = array.next_element::<T>()? {
+            if items.len() == MAX {
+                return Err(de::Error::custom(format!(
+                    "an array has more than {MAX} items"
+                )));
+            }
+            items.push(item);
+        }
+        Ok(List(items))
+    }
+}
+
+/// Custom header fields: names and values.
+pub(crate) struct Headers(pub(crate) Vec<(String, String)>);
+
+struct HeadersVisitor;
+
+impl<'de> Deserialize<'de> for Headers {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(HeadersVisitor)
+    }
+}
+
+impl<'de> Visitor<'de> for HeadersVisitor {
+    type Value = Headers;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("`headers` as an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Headers, A::Error> {
+        let mut fields = Vec::new();
+        while let Some((name, value)) = object.next_entry::<String, Option<String>>()? {
+            if fields.len() == MAX_HEADERS {
+                let text = format!("`headers` has more than {MAX_HEADERS} fields");
+                return Err(de::Error::custom(text));
+            }
+            fields.extend(value.map(|value| (name, value)));
+        }
+        Ok(Headers(fields))
+    }
+}
+
+/// The bytes of an attachment, from Base64 or an array of numbers.
+pub(crate) struct Content(pub(crate) Vec<u8>);
+
+struct ContentVisitor;
+
+impl<'de> Deserialize<'de> for Content {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ContentVisitor)
+    }
+}
+
+impl<'de> Visitor<'de> for ContentVisitor {
+    type Value = Content;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("`content` in Base64 or as an array of bytes")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Content, E> {
+        let decoded = match text.contains('\n') {
+            true => BASE64.decode(text.replace(['\r', '\n'], "")),
+            false => BASE64.decode(text),
+        };
+        let invalid = |_| E::custom("an attachment's `content` is not Base64");
+        decoded.map(Content).map_err(invalid)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<Content, A::Error> {
+        let mut bytes = Vec::new();
+        while let Some(byte) = array.next_element::<u8>()? {
+            bytes.push(byte);
+        }
+        Ok(Content(bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn parsed<T: DeserializeOwned>(body: &Value) -> Result<T, String> {
+        parse(body.to_string().as_bytes()).map_err(|error| error.message)
+    }
+
+    #[test]
+    fn content_is_base64_or_bytes() {
+        for body in [
+            json!("aGk="),
+            json!("aGk"),
+            json!("aG\r\nk=\n"),
+            json!([104, 105]),
+        ] {
+            assert_eq!(parsed::<Content>(&body).expect("content").0, b"hi");
+        }
+        for body in [json!("a*"), json!([256]), json!({})] {
+            assert!(parsed::<Content>(&body).is_err(), "{body}");
+        }
+    }
+
+    #[test]
+    fn a_list_is_a_string_or_a_bounded_array() {
+        assert_eq!(parsed::<Addresses>(&json!("a")).expect("a list").0, ["a"]);
+        assert!(parsed::<Addresses>(&Value::from(vec!["a"; 50])).is_ok());
+        let error = parsed::<Addresses>(&Value::from(vec!["a"; 51])).err();
+        assert!(error.expect("an error").contains("more than 50"));
+        assert!(parsed::<Batch>(&Value::from(vec![json!({}); 100])).is_ok());
+        assert!(parsed::<Batch>(&Value::from(vec![json!({}); 101])).is_err());
+    }
+
+    #[test]
+    fn an_unknown_field_is_named() {
+        for body in [json!({"react": 1}), json!({"attachments": [{"react": 1}]})] {
+            let error = parsed::<Email>(&body).err();
+            assert_eq!(error.as_deref(), Some("`react` is not supported."));
+        }
+    }
+}

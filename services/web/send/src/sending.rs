@@ -1,0 +1,418 @@
+//! Submits the messages of a request, each at most once.
+//!
+//! An attempt has its own queue id on the account's shard. Another attempt follows only after the store has
+//! refused that id for good. Between requests, the commit that accepts a message checks its idempotency key.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use postino_client::CallError;
+use postino_proto::application::REFERENCE_FIELD;
+use postino_proto::ingress::v1::submit_request::Step;
+use postino_proto::ingress::v1::{Path, SubmitBegin, SubmitEnd, SubmitRequest};
+use postino_proto::store::v1::{
+    GetSentRequest, IdempotencyKey, OutboxMessageRequest, PrepareSendRequest, PrepareSendResponse,
+    SentState, SuppressedAddress,
+};
+use postino_types::ShardId;
+use postino_web_login::SendCaller;
+use prost::Message as _;
+use tokio::time::{Instant, sleep};
+
+use crate::compose::Message;
+use crate::error::ApiError;
+use crate::routes::Api;
+
+/// Messages of a batch that are submitted at once.
+const CONCURRENCY: usize = 16;
+/// How long a message is retried, and the first pause, which doubles.
+const RETRY_FOR: Duration = Duration::from_secs(10);
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// Submissions of one message. Each may count against the account's sending limits.
+const MAX_SUBMISSIONS: usize = 4;
+/// Bytes of one chunk for ingress.
+const CHUNK: usize = 256 << 10;
+
+/// One request.
+pub(crate) struct Sending<'a> {
+    pub(crate) api: &'a Api,
+    pub(crate) caller: &'a SendCaller,
+    pub(crate) key: Option<IdempotencyKey>,
+    pub(crate) traceparent: &'a str,
+}
+
+/// Why an attempt has failed.
+enum Failure {
+    /// Another attempt would be refused too, or could send a second copy.
+    Final(ApiError),
+    /// Ingress has not seen the message, and another attempt may succeed.
+    Transient(String),
+    /// Ingress may have seen the message, but the store will never accept its queue id.
+    Abandoned(String),
+}
+
+impl Sending<'_> {
+    /// Returns the queue id of each message.
+    pub(crate) async fn run(&self, mut messages: Vec<Message>) -> Result<Vec<String>, ApiError> {
+        let prepared = self.prepare(addresses(&messages)).await?;
+        let mut ids: Vec<_> = (0..messages.len()).map(|it| used(&prepared, it)).collect();
+        suppress(&mut messages, &prepared.suppressed);
+        let is_batch = messages.len() > 1;
+        let mut waiting: Vec<_> = messages.into_iter().enumerate().collect();
+        waiting.retain(|(index, _)| ids[*index].is_none());
+
+        // Ingress checks each sender too. But a batch should fail before its first message is sent, and
+        // a message without recipients does not reach ingress.
+        let mut checked = HashSet::from([self.caller.address.clone()]);
+        for (_, message) in &waiting {
+            if (is_batch || paths(message).is_empty()) && checked.insert(message.sender.clone()) {
+                self.check_sender(message.sender.to_string()).await?;
+            }
+        }
+
+        let (mut waiting, mut running) = (waiting.into_iter(), FuturesUnordered::new());
+        let mut failed = None;
+        loop {
+            while failed.is_none()
+                && running.len() < CONCURRENCY
+                && let Some((index, message)) = waiting.next()
+            {
+                let shard = prepared.shard;
+                running.push(async move { (index, self.send(index, message, shard).await) });
+            }
+            match running.next().await {
+                Some((index, Ok(id))) => ids[index] = Some(id),
+                Some((index, Err(error))) => failed = failed.or(Some((index, error))),
+                None => break,
+            }
+        }
+        match failed {
+            None => Ok(ids.into_iter().flatten().collect()),
+            Some((index, error)) if is_batch => {
+                Err(with_accepted(error.of_item(index), &ids, self.key.as_ref()))
+            }
+            Some((_, error)) => Err(error),
+        }
+    }
+
+    /// Reads the use of the key, the suppressions among `addresses`, and the account's shard.
+    async fn prepare(&self, addresses: Vec<String>) -> Result<PrepareSendResponse, ApiError> {
+        let key = self.key.clone().unwrap_or_default();
+        let request = PrepareSendRequest {
+            account: Some(self.caller.account),
+            key: key.hash,
+            addresses,
+        };
+        let prepared = self.api.store().prepare_send(request).await?;
+        if prepared
+            .used
+            .iter()
+            .any(|it| it.fingerprint != key.fingerprint)
+        {
+            let text = "This Idempotency-Key was used for another request in the last 24 hours.";
+            return Err(ApiError::new(
+                StatusCode::CONFLICT,
+                "invalid_idempotent_request",
+                text,
+            ));
+        }
+        Ok(prepared)
+    }
+
+    async fn check_sender(&self, address: String) -> Result<(), ApiError> {
+        let mut ingress = self.api.submitter(0).await?;
+        let allowed = ingress
+            .may_send(self.caller.account.account, address.clone())
+            .await;
+        if allowed.inspect_err(|_| self.api.forget_submitter())? {
+            return Ok(());
+        }
+        let text = format!("This account may not send from {address}.");
+        Err(ApiError::refused(StatusCode::FORBIDDEN, text))
+    }
+
+    async fn send(
+        &self,
+        index: usize,
+        mut message: Message,
+        mut shard: u32,
+    ) -> Result<String, ApiError> {
+        let item = index as u32;
+        message.row.account = self.caller.account.account;
+        message.row.key = self.key.clone().map(|key| IdempotencyKey { item, ..key });
+        let (deadline, mut pause) = (Instant::now() + RETRY_FOR, FIRST_PAUSE);
+        let mut submissions = 0;
+        loop {
+            let Err(failure) = self.attempt(&mut message, shard).await else {
+                return Ok(message.row.queue_id);
+            };
+            submissions += usize::from(matches!(failure, Failure::Abandoned(_)));
+            let is_over = submissions == MAX_SUBMISSIONS || Instant::now() + pause > deadline;
+            let error = match failure {
+                Failure::Final(error) => Some(error),
+                Failure::Transient(why) | Failure::Abandoned(why) if is_over => {
+                    Some(ApiError::unavailable(why))
+                }
+                Failure::Transient(why) | Failure::Abandoned(why) => {
+                    tracing::debug!(%why, "an application's message is submitted again");
+                    sleep(pause).await;
+                    pause *= 2;
+                    None
+                }
+            };
+            if self.key.is_some() || error.is_none() {
+                // A concurrent request with the same key may have won, or the account may have moved.
+                let prepared = self.prepare(Vec::new()).await?;
+                if let Some(id) = used(&prepared, index) {
+                    return Ok(id);
+                }
+                shard = prepared.shard;
+            }
+            if let Some(error) = error {
+                return Err(error);
+            }
+        }
+    }
+
+    /// Gives the message a new queue id, and submits it.
+    async fn attempt(&self, message: &mut Message, shard: u32) -> Result<(), Failure> {
+        let transient = |error: CallError| Failure::Transient(error.to_string());
+        let store = self.api.store();
+        let minted = store.mint_queue_id(Some(ShardId::new(shard))).await;
+        let queue_id = minted.map_err(transient)?;
+        // Only the account's shard has its keys.
+        if queue_id.shard().get() != shard {
+            return Err(Failure::Transient(format!("shard {shard} has no leader")));
+        }
+        message.row.queue_id = queue_id.to_string();
+        let recipients = paths(message);
+        if recipients.is_empty() {
+            return match store.record_unsent(message.row.clone()).await {
+                Ok(_) => Ok(()),
+                Err(error) if error.is_unknown() => Err(Failure::Final(error.into())),
+                Err(error) => Err(transient(error)),
+            };
+        }
+        let ingress = self.api.submitter(message.content.len()).await;
+        let mut ingress = ingress.map_err(transient)?;
+        let steps = steps(self.begin(message, shard, recipients), message);
+        let refusals = match ingress.submit_for_application(steps).await {
+            Ok(response) => response.refusals,
+            Err(error) => {
+                self.api.forget_submitter();
+                // An older ingress, during a rollout.
+                if error.is_unknown_method() {
+                    return Err(transient(error));
+                }
+                return self.resolve(message, error.to_string()).await;
+            }
+        };
+        // A permanent refusal of any recipient decides.
+        let Some(refusal) = refusals.into_iter().max_by_key(|it| it.code) else {
+            return Ok(());
+        };
+        // Ingress gives this reply whenever the store fails, also if the outcome is unknown.
+        if refusal.reply.starts_with("451 4.3.0") {
+            return self.resolve(message, refusal.reply).await;
+        }
+        Err(Failure::Final(ApiError::of_refusal(
+            &refusal,
+            &paths(message),
+        )))
+    }
+
+    /// Ends an attempt whose outcome is unknown. It succeeds if the message was accepted.
+    async fn resolve(&self, message: &Message, why: String) -> Result<(), Failure> {
+        let (store, row) = (self.api.store(), &message.row);
+        let unknown = |error: CallError| {
+            let id = &row.queue_id;
+            tracing::warn!(%error, mail.queue_id = %id, "it is unknown whether the store accepted a message");
+            Failure::Final(ApiError::temporary(format!(
+                "The message may have been accepted as {id}. A retry is safe only with an Idempotency-Key."
+            )))
+        };
+        let request = OutboxMessageRequest {
+            account: row.account,
+            queue_id: row.queue_id.clone(),
+        };
+        store.abandon_message(request).await.map_err(unknown)?;
+        let request = GetSentRequest {
+            account: row.account,
+            queue_id: row.queue_id.clone(),
+        };
+        match store.get_sent(request).await {
+            Ok(_) => Ok(()),
+            Err(error) if error.is_not_found() => Err(Failure::Abandoned(why)),
+            Err(error) => Err(unknown(error)),
+        }
+    }
+
+    fn begin(&self, message: &Message, shard: u32, recipients: Vec<Path>) -> SubmitBegin {
+        let smtputf8 = message.needs_smtputf8.then(|| "SMTPUTF8".to_owned());
+        SubmitBegin {
+            queue_id: message.row.queue_id.clone(),
+            account: message.row.account,
+            shard,
+            address: self.caller.address.to_string(),
+            client: self.caller.client.to_string(),
+            sender: Some(Path {
+                address: message.sender.to_string(),
+                parameters: smtputf8.into_iter().collect(),
+            }),
+            recipients,
+            release_ms: message.row.release_ms,
+            traceparent: self.traceparent.to_owned(),
+            application: message.row.encode_to_vec().into(),
+        }
+    }
+}
+
+/// The recipients of all messages, as suppressions name them.
+fn addresses(messages: &[Message]) -> Vec<String> {
+    let recipients = messages.iter().flat_map(|it| &it.row.recipients);
+    recipients.map(|it| it.address.to_lowercase()).collect()
+}
+
+/// The queue id under which an item was accepted earlier.
+fn used(prepared: &PrepareSendResponse, index: usize) -> Option<String> {
+    let found = prepared.used.iter().find(|it| it.item as usize == index);
+    found.map(|it| it.queue_id.clone())
+}
+
+/// Marks the suppressed recipients. A complaint stops only bulk mail.
+fn suppress(messages: &mut [Message], suppressed: &[SuppressedAddress]) {
+    if suppressed.is_empty() {
+        return;
+    }
+    let by_address: HashMap<_, _> = suppressed.iter().map(|it| (&it.address, it)).collect();
+    for message in messages {
+        for recipient in &mut message.row.recipients {
+            let address = recipient.address.to_lowercase();
+            if by_address
+                .get(&address)
+                .is_some_and(|it| message.is_bulk || !it.complaint)
+            {
+                recipient.set_state(SentState::Suppressed);
+            }
+        }
+    }
+}
+
+/// The recipients of the envelope.
+fn paths(message: &Message) -> Vec<Path> {
+    let recipients = message.row.recipients.iter();
+    let sent = recipients.filter(|it| it.state() != SentState::Suppressed);
+    sent.map(|it| Path {
+        address: it.address.clone(),
+        parameters: Vec::new(),
+    })
+    .collect()
+}
+
+/// The submission. Its first chunk starts with the reference field, which names the attempt's queue id.
+fn steps(begin: SubmitBegin, message: &Message) -> Vec<SubmitRequest> {
+    let (row, content) = (&message.row, &message.content);
+    let reference = HEXLOWER.encode(&row.reference);
+    let field = format!("{REFERENCE_FIELD}: {}.{reference}\r\n", row.queue_id);
+    let (first, rest) = content.split_at(content.len().min(CHUNK));
+    let first = Bytes::from([field.as_bytes(), first].concat());
+    let mut steps = vec![Step::Begin(begin), Step::Chunk(first)];
+    steps.extend(
+        rest.chunks(CHUNK)
+            .map(|it| Step::Chunk(content.slice_ref(it))),
+    );
+    steps.push(Step::End(SubmitEnd {}));
+    let request = |step| SubmitRequest { step: Some(step) };
+    steps.into_iter().map(request).collect()
+}
+
+/// Adds the accepted messages of a batch to its error. Without a key, a retry would send them again.
+fn with_accepted(
+    mut error: ApiError,
+    ids: &[Option<String>],
+    key: Option<&IdempotencyKey>,
+) -> ApiError {
+    let named =
+        |(index, id): (usize, &Option<String>)| Some(format!("item {index} as {}", id.as_ref()?));
+    let accepted: Vec<_> = ids.iter().enumerate().filter_map(named).collect();
+    if accepted.is_empty() {
+        return error;
+    }
+    error.message = format!("{} Accepted: {}.", error.message, accepted.join(", "));
+    if key.is_none() {
+        error
+            .message
+            .push_str(" Do not repeat this batch: it has no Idempotency-Key.");
+        error.retry_after = None;
+    }
+    error
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::request::parse;
+
+    fn message(headers: Value, text: &str) -> Message {
+        let to = ["Bad@d.test", "angry@d.test", "ok@d.test"];
+        let email =
+            json!({"from": "a@b.test", "to": to, "subject": "S", "text": text, "headers": headers});
+        let email = parse(email.to_string().as_bytes()).expect("a request");
+        Message::compose(email, 0).expect("a message")
+    }
+
+    #[test]
+    fn a_complaint_stops_only_bulk_mail() {
+        let entry = |address: &str, complaint| SuppressedAddress {
+            address: address.to_owned(),
+            complaint,
+            ..SuppressedAddress::default()
+        };
+        let mut messages = [json!({}), json!({"Precedence": "bulk"})].map(|it| message(it, "T"));
+        suppress(
+            &mut messages,
+            &[entry("bad@d.test", false), entry("angry@d.test", true)],
+        );
+        let sent = |message: Message| {
+            let paths = paths(&message).into_iter();
+            paths.map(|it| it.address).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(messages.map(sent), ["angry@d.test ok@d.test", "ok@d.test"]);
+    }
+
+    #[test]
+    fn a_partly_accepted_batch_is_retried_only_with_a_key() {
+        let (key, partly) = (IdempotencyKey::default(), [None, Some("ID".to_owned())]);
+        let error =
+            |ids: &[Option<String>], key| with_accepted(ApiError::temporary("Later."), ids, key);
+        let keyed = error(&partly, Some(&key));
+        assert_eq!(keyed.message, "Later. Accepted: item 1 as ID.");
+        assert!(keyed.retry_after.is_some());
+        assert!(error(&partly, None).retry_after.is_none());
+        assert!(error(&[None, None], None).retry_after.is_some());
+    }
+
+    #[test]
+    fn the_chunks_are_the_reference_and_the_whole_message() {
+        for lines in [1, CHUNK / 4] {
+            let mut message = message(Value::Null, &"a line\n".repeat(lines));
+            message.row.queue_id = "ID".to_owned();
+            message.row.reference = Bytes::from_static(&[1, 171]);
+            let mut sent = Vec::new();
+            for request in steps(SubmitBegin::default(), &message) {
+                if let Some(Step::Chunk(chunk)) = request.step {
+                    sent.extend_from_slice(&chunk);
+                }
+            }
+            let rest = sent.strip_prefix(b"X-Postino-Reference: ID.01ab\r\n");
+            assert!(rest.is_some_and(|rest| rest == &message.content[..]));
+        }
+    }
+}
