@@ -76,7 +76,7 @@ impl Sending<'_> {
         }
 
         let (mut waiting, mut running) = (waiting.into_iter(), FuturesUnordered::new());
-        let mut failed = None;
+        let mut failed: Option<(usize, ApiError)> = None;
         loop {
             while failed.is_none()
                 && running.len() < CONCURRENCY
@@ -87,7 +87,11 @@ impl Sending<'_> {
             }
             match running.next().await {
                 Some((index, Ok(id))) => ids[index] = Some(id),
-                Some((index, Err(error))) => failed = failed.or(Some((index, error))),
+                Some((index, Err(error))) => {
+                    // An error that invites a retry must not hide one that forbids it.
+                    let lasting = failed.filter(|(_, earlier)| earlier.retry_after.is_none());
+                    failed = lasting.or(Some((index, error)));
+                }
                 None => break,
             }
         }
@@ -232,9 +236,7 @@ impl Sending<'_> {
         let unknown = |error: CallError| {
             let id = &row.queue_id;
             tracing::warn!(%error, mail.queue_id = %id, "it is unknown whether the store accepted a message");
-            Failure::Final(ApiError::temporary(format!(
-                "The message may have been accepted as {id}. A retry is safe only with an Idempotency-Key."
-            )))
+            Failure::Final(maybe_accepted(id, self.key.as_ref()))
         };
         let request = OutboxMessageRequest {
             account: row.account,
@@ -331,6 +333,17 @@ fn steps(begin: SubmitBegin, message: &Message) -> Vec<SubmitRequest> {
     steps.into_iter().map(request).collect()
 }
 
+/// The error for an unknown outcome. Without a key, a retry could send a second copy.
+fn maybe_accepted(queue_id: &str, key: Option<&IdempotencyKey>) -> ApiError {
+    let mut error = ApiError::temporary(format!(
+        "The message may have been accepted as {queue_id}. A retry is safe only with an Idempotency-Key."
+    ));
+    if key.is_none() {
+        error.retry_after = None;
+    }
+    error
+}
+
 /// Adds the accepted messages of a batch to its error. Without a key, a retry would send them again.
 fn with_accepted(
     mut error: ApiError,
@@ -397,6 +410,13 @@ mod tests {
         assert!(keyed.retry_after.is_some());
         assert!(error(&partly, None).retry_after.is_none());
         assert!(error(&[None, None], None).retry_after.is_some());
+    }
+
+    #[test]
+    fn an_unknown_outcome_is_retried_only_with_a_key() {
+        let key = IdempotencyKey::default();
+        assert!(maybe_accepted("ID", Some(&key)).retry_after.is_some());
+        assert!(maybe_accepted("ID", None).retry_after.is_none());
     }
 
     #[test]
