@@ -59,6 +59,8 @@ pub(crate) struct Attachment {
     pub(crate) content: Option<Content>,
     pub(crate) filename: Option<String>,
     pub(crate) content_type: Option<String>,
+    /// The Python SDK has both names.
+    #[serde(alias = "inline_content_id")]
     pub(crate) content_id: Option<String>,
     /// Not supported, but may be null.
     pub(crate) path: Option<IgnoredAny>,
@@ -217,6 +219,17 @@ mod tests {
         assert!(error.expect("an error").contains("more than 50"));
         assert!(parsed::<Batch>(&Value::from(vec![json!({}); 100])).is_ok());
         assert!(parsed::<Batch>(&Value::from(vec![json!({}); 101])).is_err());
+    }
+
+    #[test]
+    fn a_content_id_has_two_names() {
+        for body in [
+            json!({"content_id": "a"}),
+            json!({"inline_content_id": "a"}),
+        ] {
+            let attachment = parsed::<Attachment>(&body).expect("an attachment");
+            assert_eq!(attachment.content_id.as_deref(), Some("a"));
+        }
     }
 
     #[test]
