@@ -19,7 +19,7 @@ use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
 use super::IdentityService;
-use super::web_login::{NewToken, Stored, is_session};
+use super::web_login::{NewToken, Stored, is_session, may_administer};
 
 /// Domains in one grant.
 const DOMAINS: usize = 1000;
@@ -92,8 +92,7 @@ impl IdentityService {
             let why = "administrators must log in with single sign-on or TOTP";
             return Err(Status::permission_denied(why));
         }
-        let may_administer = is_session(&row) || row.kind() == LoginTokenKind::Admin;
-        let grant = stored.grant.filter(|_| may_administer);
+        let grant = stored.grant.filter(|_| may_administer(&row));
         let denied = || Status::permission_denied("this needs an administrator");
         let grant = grant.ok_or_else(denied)?;
         let role = Role::of(grant.role);

@@ -5,6 +5,7 @@
 
 pub mod account;
 pub mod administrators;
+mod api_keys;
 pub mod app_passwords;
 mod imported;
 mod last_login;

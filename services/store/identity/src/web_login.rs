@@ -30,7 +30,7 @@ pub(crate) use stored::Stored;
 #[doc(hidden)]
 pub use stored::unmatched_hash;
 pub use stored::{accepts_login, without_secrets};
-pub(crate) use token::{NewToken, is_session};
+pub(crate) use token::{NewToken, is_api_key, is_session, may_administer};
 pub(crate) use totp::code_wait_ms;
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -135,7 +135,7 @@ impl WebLogin for OwnAccounts {
             kind: row.kind,
             totp: factor.is_some(),
             recovery_codes: u32::try_from(codes).unwrap_or(u32::MAX),
-            grant: stored.grant.filter(|_| row.kind() != LoginTokenKind::Mail),
+            grant: stored.grant.filter(|_| may_administer(&row)),
             sso: row.sso,
             external: stored.credential.is_external(),
             grant_withheld: stored.is_grant_withheld,
@@ -188,7 +188,7 @@ impl WebLogin for OwnAccounts {
                 let why = "only an administrator can have an admin token";
                 return Err(Status::permission_denied(why));
             }
-            LoginTokenKind::Session | LoginTokenKind::Unspecified => {
+            LoginTokenKind::Session | LoginTokenKind::Send | LoginTokenKind::Unspecified => {
                 return Err(Status::invalid_argument("the scope must be mail or admin"));
             }
         }

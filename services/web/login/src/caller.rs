@@ -178,12 +178,7 @@ impl Caller {
             },
             address: address.map_err(Problem::unavailable)?,
             client: arrival.client,
-            method: match holder.kind() {
-                LoginTokenKind::Session => Method::Session,
-                LoginTokenKind::Mail => Method::MailToken,
-                LoginTokenKind::Admin => Method::AdminToken,
-                LoginTokenKind::Unspecified => return Err(unauthenticated()),
-            },
+            method: method_of(holder.kind()).ok_or_else(unauthenticated)?,
             proof: Proof::Token(token),
             memory: RequestMemory::default(),
         })
@@ -233,6 +228,16 @@ impl Caller {
     }
 }
 
+/// `None` for a token that makes no [`Caller`]. Only `SendCaller` accepts an API key.
+fn method_of(kind: LoginTokenKind) -> Option<Method> {
+    match kind {
+        LoginTokenKind::Session => Some(Method::Session),
+        LoginTokenKind::Mail => Some(Method::MailToken),
+        LoginTokenKind::Admin => Some(Method::AdminToken),
+        LoginTokenKind::Send | LoginTokenKind::Unspecified => None,
+    }
+}
+
 fn refusal(error: AuthError, rejected: Problem) -> Problem {
     match error {
         AuthError::Rejected => rejected,
@@ -242,7 +247,7 @@ fn refusal(error: AuthError, rejected: Problem) -> Problem {
 }
 
 /// The credentials in the Authorization header, if it has this scheme.
-fn authorization<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'a str> {
+pub(crate) fn authorization<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'a str> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (own, credentials) = value.split_once(' ')?;
     own.eq_ignore_ascii_case(scheme).then(|| credentials.trim())
@@ -300,6 +305,12 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_api_key_makes_no_caller() {
+        assert_eq!(method_of(LoginTokenKind::Send), None);
+        assert_eq!(method_of(LoginTokenKind::Mail), Some(Method::MailToken));
+    }
 
     #[test]
     fn a_password_may_have_colons_and_be_utf8_or_latin1() {

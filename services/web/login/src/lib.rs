@@ -13,6 +13,7 @@ pub mod memory;
 mod origin;
 mod problem;
 mod routes;
+mod send_caller;
 
 pub use caller::{AdminCaller, Caller, Method};
 pub use json::{JSON_LIMIT, Json, is_json, read_body};
@@ -20,3 +21,5 @@ pub use logins::{Applications, Logins};
 pub use origin::{Arrival, Origin};
 pub use problem::Problem;
 pub use routes::router;
+#[doc(hidden)]
+pub use send_caller::SendCaller;

@@ -40,7 +40,7 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    pub(super) fn may_log_in(&self) -> bool {
+    pub(crate) fn may_log_in(&self) -> bool {
         !self.credential.disabled && !self.entry.shared
     }
 }
@@ -90,7 +90,8 @@ pub fn without_secrets(mut credential: Credential) -> Credential {
 
 /// Whether a stored credential still accepts the token, password or app password with this fingerprint.
 pub fn accepts_login(credential: &Credential, fingerprint: &[u8], now_ms: u64) -> bool {
-    let mut tokens = credential.web.iter().flat_map(|logins| &logins.tokens);
+    let tokens = credential.web.iter().flat_map(|logins| &logins.tokens);
+    let mut tokens = tokens.filter(|row| !token::is_api_key(row));
     let is_token = tokens.any(|row| row.hash == fingerprint && token::is_live(row, now_ms));
     let is_password =
         || Authenticated::is_fingerprint_of(fingerprint, &without_secrets(credential.clone()));
@@ -137,7 +138,9 @@ impl IdentityService {
         }
         if token::is_use_due(&row, now_ms()) {
             postino_task::spawn(self.clone().record_use_of(account, row.id));
-            self.report_login(account, stored.entry.shard);
+            if !token::is_api_key(&row) {
+                self.report_login(account, stored.entry.shard);
+            }
         }
         Ok((stored, row))
     }
@@ -237,9 +240,38 @@ impl LoginState for IdentityService {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::store::v1::{AppPassword, Totp};
+    use postino_proto::store::v1::{AppPassword, LoginTokenKind, Totp};
 
     use super::*;
+
+    #[test]
+    fn an_api_key_is_no_login_session_or_admin_token() {
+        for (kind, expected) in [
+            (LoginTokenKind::Session, [true, true, true]),
+            (LoginTokenKind::Admin, [true, false, true]),
+            (LoginTokenKind::Mail, [true, false, false]),
+            (LoginTokenKind::Send, [false, false, false]),
+        ] {
+            let row = LoginToken {
+                kind: kind.into(),
+                hash: token::hash("secret"),
+                ..LoginToken::default()
+            };
+            let credential = Credential {
+                web: Some(Box::new(WebLogins {
+                    tokens: vec![row.clone()],
+                    ..WebLogins::default()
+                })),
+                ..Credential::default()
+            };
+            let found = [
+                accepts_login(&credential, &row.hash, 0),
+                token::is_session(&row),
+                token::may_administer(&row),
+            ];
+            assert_eq!(found, expected, "{kind:?}");
+        }
+    }
 
     #[test]
     fn other_roles_see_no_tokens_and_with_totp_no_password() {

@@ -17,7 +17,7 @@ const SIGN_ON_MS: u64 = 24 * HOUR_MS;
 const IDLE_MS: u64 = 7 * 24 * HOUR_MS;
 /// Sessions of one account. Another login ends the least recently used one.
 const SESSIONS: usize = 50;
-/// API tokens of one account.
+/// API tokens of one account. It can have as many API keys.
 const API_TOKENS: usize = 50;
 /// Bytes of an API token's name.
 const NAME: usize = 100;
@@ -95,10 +95,11 @@ impl NewToken {
     pub(crate) fn add_to(&self, logins: &mut WebLogins) -> Result<IssuedToken, Status> {
         let tokens = &mut logins.tokens;
         let alike = tokens.iter();
-        let alike = alike.filter(|token| is_session(token) == is_session(&self.row));
+        let alike = alike.filter(|token| plural(token) == plural(&self.row));
         if !is_session(&self.row) {
             if alike.count() >= API_TOKENS {
-                let why = format!("the account has {API_TOKENS} tokens; revoke one of them first");
+                let what = plural(&self.row);
+                let why = format!("the account has {API_TOKENS} {what}; revoke one of them first");
                 return Err(Status::failed_precondition(why));
             }
         } else if alike.clone().count() >= SESSIONS {
@@ -146,6 +147,24 @@ pub(crate) fn is_session(token: &LoginToken) -> bool {
     token.kind() == LoginTokenKind::Session
 }
 
+pub(crate) fn is_api_key(token: &LoginToken) -> bool {
+    token.kind() == LoginTokenKind::Send
+}
+
+/// Whether the token carries its account's grant.
+pub(crate) fn may_administer(token: &LoginToken) -> bool {
+    is_session(token) || token.kind() == LoginTokenKind::Admin
+}
+
+/// The name of the tokens that share a limit with this one.
+fn plural(token: &LoginToken) -> &'static str {
+    match token.kind() {
+        LoginTokenKind::Session => "sessions",
+        LoginTokenKind::Send => "API keys",
+        LoginTokenKind::Mail | LoginTokenKind::Admin | LoginTokenKind::Unspecified => "tokens",
+    }
+}
+
 pub(super) fn is_live(token: &LoginToken, now_ms: u64) -> bool {
     let is_idle = is_session(token) && now_ms.saturating_sub(token.used_ms) >= IDLE_MS;
     !is_idle && (token.expires_ms == 0 || now_ms < token.expires_ms)
@@ -185,6 +204,18 @@ mod tests {
             assert!(find(&logins, &token, SESSION_MS - 1).is_some());
             assert_eq!(find(&logins, &token, SESSION_MS).is_some(), is_valid);
         }
+    }
+
+    #[test]
+    fn api_keys_have_their_own_limit() {
+        let mut logins = WebLogins::default();
+        let mut add = |kind| NewToken::api(7, kind, "ci", 0, 0)?.add_to(&mut logins);
+        for _ in 0..API_TOKENS {
+            add(LoginTokenKind::Send).unwrap();
+        }
+        let refused = add(LoginTokenKind::Send).unwrap_err();
+        assert!(refused.message().contains("50 API keys"), "{refused}");
+        add(LoginTokenKind::Mail).unwrap();
     }
 
     #[test]

@@ -58,7 +58,9 @@ pub(super) async fn list(
         let scope = match token.kind() {
             LoginTokenKind::Mail => "mail",
             LoginTokenKind::Admin => "admin",
-            LoginTokenKind::Session | LoginTokenKind::Unspecified => continue,
+            LoginTokenKind::Session | LoginTokenKind::Send | LoginTokenKind::Unspecified => {
+                continue;
+            }
         };
         let mut entry = describe(&token);
         entry["scope"] = scope.into();
