@@ -4,7 +4,7 @@ use crate::store::v1::{SentEvent, SentState};
 
 /// The id of the only document of the kind `Application`.
 pub const SETTINGS: &str = "settings";
-/// The `RecordKind::Push` record that exists from the first API key on.
+/// The `RecordKind::Push` record that exists once any account has had a webhook or suppression.
 pub const IN_USE: &str = "applications";
 /// The header field with a message's queue id, a dot, and its reference in hexadecimal digits.
 pub const REFERENCE_FIELD: &str = "X-Postino-Reference";

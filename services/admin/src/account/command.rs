@@ -5,6 +5,9 @@ use clap::builder::NonEmptyStringValueParser;
 use postino_config::ByteSize;
 
 use super::app_password::{self, AppPasswordAction};
+use super::application::{
+    self, API_KEYS, ApiKeyAction, SuppressionAction, WEBHOOKS, WebhookAction,
+};
 use super::deleted_mail::{self, RecoverArgs};
 use super::limits::{self, AccountLimitsArgs};
 use super::names::{self, ProfileArgs};
@@ -105,6 +108,21 @@ pub enum Action {
     AppPassword {
         #[command(subcommand)]
         action: AppPasswordAction,
+    },
+    /// Manage API keys, with which applications send mail by HTTP. A key cannot read mail.
+    ApiKey {
+        #[command(subcommand)]
+        action: ApiKeyAction,
+    },
+    /// Manage the webhooks that receive the events of mail sent with an API key.
+    Webhook {
+        #[command(subcommand)]
+        action: WebhookAction,
+    },
+    /// Manage the recipients that API keys no longer send to, after a bounce or a complaint.
+    Suppression {
+        #[command(subcommand)]
+        action: SuppressionAction,
     },
     /// Forward an account's mail to other addresses.
     Forward {
@@ -251,6 +269,13 @@ fn lists(action: &Action) -> (&'static str, &'static str) {
             AppPasswordAction::Revoke { .. } => (APP_PASSWORDS, APP_PASSWORDS),
             _ => (ACCOUNTS, APP_PASSWORDS),
         },
+        Action::ApiKey { action } => match action {
+            ApiKeyAction::Remove { .. } => (API_KEYS, API_KEYS),
+            _ => (ACCOUNTS, API_KEYS),
+        },
+        Action::Webhook {
+            action: WebhookAction::Remove { .. },
+        } => (WEBHOOKS, WEBHOOKS),
         Action::Forward { action } if action.is_about_domains() => (DOMAINS, DOMAINS),
         _ => (ACCOUNTS, ACCOUNTS),
     }
@@ -315,6 +340,11 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             messages,
         } => super::set_quota(&target.admin()?, address, size, messages, json).await,
         Action::AppPassword { action } => app_password::run(&target.admin()?, action, json).await,
+        Action::ApiKey { action } => application::api_key(&target.admin()?, action, json).await,
+        Action::Webhook { action } => application::webhook(&target.admin()?, action, json).await,
+        Action::Suppression { action } => {
+            application::suppression(&target.admin()?, action, json).await
+        }
         Action::Forward { action } => forward::run(target, action).await,
         Action::Import(arguments) => provision::import_accounts(target, arguments).await,
         Action::Move {

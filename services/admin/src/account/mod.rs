@@ -1,6 +1,7 @@
 //! `postino account`.
 
 pub(crate) mod app_password;
+mod application;
 mod command;
 mod deleted_mail;
 pub(crate) mod forward;

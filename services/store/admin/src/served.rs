@@ -32,7 +32,7 @@ macro_rules! handlers {
 
 handlers! {
     general: crate::GeneralAdmin = admin;
-    people: crate::PeopleAdmin = accounts aliases bulk forwards names usage security help_desk split;
+    people: crate::PeopleAdmin = accounts aliases applications bulk forwards names usage security help_desk split;
     sharing: crate::SharingAdmin = groups organisations shares account_collections;
     retention: crate::RetentionAdmin = deleted_mail removed_accounts retention legal_holds discovery;
     web: crate::WebAdmin = web acme;

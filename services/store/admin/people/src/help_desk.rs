@@ -27,7 +27,11 @@ impl PeopleAdmin {
         self.shards.channel_to(endpoint).map(HelpDeskClient::new)
     }
 
-    async fn helped_account(&self, control: &Group, address: &str) -> Result<Account, Status> {
+    pub(crate) async fn helped_account(
+        &self,
+        control: &Group,
+        address: &str,
+    ) -> Result<Account, Status> {
         let owner = lookup::owner(&self.shards, control, address).await?;
         Ok(Account::on(owner.account, owner.shard))
     }

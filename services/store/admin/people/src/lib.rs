@@ -3,6 +3,7 @@
 #![doc(hidden)]
 
 pub mod aliases;
+mod applications;
 mod bulk;
 mod disabling;
 pub mod domain_usage;

@@ -111,6 +111,7 @@ impl PeopleAdmin {
             }
             let mut run = Securing::begin(self, group, &entry.address, false).await?;
             run.end_logins().await?;
+            run.remove_webhooks().await?;
             // Redirects that are suspended for a disabled user would run again.
             run.stop_script().await?;
         }
@@ -285,6 +286,7 @@ impl PeopleAdmin {
     ) -> Result<Vec<OffboardingStep>, Status> {
         let mut run = Securing::begin(self, group, &leaver.address, dry_run).await?;
         run.end_logins().await?;
+        run.remove_webhooks().await?;
         run.stop_forwarding().await?;
         run.stop_script().await?;
         let mut steps = Vec::from_iter(

@@ -1,4 +1,4 @@
-//! The steps that end an account's logins, and reset its recipient limit.
+//! The steps that end an account's logins and webhooks, and reset its recipient limit.
 
 use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::administrators_server::Administrators;
@@ -6,7 +6,8 @@ use postino_proto::admin::v1::securing_step::Kind;
 use postino_proto::admin::v1::{ResetTotpRequest, SetDisabledRequest};
 use postino_proto::store::v1::command::Kind as Command;
 use postino_proto::store::v1::{
-    CountRecipientsRequest, Credential, GetCredentialRequest, SetCredentialCommand,
+    ApplicationSettings, CountRecipientsRequest, Credential, GetCredentialRequest, LoginTokenKind,
+    SetCredentialCommand,
 };
 use postino_store_admin_base::console::local;
 use postino_store_admin_external::Standing;
@@ -17,6 +18,7 @@ use tonic::Status;
 
 use super::Securing;
 use super::shell::command;
+use crate::applications::shown;
 
 /// A credential that no password matches. Its salt is new, which ends the old one's push subscriptions.
 fn without_password() -> Credential {
@@ -100,12 +102,40 @@ impl Securing<'_> {
             let action = format!("revoke the app password {:?}", password.name);
             actions.push((action, String::new()));
         }
+        for token in credential.web.iter().flat_map(|it| &it.tokens) {
+            if token.kind() == LoginTokenKind::Send {
+                let action = format!("revoke the API key {:?}", token.name);
+                actions.push((action, String::new()));
+            }
+        }
         if credential.web.as_ref().is_some_and(|it| it.totp.is_some()) {
             actions.push(("turn off TOTP".to_owned(), String::new()));
         }
         for (action, restore) in actions {
             self.note(Kind::Login, action, restore, Vec::new());
         }
+    }
+
+    /// Deletes the webhooks, which would still get the subjects and recipients of earlier mail.
+    pub(crate) async fn remove_webhooks(&mut self) -> Result<(), Status> {
+        let (admin, account) = (self.admin, self.account());
+        if !admin.allows_applications() {
+            return Ok(());
+        }
+        let (settings, _) = admin.everywhere.application_settings(account).await?;
+        for webhook in &settings.webhooks {
+            let entry = shown(webhook);
+            let action = format!("remove the webhook {} to {}", entry.id, entry.url);
+            self.note(Kind::Login, action, String::new(), Vec::new());
+        }
+        if settings.webhooks.is_empty() || !self.proceed().await? {
+            return Ok(());
+        }
+        let change = |settings: &mut ApplicationSettings| {
+            settings.webhooks.clear();
+            Ok(())
+        };
+        admin.change_application(account, change).await
     }
 
     /// Takes back all recipients that count towards the account's hourly and daily limits.

@@ -140,6 +140,7 @@ impl<'a> Securing<'a> {
         // While the thief can log in, no other step lasts.
         self.end_logins().await?;
         let outcomes = [
+            ("webhooks", self.remove_webhooks().await),
             ("filters", self.stop_script().await),
             ("vacation reply", self.stop_vacation().await),
             ("forwarding", self.stop_forwarding().await),

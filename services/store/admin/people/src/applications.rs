@@ -1,0 +1,336 @@
+//! `Applications`: an account's API keys, webhooks and suppressions.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use postino_client::Channel;
+use postino_proto::admin::v1::applications_client::ApplicationsClient;
+use postino_proto::admin::v1::applications_server::Applications;
+use postino_proto::admin::v1::{
+    AddWebhookRequest, ApiKeyEntry, ApiKeyRequest, Application, ApplicationChanged,
+    ApplicationSecret, GetApplicationRequest, LiftSuppressionRequest, RemoveWebhookRequest,
+    SetSuppressionRequest, WebhookEntry,
+};
+use postino_proto::application::{IN_USE, MAX_WEBHOOKS, SETTINGS};
+use postino_proto::store::v1::{
+    Account, AccountWebhook, ApplicationSettings, ChangeSuppressedRequest, DocumentKind,
+    DocumentWrite, ListSuppressedRequest, PutRecordRequest, RecordKind, WriteDocumentsRequest,
+};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::control_or_forward;
+use postino_store_cluster::shards::internal;
+use postino_store_raft::Group;
+use postino_store_request::lookup;
+use postino_store_request::records::SharedRecords;
+use postino_store_state::levels;
+use postino_types::{EmailAddress, ShardId};
+use prost::Message as _;
+use tonic::transport::Uri;
+use tonic::{Request, Response, Status};
+
+use crate::PeopleAdmin;
+
+/// How often a change of the settings is tried while other changes get in first.
+const ATTEMPTS: usize = 8;
+/// Bytes of a webhook's URL.
+const MAX_URL: usize = 2048;
+
+fn id_text(id: u64) -> String {
+    format!("{id:016x}")
+}
+
+/// A webhook without its secret and its URL's query.
+pub(crate) fn shown(webhook: &AccountWebhook) -> WebhookEntry {
+    let url = webhook.url.split(['?', '#']).next().unwrap_or_default();
+    WebhookEntry {
+        id: id_text(webhook.id),
+        url: url.to_owned(),
+        created_ms: webhook.created_ms,
+    }
+}
+
+/// Whether the access role can post to the URL. That role checks the host's addresses for each request.
+fn is_https(url: &str) -> bool {
+    let uri = url.parse::<Uri>().unwrap_or_default();
+    let (Some("https"), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
+        return false;
+    };
+    let (whole, host) = (authority.as_str(), authority.host());
+    let has_valid_port = whole == host || authority.port_u16().is_some();
+    url.len() <= MAX_URL && !host.is_empty() && !whole.contains('@') && has_valid_port
+}
+
+/// Adds a webhook, unless an earlier attempt has.
+fn add(settings: &mut ApplicationSettings, new: &AccountWebhook) -> Result<(), Status> {
+    if settings.webhooks.iter().any(|it| it.id == new.id) {
+        return Ok(());
+    }
+    if settings.webhooks.len() >= MAX_WEBHOOKS {
+        let why = format!("the account has {MAX_WEBHOOKS} webhooks; remove one of them first");
+        return Err(Status::failed_precondition(why));
+    }
+    settings.webhooks.push(new.clone());
+    Ok(())
+}
+
+impl PeopleAdmin {
+    fn applications_at(&self, endpoint: &str) -> Result<ApplicationsClient<Channel>, Status> {
+        let channel = self.shards.channel_to(endpoint)?;
+        Ok(ApplicationsClient::new(channel))
+    }
+
+    /// Whether the feature level allows keys, webhooks and suppressions.
+    pub(crate) fn allows_applications(&self) -> bool {
+        self.shards.level(ShardId::CONTROL) >= levels::APPLICATIONS
+    }
+
+    /// The account that a change is for.
+    async fn sending_account(&self, control: &Group, address: &str) -> Result<Account, Status> {
+        if !self.allows_applications() {
+            return Err(Status::failed_precondition(format!(
+                "application mail needs feature level {}; the level rises automatically once \
+                 every node supports it (postino cluster status)",
+                levels::APPLICATIONS
+            )));
+        }
+        self.helped_account(control, address).await
+    }
+
+    /// Makes the access processes follow the shards' events from now on. It precedes the change that needs
+    /// it, so that an interruption leaves no endpoint unserved.
+    async fn begin_events(&self) -> Result<(), Status> {
+        let (records, key) = (SharedRecords(self.shards.clone()), IN_USE.to_owned());
+        if records.get(RecordKind::Push, key.clone()).await?.is_none() {
+            let put = PutRecordRequest {
+                kind: RecordKind::Push.into(),
+                key,
+                value: Bytes::from_static(b"1"),
+                if_version: None,
+                ttl_ms: 0,
+            };
+            records.put(put).await?;
+        }
+        Ok(())
+    }
+
+    /// Changes an account's settings by compare-and-set. `change` may run again on its own result.
+    pub(crate) async fn change_application(
+        &self,
+        account: Account,
+        change: impl Fn(&mut ApplicationSettings) -> Result<(), Status> + Send + Sync,
+    ) -> Result<(), Status> {
+        for _ in 0..ATTEMPTS {
+            let (old, version) = self.everywhere.application_settings(account).await?;
+            let mut new = old.clone();
+            change(&mut new)?;
+            if new == old {
+                return Ok(());
+            }
+            let request = WriteDocumentsRequest {
+                account: Some(account),
+                writes: vec![DocumentWrite {
+                    kind: DocumentKind::Application.into(),
+                    id: SETTINGS.to_owned(),
+                    value: new.encode_to_vec().into(),
+                    if_version: Some(version),
+                    ..DocumentWrite::default()
+                }],
+            };
+            if self.everywhere.write_documents(request).await?.written {
+                return Ok(());
+            }
+        }
+        let why = "too many concurrent changes of the account's webhooks";
+        Err(Fault::new(FaultKind::Overloaded, why).into())
+    }
+}
+
+#[tonic::async_trait]
+impl Applications for PeopleAdmin {
+    async fn get_application(
+        &self,
+        request: Request<GetApplicationRequest>,
+    ) -> Result<Response<Application>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.get_application);
+        let account = self.helped_account(&group, &request.address).await?;
+        if !self.allows_applications() {
+            return Ok(Response::new(Application::default()));
+        }
+        let mut keys = Vec::new();
+        for key in self.identity.api_keys(account).await? {
+            keys.push(ApiKeyEntry {
+                name: key.name,
+                created_ms: key.created_ms,
+                used_ms: key.used_ms,
+            });
+        }
+        let (settings, _) = self.everywhere.application_settings(account).await?;
+        let page = ListSuppressedRequest {
+            account: Some(account),
+            after: request.after,
+        };
+        let suppressed = Some(self.everywhere.list_suppressed(page).await?);
+        Ok(Response::new(Application {
+            keys,
+            webhooks: settings.webhooks.iter().map(shown).collect(),
+            suppression: settings.suppression,
+            suppressed,
+        }))
+    }
+
+    async fn add_api_key(
+        &self,
+        request: Request<ApiKeyRequest>,
+    ) -> Result<Response<ApplicationSecret>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.add_api_key);
+        let account = self.sending_account(&group, &request.address).await?;
+        let issued = self.identity.issue_api_key(account.account, &request.name);
+        let issued = issued.await?;
+        Ok(Response::new(ApplicationSecret {
+            id: id_text(issued.id),
+            secret: issued.token,
+        }))
+    }
+
+    async fn remove_api_key(
+        &self,
+        request: Request<ApiKeyRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.remove_api_key);
+        let account = self.sending_account(&group, &request.address).await?;
+        let revoked = self.identity.revoke_api_key(account.account, &request.name);
+        revoked.await?;
+        Ok(Response::new(ApplicationChanged {}))
+    }
+
+    async fn add_webhook(
+        &self,
+        request: Request<AddWebhookRequest>,
+    ) -> Result<Response<ApplicationSecret>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.add_webhook);
+        let account = self.sending_account(&group, &request.address).await?;
+        lookup::login_owner(&self.shards, &group, &request.address).await?;
+        if !is_https(&request.url) {
+            return Err(Status::invalid_argument(format!(
+                "a webhook needs an https URL of at most {MAX_URL} bytes, without a user name"
+            )));
+        }
+        let mut secret = [0_u8; 24];
+        getrandom::fill(&mut secret).map_err(internal)?;
+        let webhook = AccountWebhook {
+            id: fastrand::u64(1..),
+            url: request.url,
+            secret: Bytes::copy_from_slice(&secret),
+            created_ms: postino_clock::now_ms(),
+        };
+        self.begin_events().await?;
+        let change = |settings: &mut ApplicationSettings| add(settings, &webhook);
+        self.change_application(account, change).await?;
+        Ok(Response::new(ApplicationSecret {
+            id: id_text(webhook.id),
+            secret: format!("whsec_{}", BASE64_STANDARD.encode(secret)),
+        }))
+    }
+
+    async fn remove_webhook(
+        &self,
+        request: Request<RemoveWebhookRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.remove_webhook);
+        let account = self.sending_account(&group, &request.address).await?;
+        // No webhook has the id 0.
+        let id = u64::from_str_radix(&request.id, 16).unwrap_or(0);
+        let (settings, _) = self.everywhere.application_settings(account).await?;
+        if !settings.webhooks.iter().any(|it| it.id == id) {
+            let why = format!("there is no webhook {:?}", request.id);
+            return Err(Status::not_found(why));
+        }
+        let change = |settings: &mut ApplicationSettings| {
+            settings.webhooks.retain(|it| it.id != id);
+            Ok(())
+        };
+        self.change_application(account, change).await?;
+        Ok(Response::new(ApplicationChanged {}))
+    }
+
+    async fn set_suppression(
+        &self,
+        request: Request<SetSuppressionRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.set_suppression);
+        let account = self.sending_account(&group, &request.address).await?;
+        if request.enabled {
+            self.begin_events().await?;
+        }
+        let change = |settings: &mut ApplicationSettings| {
+            settings.suppression = request.enabled;
+            Ok(())
+        };
+        self.change_application(account, change).await?;
+        // An access process remembers for a second that suppression is off.
+        lookup::in_force().await;
+        Ok(Response::new(ApplicationChanged {}))
+    }
+
+    async fn lift_suppression(
+        &self,
+        request: Request<LiftSuppressionRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.lift_suppression);
+        let account = self.sending_account(&group, &request.address).await?;
+        let Ok(recipient) = request.recipient.parse::<EmailAddress>() else {
+            let why = format!("{:?} is not an address", request.recipient);
+            return Err(Status::invalid_argument(why));
+        };
+        let change = ChangeSuppressedRequest {
+            account: Some(account),
+            add: Vec::new(),
+            lift: vec![recipient.to_string().to_lowercase()],
+        };
+        self.everywhere.change_suppressed(change).await?;
+        Ok(Response::new(ApplicationChanged {}))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_webhook_needs_an_https_url_without_a_user() {
+        for url in ["https://a.test", "https://[::1]:81/x?y"] {
+            assert!(is_https(url), "{url}");
+        }
+        let long = format!("https://a.test/{}", "x".repeat(MAX_URL));
+        for url in [
+            "",
+            "a.test",
+            "http://a.test",
+            "https://u:p@a.test:443",
+            "https://a.test:99999",
+            "https://a.test/x\r\nHost: b",
+            "https://:443/",
+            &long,
+        ] {
+            assert!(!is_https(url), "{url}");
+        }
+    }
+
+    #[test]
+    fn webhooks_are_limited_and_listed_without_their_query() {
+        let webhook = |id| AccountWebhook {
+            id,
+            url: "https://a.test/events?token=secret".into(),
+            ..AccountWebhook::default()
+        };
+        let mut settings = ApplicationSettings::default();
+        for id in (1..=MAX_WEBHOOKS as u64).chain([1]) {
+            add(&mut settings, &webhook(id)).unwrap();
+        }
+        assert!(add(&mut settings, &webhook(99)).is_err());
+        assert_eq!(settings.webhooks.len(), MAX_WEBHOOKS);
+        let entry = shown(&webhook(26));
+        assert_eq!(entry.id, "000000000000001a");
+        assert_eq!(entry.url, "https://a.test/events");
+    }
+}
