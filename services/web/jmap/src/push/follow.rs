@@ -6,9 +6,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::TryStreamExt as _;
 use futures::future::join_all;
-use futures::stream::FuturesUnordered;
-use futures::{StreamExt as _, TryStreamExt as _};
 use postino_cache::Cache;
 use postino_client::CallError;
 use postino_jmap::id;
@@ -19,10 +18,9 @@ use postino_proto::store::v1::{
 };
 use prost::Message as _;
 use serde_json::json;
-use tokio::time::sleep;
 
 use super::pusher::{Pusher, Sent};
-use super::{RETRY, States, reminders, states};
+use super::{States, reminders, states};
 use crate::documents;
 
 /// An extension: its state changes only when an unread email arrives or wakes in the inbox.
@@ -48,37 +46,12 @@ pub(crate) async fn follow(pusher: &Arc<Pusher>) {
             .time_to_live(REMEMBERED.1)
             .build(),
     });
-    let (mut following, mut followed) = (FuturesUnordered::new(), 0);
-    loop {
-        // Shards can be added at any time.
-        let more = async {
-            loop {
-                match pusher.store.mail_shards().await {
-                    Ok(shards) if shards > followed => break shards,
-                    _ => sleep(RETRY).await,
-                }
-            }
-        };
-        let shards = tokio::select! {
-            shards = more => shards,
-            Some(()) = following.next() => continue,
-        };
-        following.extend((followed + 1..=shards).map(|shard| follower.keep_following(shard)));
-        followed = shards;
-    }
+    let follow = |shard: u32| Arc::clone(&follower).follow(shard);
+    pusher.store.follow_shards("push", follow).await;
 }
 
 impl Follower {
-    async fn keep_following(self: &Arc<Self>, shard: u32) {
-        loop {
-            if let Err(error) = self.follow(shard).await {
-                tracing::debug!(shard, %error, "the stream of changes for push has ended");
-            }
-            sleep(RETRY).await;
-        }
-    }
-
-    async fn follow(self: &Arc<Self>, shard: u32) -> Result<(), CallError> {
+    async fn follow(self: Arc<Self>, shard: u32) -> Result<(), CallError> {
         let mut pages = self
             .pusher
             .store
