@@ -1,0 +1,187 @@
+//! An event as a webhook receives it: Resend's JSON, signed as Standard Webhooks specifies.
+
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use postino_proto::store::v1::{SentEvent, SentMessage, SentState};
+use postino_types::ReplyClass;
+use serde_json::{Map, Value, json};
+
+use crate::time::rfc3339;
+
+pub(super) struct Payload {
+    id: String,
+    pub(super) body: Bytes,
+}
+
+impl Payload {
+    /// `None` for a state that has no event, or an unknown recipient.
+    pub(super) fn of(event: &SentEvent, message: &SentMessage) -> Option<Self> {
+        let state = event.state();
+        let kind = match state {
+            SentState::Scheduled | SentState::Canceled => return None,
+            SentState::Sent => "email.sent",
+            SentState::Delayed => "email.delivery_delayed",
+            SentState::Delivered => "email.delivered",
+            SentState::Bounced | SentState::BouncedLate => "email.bounced",
+            SentState::Suppressed => "email.suppressed",
+            SentState::Complained => "email.complained",
+        };
+        let mut addresses = message.recipients.iter().map(|it| it.address.as_str());
+        let to: Vec<&str> = match state {
+            SentState::Sent => addresses.collect(),
+            _ => vec![addresses.nth(event.recipient as usize)?],
+        };
+        let mut tags = Map::new();
+        for tag in &message.tags {
+            tags.insert(tag.name.clone(), Value::from(tag.value.as_str()));
+        }
+        let mut data = json!({
+            "email_id": message.queue_id,
+            "message_id": message.message_id,
+            "from": message.from,
+            "to": to,
+            "subject": message.subject,
+            "created_at": rfc3339(message.created_ms),
+            "tags": tags,
+        });
+        if matches!(state, SentState::Bounced | SentState::BouncedLate) {
+            data["bounce"] = bounce(&event.reply);
+        }
+        let body = json!({ "type": kind, "created_at": rfc3339(event.at_ms), "data": data });
+        Some(Self {
+            id: event.id(),
+            body: body.to_string().into(),
+        })
+    }
+
+    /// The header fields of a request at `now`, in Unix seconds.
+    pub(super) fn fields(&self, secret: &[u8], now: u64) -> [(&'static str, String); 7] {
+        let mut signed = format!("{}.{now}.", self.id).into_bytes();
+        signed.extend_from_slice(&self.body);
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &signed);
+        let signature = format!("v1,{}", BASE64_STANDARD.encode(tag.as_ref()));
+        [
+            ("svix-id", self.id.clone()),
+            ("svix-timestamp", now.to_string()),
+            ("svix-signature", signature.clone()),
+            ("webhook-id", self.id.clone()),
+            ("webhook-timestamp", now.to_string()),
+            ("webhook-signature", signature),
+            ("content-type", "application/json".to_owned()),
+        ]
+    }
+}
+
+fn bounce(reply: &str) -> Value {
+    // RFC 3463 section 3.5: with X.4.7 the message has expired, so a later one may arrive.
+    let is_transient = reply.starts_with('4')
+        || matches!(reply.split_whitespace().nth(1), Some("4.4.7" | "5.4.7"));
+    let kind = match is_transient {
+        true => "Transient",
+        false => "Permanent",
+    };
+    json!({ "type": kind, "subType": ReplyClass::of(reply).name(), "message": reply })
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::store::v1::{SentRecipient, SentTag};
+
+    use super::*;
+
+    /// `Webhooks.verify` of Resend's Python SDK 2.61.3 accepts this signature.
+    #[test]
+    fn the_signature_is_the_one_that_the_sdk_expects() {
+        let payload = Payload {
+            id: "msg_Q_0_final".into(),
+            body: Bytes::from_static(br#"{"type":"email.delivered"}"#),
+        };
+        let fields = payload.fields(b"0123456789abcdefghijklmn", 1_800_000_000);
+        let values = [
+            "msg_Q_0_final",
+            "1800000000",
+            "v1,+Wxrc/yBdWYD/Ps9prAiFQ+SOBS0s1xNBMI66vrx7L4=",
+        ];
+        for prefix in ["svix", "webhook"] {
+            for (name, value) in ["id", "timestamp", "signature"].into_iter().zip(values) {
+                let name = format!("{prefix}-{name}");
+                assert!(
+                    fields.iter().any(|it| it.0 == name && it.1 == value),
+                    "{name}: {fields:?}"
+                );
+            }
+        }
+    }
+
+    fn body(state: SentState, recipient: u32) -> Option<Value> {
+        let to = |address: &str| SentRecipient {
+            address: address.into(),
+            ..SentRecipient::default()
+        };
+        let message = SentMessage {
+            queue_id: "Q".into(),
+            message_id: "<m@a.test>".into(),
+            from: "Shop <shop@a.test>".into(),
+            subject: "Order".into(),
+            recipients: vec![to("one@b.test"), to("two@b.test")],
+            tags: vec![SentTag {
+                name: "order".into(),
+                value: "7".into(),
+            }],
+            created_ms: 1000,
+            reference: Bytes::from_static(b"secret"),
+            ..SentMessage::default()
+        };
+        let event = SentEvent {
+            number: 1,
+            queue_id: "Q".into(),
+            recipient,
+            state: state.into(),
+            reply: "550 5.1.1 No such user".into(),
+            at_ms: 2000,
+        };
+        let payload = Payload::of(&event, &message)?;
+        Some(serde_json::from_slice(&payload.body).unwrap())
+    }
+
+    #[test]
+    fn an_event_names_its_recipient_and_the_tags() {
+        let expected = json!({
+            "type": "email.bounced",
+            "created_at": rfc3339(2000),
+            "data": {
+                "email_id": "Q",
+                "message_id": "<m@a.test>",
+                "from": "Shop <shop@a.test>",
+                "to": ["two@b.test"],
+                "subject": "Order",
+                "created_at": rfc3339(1000),
+                "tags": {"order": "7"},
+                "bounce": {
+                    "type": "Permanent",
+                    "subType": "bad_mailbox",
+                    "message": "550 5.1.1 No such user",
+                },
+            },
+        });
+        assert_eq!(body(SentState::BouncedLate, 1), Some(expected));
+        let sent = body(SentState::Sent, 0).unwrap();
+        assert_eq!(sent["data"]["to"], json!(["one@b.test", "two@b.test"]));
+        assert_eq!(body(SentState::Delivered, 2), None);
+        assert_eq!(body(SentState::Canceled, 0), None);
+    }
+
+    #[test]
+    fn only_a_temporary_reply_or_expiry_is_transient() {
+        for (reply, kind) in [
+            ("451 4.3.0 Try later", "Transient"),
+            ("550 5.4.7 Expired", "Transient"),
+            ("550 5.7.1 Spam", "Permanent"),
+            ("", "Permanent"),
+        ] {
+            assert_eq!(bounce(reply)["type"], kind, "{reply}");
+        }
+    }
+}
