@@ -1,6 +1,9 @@
-//! What `dev` makes once: a domain with two accounts, and three commands to try them.
+//! What `dev` makes once: a domain with two accounts, and commands to try them.
 
+use std::fs::OpenOptions;
+use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +14,7 @@ use postino_client::AdminClient;
 use postino_client::credential::{AuthError, Authenticator, DEMO_PASSWORD as PASSWORD, Params};
 use postino_config::AuthConfig;
 use postino_proto::admin::v1::{
-    AddDomainRequest, GrantAdministratorRequest, ListAdministratorsRequest,
+    AddDomainRequest, ApiKeyRequest, GrantAdministratorRequest, ListAdministratorsRequest,
 };
 use postino_store::cluster::Gate;
 use postino_types::Secret;
@@ -21,6 +24,8 @@ const DOMAIN: &str = "example.org";
 const ACCOUNTS: [&str; 2] = ["alice@example.org", "bob@example.org"];
 /// The file that says that they were made.
 const DONE: &str = "demo-accounts";
+/// The file with the first account's API key, which each greeting shows.
+const API_KEY: &str = "demo-api-key";
 
 /// Makes the domain and the accounts, unless a file in the data directory says that it was done
 /// before: what the user removed since then stays away.
@@ -55,8 +60,37 @@ pub(crate) async fn make_once(
             granted?;
         }
     }
+    // Below feature level 11 there are no keys. The greeting then has no command for one.
+    if let Err(error) = make_api_key(data, admin).await {
+        tracing::debug!(%error, "the demo has no API key");
+    }
     let text = ACCOUNTS.join("\n") + "\n";
     std::fs::write(done, text).map_err(|error| AdminError::Input(error.to_string()))
+}
+
+async fn make_api_key(data: &Path, admin: &AdminClient) -> anyhow::Result<()> {
+    let request = ApiKeyRequest {
+        address: ACCOUNTS[0].into(),
+        name: "dev".into(),
+    };
+    let key = admin.add_api_key(request).await?.secret;
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(data.join(API_KEY))?;
+    Ok(file.write_all(key.as_bytes())?)
+}
+
+/// The command that sends a message by HTTP, if the demo has a key and the listener serves mail.
+pub(crate) fn http_command(data: &Path, links: &Links) -> Option<String> {
+    let [alice, bob] = ACCOUNTS;
+    let url = links.mail.as_ref()?;
+    let key = std::fs::read_to_string(data.join(API_KEY)).ok()?;
+    let body =
+        format!(r#"{{"from":"{alice}","to":"{bob}","subject":"hello","text":"Hello by HTTP!"}}"#);
+    Some(format!(
+        "curl -sS {url}api/send/emails -H 'Authorization: Bearer {key}' \
+         -H 'Content-Type: application/json' -d '{body}'"
+    ))
 }
 
 /// Refuses to take nodes of other machines into a cluster while a demo account has the password
@@ -114,7 +148,7 @@ fn is_loopback(endpoint: &str) -> bool {
 }
 
 /// What `dev` prints when it is ready: the ports, and commands that work as they stand.
-pub(crate) fn greeting(ports: &Ports) -> String {
+pub(crate) fn greeting(ports: &Ports, http_command: Option<String>) -> String {
     let mut text = String::from("Postino is ready.\n\n");
     for (name, address) in ports {
         text += &format!("  {name:<12} {address}\n");
@@ -123,7 +157,7 @@ pub(crate) fn greeting(ports: &Ports) -> String {
     text += &format!(
         "\nAccounts {alice} and {bob}, password {PASSWORD}, from loopback only. To try:\n\n"
     );
-    for command in commands(ports) {
+    for command in commands(ports).into_iter().chain(http_command) {
         text += &format!("  {command}\n");
     }
     for name in variables_in_use() {

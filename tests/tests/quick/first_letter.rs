@@ -19,14 +19,18 @@ async fn the_printed_commands_work_as_printed() -> Result<()> {
         .map(str::trim)
         .filter(|line| line.contains("curl "))
         .collect();
-    assert_eq!(commands.len(), 3, "{output}");
+    assert_eq!(commands.len(), 4, "{output}");
     run("bash", &["-c", commands[0]]).await?.success()?;
     let inbox = imap::inbox(postino.imap(), BOB, PASSWORD, 1).await?;
     assert!(String::from_utf8_lossy(&inbox[0]).contains("Hello, Bob!"));
-    for command in &commands[1..] {
+    for command in &commands[1..3] {
         let shown = run("bash", &["-c", command]).await?.success()?;
         assert!(shown.contains("Hello, Bob!"), "{command}: {shown}");
     }
+    let sent = run("bash", &["-c", commands[3]]).await?.success()?;
+    assert!(sent.contains(r#""id""#), "{sent}");
+    let inbox = imap::inbox(postino.imap(), BOB, PASSWORD, 2).await?;
+    assert!(String::from_utf8_lossy(&inbox[1]).contains("Hello by HTTP!"));
     Ok(())
 }
 

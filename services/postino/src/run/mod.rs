@@ -74,8 +74,10 @@ async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile
     drop(quiet);
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
-    let browser = demo::in_a_browser(&web::links(process), &admin).await;
-    output::if_read(&(demo::greeting(&ports) + &browser + &crate::quick::notice()));
+    let links = web::links(process);
+    let greeting = demo::greeting(&ports, demo::http_command(process.data.path(), &links));
+    let browser = demo::in_a_browser(&links, &admin).await;
+    output::if_read(&(greeting + &browser + &crate::quick::notice()));
     Ok(file)
 }
 
