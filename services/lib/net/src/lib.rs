@@ -21,6 +21,7 @@ mod handshake_cause;
 mod health;
 mod http;
 pub mod http_client;
+mod https_url;
 mod limits;
 mod listener_metrics;
 mod listeners;
@@ -43,6 +44,7 @@ pub use grpc::{
     GrpcMetrics, GrpcService, ServeError, bind_grpc, serve_grpc, serve_grpc_in_process,
 };
 pub use http::{HttpService, Readiness, serve_http};
+pub use https_url::HttpsUrl;
 pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_public, is_within};
 pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
 pub use listeners::{BindError, Listeners};

@@ -71,7 +71,7 @@ impl Egress {
         fields: &[(&'static str, String)],
         body: Bytes,
     ) -> Result<StatusCode, EgressError> {
-        let mut request = Request::post(&url.target)
+        let mut request = Request::post(url.target())
             .header(HOST, url.authority())
             .header(USER_AGENT, "Postino");
         for (name, value) in fields {
@@ -88,7 +88,7 @@ impl Egress {
     }
 
     async fn resolve(&self, url: &HttpsUrl) -> Result<Vec<SocketAddr>, EgressError> {
-        let found = timeout(CONNECT, lookup_host((url.host(), url.port))).await;
+        let found = timeout(CONNECT, lookup_host((url.host(), url.port()))).await;
         let found: Vec<_> = found.map_err(not_sent)?.map_err(not_sent)?.collect();
         match found
             .iter()

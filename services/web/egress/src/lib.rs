@@ -7,11 +7,10 @@ mod address;
 mod client;
 mod config;
 mod encryption;
-mod url;
 mod vapid;
 
 pub use client::{Egress, EgressError};
 pub use config::EgressConfig;
 pub use encryption::{CryptoError, Recipient};
-pub use url::HttpsUrl;
+pub use postino_net::HttpsUrl;
 pub use vapid::Vapid;

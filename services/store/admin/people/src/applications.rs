@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use postino_client::Channel;
+use postino_net::HttpsUrl;
 use postino_proto::admin::v1::applications_client::ApplicationsClient;
 use postino_proto::admin::v1::applications_server::Applications;
 use postino_proto::admin::v1::{
@@ -25,15 +26,12 @@ use postino_store_request::records::SharedRecords;
 use postino_store_state::levels;
 use postino_types::{EmailAddress, ShardId};
 use prost::Message as _;
-use tonic::transport::Uri;
 use tonic::{Request, Response, Status};
 
 use crate::PeopleAdmin;
 
 /// How often a change of the settings is tried while other changes get in first.
 const ATTEMPTS: usize = 8;
-/// Bytes of a webhook's URL.
-const MAX_URL: usize = 2048;
 
 fn id_text(id: u64) -> String {
     format!("{id:016x}")
@@ -47,17 +45,6 @@ pub(crate) fn shown(webhook: &AccountWebhook) -> WebhookEntry {
         url: url.to_owned(),
         created_ms: webhook.created_ms,
     }
-}
-
-/// Whether the access role can post to the URL. That role checks the host's addresses for each request.
-fn is_https(url: &str) -> bool {
-    let uri = url.parse::<Uri>().unwrap_or_default();
-    let (Some("https"), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-        return false;
-    };
-    let (whole, host) = (authority.as_str(), authority.host());
-    let has_valid_port = whole == host || authority.port_u16().is_some();
-    url.len() <= MAX_URL && !host.is_empty() && !whole.contains('@') && has_valid_port
 }
 
 /// Adds a webhook, unless an earlier attempt has.
@@ -210,10 +197,10 @@ impl Applications for PeopleAdmin {
         let (group, request) = control_or_forward!(self, request, applications_at.add_webhook);
         let account = self.sending_account(&group, &request.address).await?;
         lookup::login_owner(&self.shards, &group, &request.address).await?;
-        if !is_https(&request.url) {
-            return Err(Status::invalid_argument(format!(
-                "a webhook needs an https URL of at most {MAX_URL} bytes, without a user name"
-            )));
+        // The access role checks the host's addresses for each request.
+        if HttpsUrl::parse(&request.url).is_none() {
+            let why = "a webhook needs an https URL of at most 2048 bytes, without a user name";
+            return Err(Status::invalid_argument(why));
         }
         let mut secret = [0_u8; 24];
         getrandom::fill(&mut secret).map_err(internal)?;
@@ -295,26 +282,6 @@ impl Applications for PeopleAdmin {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_webhook_needs_an_https_url_without_a_user() {
-        for url in ["https://a.test", "https://[::1]:81/x?y"] {
-            assert!(is_https(url), "{url}");
-        }
-        let long = format!("https://a.test/{}", "x".repeat(MAX_URL));
-        for url in [
-            "",
-            "a.test",
-            "http://a.test",
-            "https://u:p@a.test:443",
-            "https://a.test:99999",
-            "https://a.test/x\r\nHost: b",
-            "https://:443/",
-            &long,
-        ] {
-            assert!(!is_https(url), "{url}");
-        }
-    }
 
     #[test]
     fn webhooks_are_limited_and_listed_without_their_query() {

@@ -1,6 +1,6 @@
-//! The URLs that requests go to.
+//! The URLs that users and senders supply for requests.
 
-use http::Uri;
+use hyper::Uri;
 
 /// Bytes of a URL.
 const MAX_LENGTH: usize = 2048;
@@ -10,9 +10,8 @@ const MAX_LENGTH: usize = 2048;
 pub struct HttpsUrl {
     /// In lower case, and without the brackets of an IPv6 address.
     host: String,
-    pub(crate) port: u16,
-    /// Path and query.
-    pub(crate) target: String,
+    port: u16,
+    target: String,
 }
 
 impl HttpsUrl {
@@ -40,8 +39,21 @@ impl HttpsUrl {
         &self.host
     }
 
+    /// 443 unless the URL has a port.
+    #[doc(hidden)]
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Path and query.
+    #[doc(hidden)]
+    pub fn target(&self) -> &str {
+        &self.target
+    }
+
     /// As in a `Host` field and an origin (RFC 6454 section 6.2).
-    pub(crate) fn authority(&self) -> String {
+    #[doc(hidden)]
+    pub fn authority(&self) -> String {
         let host = match self.host.contains(':') {
             true => format!("[{}]", self.host),
             false => self.host.clone(),
