@@ -22,7 +22,6 @@ use postino_types::EmailAddress;
 use postino_web_egress::{Egress, HttpsUrl};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
 
 use payload::Payload;
 
@@ -94,7 +93,6 @@ impl Follower {
         let account = batch.account;
         let outcome = match self.deliver(&batch).await {
             Ok(outcome) => outcome,
-            Err(error) if error.code() == Some(Code::NotFound) => Outcome::all_done(&batch),
             Err(error) => {
                 tracing::debug!(account, %error, "application events are deferred");
                 Outcome::default()
