@@ -14,7 +14,8 @@ use postino_client::AdminClient;
 use postino_client::credential::{AuthError, Authenticator, DEMO_PASSWORD as PASSWORD, Params};
 use postino_config::AuthConfig;
 use postino_proto::admin::v1::{
-    AddDomainRequest, ApiKeyRequest, GrantAdministratorRequest, ListAdministratorsRequest,
+    AddDomainRequest, ApiKeyRequest, GetApplicationRequest, GrantAdministratorRequest,
+    ListAdministratorsRequest,
 };
 use postino_store::cluster::Gate;
 use postino_types::Secret;
@@ -26,6 +27,7 @@ const ACCOUNTS: [&str; 2] = ["alice@example.org", "bob@example.org"];
 const DONE: &str = "demo-accounts";
 /// The file with the first account's API key, which each greeting shows.
 const API_KEY: &str = "demo-api-key";
+const KEY_NAME: &str = "dev";
 
 /// Makes the domain and the accounts, unless a file in the data directory says that it was done
 /// before: what the user removed since then stays away.
@@ -60,35 +62,63 @@ pub(crate) async fn make_once(
             granted?;
         }
     }
-    // Below feature level 11 there are no keys. The greeting then has no command for one.
-    if let Err(error) = make_api_key(data, admin).await {
-        tracing::debug!(%error, "the demo has no API key");
-    }
     let text = ACCOUNTS.join("\n") + "\n";
     std::fs::write(done, text).map_err(|error| AdminError::Input(error.to_string()))
 }
 
-async fn make_api_key(data: &Path, admin: &AdminClient) -> anyhow::Result<()> {
-    let request = ApiKeyRequest {
-        address: ACCOUNTS[0].into(),
-        name: "dev".into(),
+/// The first account's API key, which is created once per data directory. `None` once it is revoked.
+async fn api_key(data: &Path, admin: &AdminClient) -> anyhow::Result<Option<String>> {
+    let (address, path) = (ACCOUNTS[0].to_owned(), data.join(API_KEY));
+    let request = GetApplicationRequest {
+        address: address.clone(),
+        after: String::new(),
     };
+    let keys = admin.get_application(request).await?.keys;
+    let exists = keys.iter().any(|key| key.name == KEY_NAME);
+    if let Ok(key) = std::fs::read_to_string(&path)
+        && !key.is_empty()
+    {
+        return Ok(exists.then_some(key));
+    }
+    let name = KEY_NAME.to_owned();
+    let request = ApiKeyRequest { address, name };
+    if exists {
+        // An interrupted start has lost its secret.
+        admin.remove_api_key(request.clone()).await?;
+    }
     let key = admin.add_api_key(request).await?.secret;
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(data.join(API_KEY))?;
-    Ok(file.write_all(key.as_bytes())?)
+    options.open(path)?.write_all(key.as_bytes())?;
+    Ok(Some(key))
 }
 
-/// The command that sends a message by HTTP, if the demo has a key and the listener serves mail.
-pub(crate) fn http_command(data: &Path, links: &Links) -> Option<String> {
+/// The command that sends a message by HTTP, if the listener serves mail and the demo has a key.
+pub(crate) async fn http_command(
+    data: &Path,
+    links: &Links,
+    admin: &AdminClient,
+) -> Option<String> {
     let [alice, bob] = ACCOUNTS;
     let url = links.mail.as_ref()?;
-    let key = std::fs::read_to_string(data.join(API_KEY)).ok()?;
+    let key = match api_key(data, admin).await {
+        Ok(key) => key?,
+        // The account may be gone or disabled, or the feature level too low.
+        Err(error) => {
+            tracing::debug!(%error, "the demo has no API key");
+            return None;
+        }
+    };
+    // The URL has an IP address, which the certificate does not name.
+    let flags = if url.starts_with("https:") {
+        "-sSk"
+    } else {
+        "-sS"
+    };
     let body =
         format!(r#"{{"from":"{alice}","to":"{bob}","subject":"hello","text":"Hello by HTTP!"}}"#);
     Some(format!(
-        "curl -sS {url}api/send/emails -H 'Authorization: Bearer {key}' \
+        "curl {flags} {url}api/send/emails -H 'Authorization: Bearer {key}' \
          -H 'Content-Type: application/json' -d '{body}'"
     ))
 }

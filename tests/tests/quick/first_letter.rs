@@ -34,6 +34,38 @@ async fn the_printed_commands_work_as_printed() -> Result<()> {
     Ok(())
 }
 
+/// Restarts the demo, and returns the HTTP command of its new greeting.
+async fn http_command_after_restart(postino: &mut Postino) -> Result<Option<String>> {
+    postino.stop().await?;
+    let before = postino.output().len();
+    postino.start_again().await?;
+    let greeting = async || {
+        let output = postino.output();
+        let (_, rest) = output.get(before..)?.split_once("Postino is ready.\n")?;
+        rest.contains("Web mail:").then(|| rest.to_owned())
+    };
+    let greeting = until("the new greeting", seconds(30), greeting).await?;
+    let command = greeting.lines().find(|line| line.contains("/api/send/"));
+    Ok(command.map(str::to_owned))
+}
+
+#[tokio::test]
+async fn the_http_command_is_printed_until_its_key_is_revoked() -> Result<()> {
+    let mut postino = Postino::start().await?;
+    // A directory of release 0.3.0 lacks the file. The second start finds it.
+    std::fs::remove_file(postino.data().join("demo-api-key"))?;
+    for _ in 0..2 {
+        let command = http_command_after_restart(&mut postino).await?;
+        let command = command.context("no HTTP command")?;
+        let sent = run("bash", &["-c", &command]).await?.success()?;
+        assert!(sent.contains(r#""id""#), "{sent}");
+    }
+    let revoke = ["account", "api-key", "remove", ALICE, "dev"];
+    postino.done(&revoke).await?;
+    assert_eq!(http_command_after_restart(&mut postino).await?, None);
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_letter_has_a_story_also_once_it_has_left_the_queue() -> Result<()> {
     let postino = Postino::start().await?;

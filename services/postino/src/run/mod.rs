@@ -70,12 +70,13 @@ async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile
     all_ready(process).await?;
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
     demo::make_once(process.data.path(), &admin, &process.config.auth).await?;
+    let links = web::links(process);
+    let http_command = demo::http_command(process.data.path(), &links, &admin).await;
     web::publish(process).await;
     drop(quiet);
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
-    let links = web::links(process);
-    let greeting = demo::greeting(&ports, demo::http_command(process.data.path(), &links));
+    let greeting = demo::greeting(&ports, http_command);
     let browser = demo::in_a_browser(&links, &admin).await;
     output::if_read(&(greeting + &browser + &crate::quick::notice()));
     Ok(file)
