@@ -7,6 +7,7 @@ use postino_proto::application::{SETTINGS, SUPPRESSOR};
 
 use super::settling::{delivered, due, lease, settle, states};
 use super::*;
+use crate::apply::mend::Later;
 use crate::model::applications::{self, CountRow, EVENT_MS, KEY_MS, MAX_EVENTS, MESSAGE_MS};
 use crate::model::pending_events::{self, PendingRow};
 use crate::model::{Range, RowType, encode, spool};
@@ -446,6 +447,28 @@ fn a_new_release_time_holds_against_an_earlier_decision_to_release() {
     assert_eq!(pending(&bench), vec![id(1).to_string(); 2]);
     let late = reschedule(1, release_ms + HOUR_MS);
     assert_eq!(bench.refused(late), FailedPrecondition);
+}
+
+#[test]
+fn a_rewind_keeps_a_cancel_that_follows_an_ignored_release() {
+    let mut bench = bench();
+    let message = SentMessage {
+        release_ms: START_MS + HOUR_MS,
+        ..sent(1)
+    };
+    assert_eq!(send(&mut bench, &message), None);
+    let shard = super::archiving::replayed(&bench);
+    let mut later = Later::default();
+    for cancel in [false, true] {
+        let end = Kind::EndSchedule(EndScheduleCommand {
+            queue_id: id(1).to_string(),
+            cancel,
+        });
+        let command = crate::command::encode(end);
+        later.read(Some(&shard), command).unwrap();
+    }
+    let left = spool::recipient_states(&shard.db, shard.space, &id(1)).unwrap();
+    assert_eq!((left.len(), later.kept.len()), (0, 1));
 }
 
 #[test]

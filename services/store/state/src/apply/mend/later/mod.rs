@@ -38,7 +38,7 @@ use super::{Finding, Shard};
 use crate::apply::spool::queue_id;
 use crate::apply::{account_status as statuses, schedule, settle};
 use crate::command;
-use crate::model::{Rows, account, account_status, spool};
+use crate::model::{Rows, account, account_status, applications, spool};
 
 /// The events after the restored moment.
 #[derive(Debug, Clone, Default)]
@@ -126,7 +126,10 @@ impl Later {
             return Ok(());
         }
         if !end.cancel {
-            self.released.insert(id);
+            // Apply may have ignored the release of an application's message, since it got a later time.
+            if applications::find_message(&shard.db, shard.space, &id)?.is_none() {
+                self.released.insert(id);
+            }
             return Ok(());
         }
         shard.change(|commit| schedule::end(commit, end))?;
