@@ -71,14 +71,17 @@ impl Outbox for SpoolService {
             letter::read(snapshot, space, &id).map_err(broken)
         });
         let letter = letter.await?.unwrap_or_default();
-        if let Some(envelope) = letter.envelope.filter(|it| progress::is_of(it, account)) {
+        // A cancel that comes too late stays out of the log, where a restore could act on it.
+        let is_scheduled = letter.recipients.iter().any(|it| it.scheduled);
+        let envelope = letter.envelope.filter(|it| progress::is_of(it, account));
+        if let Some(envelope) = envelope.filter(|_| is_scheduled) {
             let command = Kind::EndSchedule(EndScheduleCommand {
                 queue_id,
                 cancel: true,
             });
             self.shards.propose(&group, command, None).await?;
             let context = letter.trace.unwrap_or_default();
-            if !context.traceparent.is_empty() && letter.recipients.iter().any(|it| it.scheduled) {
+            if !context.traceparent.is_empty() {
                 // The release may have come first.
                 let history = self.shards.read(&group, move |snapshot, space| {
                     trace::story(snapshot, space, &id).map_err(broken)
