@@ -4,6 +4,7 @@
 //! and `events` hands each endpoint's events to one access process.
 
 mod events;
+pub(crate) mod held;
 mod reports;
 pub(crate) mod states;
 

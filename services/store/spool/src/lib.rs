@@ -47,6 +47,7 @@ use postino_store_request::work::Work;
 use postino_store_state::notify::Notifier;
 
 use applications::Applications;
+use applications::held::KeyLocks;
 use greylist::Greylisting;
 use lease::Leases;
 use rates::SharedRates;
@@ -60,6 +61,7 @@ pub struct SpoolService {
     shards: Shards,
     notifier: Arc<Notifier>,
     leases: Arc<Leases>,
+    key_locks: Arc<KeyLocks>,
     uploads: Uploads,
     work: Work,
     filter: FilterService,
@@ -82,6 +84,7 @@ impl SpoolService {
             shards,
             notifier,
             leases: Arc::default(),
+            key_locks: Arc::default(),
             uploads,
             work,
             filter,

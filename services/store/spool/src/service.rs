@@ -86,6 +86,13 @@ impl Spool for SpoolService {
             taken.octets,
         )?;
         command.application = finish.application;
+        let _key_lock = match held.is_empty() {
+            true => None,
+            false => {
+                let record = command.application.clone();
+                Box::pin(self.admit_held(&group, id, record)).await?
+            }
+        };
         let tracked = self.records_events(id.shard(), id.unix_millis())?;
         if tracked {
             command.event = finish.event;
