@@ -27,6 +27,7 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_request::pages::Pages;
 use postino_store_request::{accounts, convert};
+use postino_store_state::model::applications::{CountRow, MAX_SUPPRESSED};
 use postino_store_state::model::{Range, Rows, applications, decode};
 use postino_types::QueueId;
 use prost::Message as _;
@@ -64,6 +65,23 @@ impl Applications {
         let kind = Kind::Application(ApplicationCommand { change });
         self.spool.shards.propose(group, kind, None).await?;
         Ok(Response::new(ApplicationDone {}))
+    }
+
+    /// Apply adds no suppression to a full list.
+    async fn warn_if_full(&self, group: &Group, account: u64) {
+        let shards = &self.spool.shards;
+        let size = shards.look_small(group.shard(), move |rows, space| {
+            let key = applications::suppressed_count(space, account);
+            rows.row::<CountRow>(Family::Mailbox, key).map_err(broken)
+        });
+        let size = size.await.ok().flatten().unwrap_or_default();
+        if size.count >= MAX_SUPPRESSED {
+            tracing::warn!(
+                account,
+                limit = MAX_SUPPRESSED,
+                "the account's suppression list is full, so new entries are dropped"
+            );
+        }
     }
 
     /// A queue id of a request, and the group of its shard.
@@ -151,12 +169,17 @@ impl ApplicationMail for Applications {
     async fn change_suppressed(&self, request: Request<ChangeSuppressedRequest>) -> Done {
         let mut request = request.into_inner();
         check_addresses(request.add.len() + request.lift.len())?;
-        let (group, _) = accounts::of(&self.spool.shards, request.account)?;
+        let (group, account) = accounts::of(&self.spool.shards, request.account)?;
         let added = request.add.iter_mut().map(|entry| &mut entry.address);
         for address in added.chain(&mut request.lift) {
             *address = address.to_lowercase();
         }
-        self.commit(&group, Change::Suppressed(request)).await
+        let is_adding = !request.add.is_empty();
+        let done = self.commit(&group, Change::Suppressed(request)).await?;
+        if is_adding {
+            self.warn_if_full(&group, account).await;
+        }
+        Ok(done)
     }
 
     type TakeSentEventsStream = Pages<SentEventBatch>;
