@@ -101,7 +101,11 @@ impl Delegated {
     ) -> Result<Vec<Refusal>, Status> {
         // The greeting, then the name that the Received field shows.
         self.reply().await;
-        self.command(Ok("EHLO jmap\r\n".to_owned())).await;
+        let name = match begin.application.is_empty() {
+            true => "jmap",
+            false => "api",
+        };
+        self.command(Ok(format!("EHLO {name}\r\n"))).await;
         let sender = begin.sender.clone().unwrap_or_default();
         let reply = self.command(line("MAIL FROM", &sender)).await;
         if !reply.is_positive() {

@@ -56,6 +56,7 @@ test("the Node SDK sends a signed message with an attachment, and verifies its e
   expect(to.sort()).toEqual(["blind@remote.test", "node@remote.test"]);
   expect(message).toMatch(/^X-Order: 17/m);
   expect(message).toMatch(/^DKIM-Signature:/m);
+  expect(message).toMatch(/^Received: from api /m);
   expect(message).not.toContain("blind@");
   expect(unwrapped(message)).toContain(BYTES.toString("base64"));
   for (const type of ["sent", "delivered"]) {
