@@ -82,7 +82,8 @@ impl Message {
         let (reference, unique) = random.split_at(16);
         let unique = HEXLOWER.encode(unique);
         let defaults = Defaults {
-            now: (release_ms.unwrap_or(now_ms) / 1000).cast_signed(),
+            // Not the release time, which can change.
+            now: (now_ms / 1000).cast_signed(),
             unique: &unique,
             domain: from.address.domain().as_str(),
         };
@@ -282,6 +283,14 @@ mod tests {
             Some(message.row.message_id.clone())
         );
         assert!(!message.is_bulk && !message.needs_smtputf8);
+    }
+
+    #[test]
+    fn a_scheduled_message_has_the_date_of_its_request() {
+        let changes = [json!({}), json!({"scheduled_at": "1970-01-09T00:00:00Z"})];
+        let [now, later] = changes.map(|it| field(&compose(it).expect("a message"), "Date"));
+        assert!(now.is_some());
+        assert_eq!(now, later);
     }
 
     #[test]
