@@ -136,6 +136,30 @@ async fn send_by_jmap(postino: &Postino) -> Result<()> {
     Ok(())
 }
 
+/// Sends a message by `/api/send`, with the HTTP header of trace 7.
+async fn send_by_api(postino: &Postino) -> Result<()> {
+    let add = ["account", "api-key", "add", ALICE, "test"];
+    let key = postino.command(&add).await?.success()?;
+    let (authorization, parent) = (format!("Bearer {}", key.trim()), traceparent(7));
+    let headers = [
+        ("Authorization", authorization.as_str()),
+        ("Content-Type", "application/json"),
+        ("traceparent", parent.as_str()),
+    ];
+    let email = json!({"from": ALICE, "to": BOB, "subject": "confidential", "text": "x"});
+    let (server, body) = (postino.address("web"), email.to_string());
+    let reply = http(
+        server,
+        "POST",
+        "/api/send/emails",
+        &headers,
+        body.as_bytes(),
+    )
+    .await?;
+    assert_eq!(reply.status, 200, "{}", reply.text());
+    postino.until_queue_is_empty(seconds(60)).await
+}
+
 #[tokio::test]
 async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Result<()> {
     let all = [
@@ -144,6 +168,8 @@ async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Resu
         "4 postino-access jmap.EmailSubmission/set",
         "4 postino-ingress smtp.transaction",
         "5 postino-access dav.PROPFIND",
+        "7 postino-access send.emails",
+        "7 postino-ingress smtp.transaction",
     ];
     for (sampling, expected) in [("1.0", &all[..]), ("0.0", &all[..0])] {
         let receiver = Receiver::start().await?;
@@ -163,6 +189,7 @@ async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Resu
         );
         smtp::send(postino.smtp(), "x@sender.test", &[BOB], outside.as_bytes()).await?;
         send_by_jmap(&postino).await?;
+        send_by_api(&postino).await?;
         for (trace, password, status) in [(5, PASSWORD, 207), (6, "wrong", 401)] {
             let dav = Dav::new(postino.address("web"), ALICE, password);
             let parent = traceparent(trace);
@@ -180,6 +207,10 @@ async fn only_a_trusted_traceparent_is_linked_and_none_forces_sampling() -> Resu
                 if link.trace[..15] == [0; 15] {
                     let (trace, tag) = (link.trace[15], span.get("client.trace_id"));
                     assert_eq!(tag, Some(format!("{trace:032x}").as_str()));
+                    if trace == 7 && span.name == "smtp.transaction" {
+                        let mut same = spans.iter().filter(|it| it.trace == span.trace);
+                        assert!(same.any(|it| it.name == "mail.delivery"), "{spans:?}");
+                    }
                     linked.push(format!("{trace} {} {}", span.service, span.name));
                 }
             }
