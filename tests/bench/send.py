@@ -105,9 +105,15 @@ def create(lab: Lab, *settings: str) -> tuple[Deployment, str]:
     """Returns a cluster and the sender's API key."""
     lab.make_network()
     servers.name_server(lab, [])
-    cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES, "listen.web=127.0.0.1:0", *settings]))
+    web = ["listen.web=127.0.0.1:0", "access.rates.network_requests=10000000"]
+    cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES, *web, *settings]))
     cluster.settle()
     servers.add_accounts(lab, *cluster.target)
+
+    def allows_keys() -> bool:
+        return all((shard["level"] or 0) >= 11 for shard in cluster.ask("cluster", "status")["shards"])
+
+    until("all shards are at feature level 11", allows_keys)
     return cluster, cluster.ask("account", "api-key", "add", SENDER, "bench")["secret"]
 
 

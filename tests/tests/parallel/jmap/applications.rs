@@ -49,7 +49,7 @@ async fn send(server: SocketAddr, authorization: &str, number: usize) -> Result<
         // A killed process can leave a response without its body.
         reply
             .ok()
-            .filter(|it| it.status != 503 && !it.body.is_empty())
+            .filter(|it| !matches!(it.status, 429 | 503) && !it.body.is_empty())
     };
     let reply = until(&key, seconds(120), answered).await?;
     assert_eq!(reply.status, 200, "{key}: {}", reply.text());
