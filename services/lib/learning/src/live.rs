@@ -19,8 +19,7 @@ use crate::read::{self, ModelError, Published};
 use crate::reports::Reports;
 use crate::store::Store;
 
-/// The age of the copy from which a message triggers a check. A check can call shard 0, which a process
-/// should do at most twice a second in all.
+/// The age of the copy from which a message triggers a check.
 const REFRESH: Duration = Duration::from_millis(700);
 /// The age from which the message also waits for that check.
 const MAX_AGE: Duration = Duration::from_secs(1);

@@ -20,7 +20,7 @@ impl StoreClient {
     /// Whether the built-in spam filter is on, from the directory's cache. If so, all stores know its calls.
     #[postino_boxed::boxed]
     pub async fn is_spam_filter_on(&self) -> Result<bool, CallError> {
-        let switch = match self.cached_record(RecordKind::Cluster, spam::SWITCH).await {
+        let switch = match self.leased_record(RecordKind::Cluster, spam::SWITCH).await {
             // Stores of earlier releases do not show cluster records to the access role.
             Err(CallError::Refused { .. }) => return Ok(false),
             switch => switch?,

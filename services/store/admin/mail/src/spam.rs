@@ -17,6 +17,7 @@ use postino_proto::store::v1::{
 use postino_proto::{CREATED_AT_LEVEL, spam};
 use postino_store_cluster::shards::Shards;
 use postino_store_request::convert;
+use postino_store_request::lookup::in_force;
 use postino_store_request::samples::is_supported;
 use postino_types::{EmailAddress, ShardId};
 use tonic::{Request, Response, Status};
@@ -115,6 +116,7 @@ impl Spam for SpamAdmin {
             ..PutRecordRequest::default()
         });
         self.shards.propose_anywhere(ShardId::CONTROL, put).await?;
+        in_force().await;
         Ok(Response::new(SetSpamFilterResponse {}))
     }
 
