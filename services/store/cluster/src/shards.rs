@@ -352,6 +352,8 @@ impl Shards {
     pub fn client_with(&self, directory: &postino_client::DirectoryConfig) -> StoreClient {
         let config = StoreClientConfig {
             endpoints: vec![self.inner.cluster.endpoint().to_owned()],
+            // With the placement report, this makes at most two calls a second to shard 0.
+            directory_ttl: postino_config::Duration::secs(1),
             ..StoreClientConfig::default()
         };
         StoreClient::with_directory(config, directory, self.inner.channels.of_store())
