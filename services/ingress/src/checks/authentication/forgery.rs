@@ -10,7 +10,7 @@ use postino_proto::store::v1::{Account, LookUpSenderRequest};
 use postino_types::{Domain, EmailAddress};
 
 use super::Shared;
-use super::authors::{is_hosted, is_within, sole_author};
+use super::authors::{is_within, sole_author};
 use super::decision::is_vouched_for;
 use crate::checks::Message;
 
@@ -104,7 +104,7 @@ impl Shared {
         }
         let domains: Vec<&str> = authors.into_iter().flat_map(claimed).collect();
         for domain in domains {
-            if is_hosted(&self.store, domain).await? {
+            if self.store.was_hosted(domain).await? {
                 let identities = identities(results, sender, &[AuthResult::Pass]);
                 let asking = self.is_own_post(message.header, &identities);
                 let answer = tokio::time::timeout(LIST_TIMEOUT, asking).await;

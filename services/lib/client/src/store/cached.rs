@@ -104,7 +104,20 @@ impl StoreClient {
         self.ask(About::Address(address)).await?.into_address()
     }
 
-    /// The same for many addresses, in one call for each 1,000 that are not cached.
+    /// Whether a folded domain is hosted, as of at most 1 s ago, also if it is absent. So a new domain may
+    /// be missed, and the answer must not refuse mail.
+    #[doc(hidden)]
+    pub async fn was_hosted(&self, domain: &str) -> Result<bool, CallError> {
+        let question = About::Address(format!("@{domain}"));
+        let known = &self.0.directory.known;
+        let answer = match known.get_within(&question, Instant::now(), DIRECTORY_MEMORY) {
+            Cached::Current(answer) => answer,
+            Cached::Expired | Cached::Missing => self.ask(question).await?,
+        };
+        Ok(answer.into_address()?.domain_is_local)
+    }
+
+    /// Looks up many addresses, in one call for each 1,000 that are not cached.
     #[postino_boxed::boxed]
     pub async fn cached_lookups(
         &self,
