@@ -100,7 +100,7 @@ impl ApiError {
             (_, 450) if status == "4.7.1" => Self::limited(AFTER_QUOTA, text),
             // Too many recipients: a retry would have as many.
             (_, 452) if status == "4.5.3" => Self::invalid(text),
-            (_, ..500) => Self::temporary(text),
+            (_, ..=499) => Self::temporary(text),
             (RefusalSubject::Recipient, _) | (_, 501) => Self::invalid(text),
             (_, 552) => Self::refused(StatusCode::PAYLOAD_TOO_LARGE, text),
             _ => Self::refused(StatusCode::FORBIDDEN, text),
