@@ -195,8 +195,7 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
         let (id, name) = (parts.len().to_string(), attachment.filename.as_deref());
         let media_type = attachment.content_type.as_deref();
         let media_type = media_type.or_else(|| name.and_then(media_type_of));
-        let is_text = media_type.is_some_and(|it| it.starts_with("text/"));
-        let charset = (is_text && std::str::from_utf8(&content).is_ok()).then_some("utf-8");
+        let charset = media_type.and_then(|it| charset_of(it, &content));
         let cid = attachment.content_id.as_deref();
         let cid = cid.map(|it| it.trim_matches(['<', '>']));
         parts.push(json!({
@@ -210,6 +209,17 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
     }
     object.insert("attachments".into(), Value::Array(parts));
     Ok(blobs)
+}
+
+/// The charset that an attachment's type names, or else UTF-8 for a text that is valid in it.
+fn charset_of<'a>(media_type: &'a str, content: &[u8]) -> Option<&'a str> {
+    let mut parameters = media_type.split(';').filter_map(|it| it.split_once('='));
+    let given = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
+    if let Some((_, value)) = given {
+        return Some(value.trim().trim_matches('"'));
+    }
+    let is_text = media_type.to_ascii_lowercase().starts_with("text/");
+    (is_text && std::str::from_utf8(content).is_ok()).then_some("utf-8")
 }
 
 /// The JMAP property and value of a custom header field. A value that is not ASCII is encoded (RFC 2047).
@@ -334,6 +344,21 @@ mod tests {
             "\r\n\r\naGk=",
         ] {
             assert!(text.contains(expected), "{expected} in {text}");
+        }
+    }
+
+    #[test]
+    fn an_attachment_keeps_its_charset() {
+        for (content_type, byte, expected) in [
+            ("text/csv; charset=iso-8859-1", 0xe9, "iso-8859-1"),
+            ("text/csv; Charset=\"iso-2022-jp\"", 0x1b, "iso-2022-jp"),
+            ("Text/CSV", 0x61, "utf-8"),
+        ] {
+            let file = json!({"content": [byte], "content_type": content_type});
+            let message = compose(json!({"attachments": [file]})).expect("a message");
+            let text = String::from_utf8_lossy(&message.content);
+            let expected = format!("text/csv; charset=\"{expected}\"");
+            assert!(text.contains(&expected), "{expected} in {text}");
         }
     }
 
