@@ -22,6 +22,8 @@ use crate::time;
 const MAX_TAG: usize = 256;
 /// Bytes of the subject in the message's row. The header has all of it.
 const STORED_SUBJECT: usize = 1000;
+/// RFC 5322 section 2.1.1.
+const MAX_LINE: usize = 998;
 /// Header fields that `headers` cannot set, besides `Content-*`.
 const RESERVED: [&str; 8] = [
     "From",
@@ -234,7 +236,12 @@ fn custom_field(name: &str, value: String) -> Result<(String, String), ApiError>
     } else if value.contains(|c: char| c.is_control() && c != '\t') {
         "has a line break or another control character"
     } else if value.is_ascii() {
-        return Ok((format!("header:{name}"), format!(" {value}")));
+        let mut value = format!(" {value}");
+        if name.len() + 1 + value.len() > MAX_LINE {
+            // Between the message ids or URLs of a list.
+            value = format!(" {}", value.trim_start().replace(" <", "\r\n <"));
+        }
+        return Ok((format!("header:{name}"), value));
     } else {
         return Ok((format!("header:{name}:asText"), value));
     };
@@ -360,6 +367,13 @@ mod tests {
             let expected = format!("text/csv; charset=\"{expected}\"");
             assert!(text.contains(&expected), "{expected} in {text}");
         }
+    }
+
+    #[test]
+    fn the_references_of_a_long_thread_are_folded() {
+        let ids = ["<0123456789abcdef@d.test>"; 60].join(" ");
+        let message = compose(json!({"headers": {"References": ids}})).expect("a message");
+        assert_eq!(field(&message, "References"), Some(ids));
     }
 
     #[test]
