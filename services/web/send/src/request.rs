@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use serde::de::value::StrDeserializer;
+use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeOwned, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
@@ -153,6 +153,12 @@ impl<'de> Visitor<'de> for HeadersVisitor {
 /// The bytes of an attachment, from Base64 or an array of numbers.
 pub(crate) struct Content(pub(crate) Vec<u8>);
 
+/// A Node.js `Buffer`, as `JSON.stringify` writes it.
+#[derive(Deserialize)]
+struct NodeBuffer {
+    data: Vec<u8>,
+}
+
 struct ContentVisitor;
 
 impl<'de> Deserialize<'de> for Content {
@@ -184,6 +190,10 @@ impl<'de> Visitor<'de> for ContentVisitor {
         }
         Ok(Content(bytes))
     }
+
+    fn visit_map<A: MapAccess<'de>>(self, object: A) -> Result<Content, A::Error> {
+        NodeBuffer::deserialize(MapAccessDeserializer::new(object)).map(|it| Content(it.data))
+    }
 }
 
 #[cfg(test)]
@@ -203,6 +213,7 @@ mod tests {
             json!("aGk"),
             json!("aG\r\nk=\n"),
             json!([104, 105]),
+            json!({"type": "Buffer", "data": [104, 105]}),
         ] {
             assert_eq!(parsed::<Content>(&body).expect("content").0, b"hi");
         }
