@@ -71,7 +71,7 @@ impl Message {
         let blobs = attach(&mut object, items(email.attachments))?;
         for (name, value) in email.headers.map(|it| it.0).unwrap_or_default() {
             let (property, value) = custom_field(&name, value)?;
-            object.insert(property, value.into());
+            object.insert(property, value);
         }
         object.insert("from".into(), address_list(std::slice::from_ref(&from)));
         object.insert("to".into(), address_list(&to));
@@ -225,7 +225,7 @@ fn charset_of<'a>(media_type: &'a str, content: &[u8]) -> Option<&'a str> {
 }
 
 /// The JMAP property and value of a custom header field. A value that is not ASCII is encoded (RFC 2047).
-fn custom_field(name: &str, value: String) -> Result<(String, String), ApiError> {
+fn custom_field(name: &str, value: String) -> Result<(String, Value), ApiError> {
     let is_name = |byte: u8| byte.is_ascii_graphic() && byte != b':';
     let is_reserved = RESERVED.iter().any(|it| it.eq_ignore_ascii_case(name))
         || name.to_ascii_lowercase().starts_with("content-");
@@ -241,9 +241,16 @@ fn custom_field(name: &str, value: String) -> Result<(String, String), ApiError>
             // Between the message ids or URLs of a list.
             value = format!(" {}", value.trim_start().replace(" <", "\r\n <"));
         }
-        return Ok((format!("header:{name}"), value));
+        return Ok((format!("header:{name}"), value.into()));
+    } else if name.eq_ignore_ascii_case("List-Id")
+        && let Some((phrase, id)) = value.strip_suffix('>').and_then(|it| it.rsplit_once('<'))
+        && id.is_ascii()
+    {
+        // Only the phrase may be encoded (RFC 2919 section 3), as in an address.
+        let list = json!([{"name": phrase.trim().trim_matches('"'), "email": id}]);
+        return Ok((format!("header:{name}:asAddresses"), list));
     } else {
-        return Ok((format!("header:{name}:asText"), value));
+        return Ok((format!("header:{name}:asText"), value.into()));
     };
     Err(ApiError::invalid(format!("`{name}` in `headers` {fault}.")))
 }
@@ -374,6 +381,15 @@ mod tests {
         let ids = ["<0123456789abcdef@d.test>"; 60].join(" ");
         let message = compose(json!({"headers": {"References": ids}})).expect("a message");
         assert_eq!(field(&message, "References"), Some(ids));
+    }
+
+    #[test]
+    fn the_id_of_a_list_is_not_encoded() {
+        let changes = json!({"headers": {"List-Id": "Bücher <l.b.test>"}});
+        let message = compose(changes).expect("a message");
+        let list = first_field(&message.content, "List-Id").expect("a field");
+        assert!(list.raw.is_ascii());
+        assert!(list.unfolded().trim_ascii().ends_with(b" <l.b.test>"));
     }
 
     #[test]
