@@ -70,7 +70,7 @@ for file in "${typed[@]}"; do
 done
 
 ui=services/web/ui
-[ "$ui/node_modules/.package-lock.json" -nt "$ui/package-lock.json" ] || (cd "$ui" && npm ci --ignore-scripts)
+tests/npm.sh "$ui"
 (cd "$ui" && npm run --silent check) || status=1
 
 tests/proto.sh || status=1

@@ -51,11 +51,7 @@ python_with POSTINO_DAV_PYTHON "${dav[@]}"
 export POSTINO_BIN
 
 cd services/web/ui
-# Compared by content, since deploy/cargo-env.sh can touch every file.
-for project in . api-types; do
-    cmp -s "$project/package-lock.json" "$project/node_modules/installed-lock.json" ||
-        (cd "$project" && npm ci --ignore-scripts && cp package-lock.json node_modules/installed-lock.json)
-done
+"$top/tests/npm.sh" . api-types
 # Playwright needs Node.js 20, and Debian 12 has 18. This release of Playwright's Python package includes 20.
 # Debian's npm runs only on Debian's Node.js, so this comes after it.
 if [ "$(node -p 'parseInt(process.versions.node)')" -lt 20 ]; then
