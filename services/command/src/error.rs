@@ -10,10 +10,10 @@ use tonic::{Code, Status};
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
     /// The system refused, or could not do it now.
-    #[error("{0}")]
+    #[error("{}", or_code(.0.to_string(), .0.code()))]
     Call(#[from] CallError),
     /// The store node refused.
-    #[error("{}", .0.message())]
+    #[error("{}", or_code(.0.message().to_owned(), Some(.0.code())))]
     Node(#[from] Status),
     /// No credential can be made from the password.
     #[error("{0}")]
@@ -46,6 +46,15 @@ pub enum AdminError {
     Shown,
 }
 
+/// Describes a refusal that has no text, as gRPC's answer to an unknown method has none.
+fn or_code(text: String, code: Option<Code>) -> String {
+    match code.filter(|_| text.is_empty()) {
+        Some(Code::Unimplemented) => "the node does not support this command".to_owned(),
+        Some(code) => format!("the node answered with the gRPC status {code:?}"),
+        None => text,
+    }
+}
+
 /// Whether what was to be made is new; false if it was there before.
 pub fn is_new<T>(outcome: Result<T, impl Into<AdminError>>) -> Result<bool, AdminError> {
     match outcome.map_err(Into::<AdminError>::into) {
@@ -58,6 +67,29 @@ pub fn is_new<T>(outcome: Result<T, impl Into<AdminError>>) -> Result<bool, Admi
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_without_text_is_described() {
+        for (code, text, expected) in [
+            (
+                Code::Unimplemented,
+                "",
+                "the node does not support this command",
+            ),
+            (
+                Code::NotFound,
+                "",
+                "the node answered with the gRPC status NotFound",
+            ),
+            (Code::Unimplemented, "why", "why"),
+        ] {
+            let status = Status::new(code, text);
+            assert_eq!(AdminError::from(status).to_string(), expected);
+            let text = text.to_owned();
+            let call = CallError::Refused { code, text };
+            assert_eq!(AdminError::from(call).to_string(), expected);
+        }
+    }
 
     #[test]
     fn what_is_there_already_is_no_error_but_not_new() {
