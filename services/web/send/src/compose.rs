@@ -64,7 +64,8 @@ impl Message {
             return Err(ApiError::missing("to"));
         }
         let subject = one_line(&email.subject.ok_or_else(|| ApiError::missing("subject"))?);
-        let scheduled_at = email.scheduled_at.map(|it| time::release_ms(&it, now_ms));
+        let scheduled_at = filled(email.scheduled_at.as_deref());
+        let scheduled_at = scheduled_at.map(|it| time::release_ms(it, now_ms));
         let release_ms = scheduled_at.transpose()?.flatten();
 
         let mut object = bodies(email.text, email.html)?;
@@ -120,9 +121,15 @@ impl Message {
     }
 }
 
+/// Forms send an empty string for a field that is absent.
+fn filled(text: Option<&str>) -> Option<&str> {
+    text.filter(|it| !it.is_empty())
+}
+
 fn mailboxes(field: &str, list: Option<Addresses>) -> Result<Vec<Mailbox>, ApiError> {
     let list = items(list);
     list.iter()
+        .filter(|text| !text.is_empty())
         .map(|text| Mailbox::parse(field, text))
         .collect()
 }
@@ -164,8 +171,9 @@ fn tags(list: Vec<Tag>) -> Result<Vec<SentTag>, ApiError> {
     Ok(list.into_iter().map(stored).collect())
 }
 
-/// An Email object with these bodies. An empty text is left out beside HTML.
+/// An Email object with these bodies. An empty body is left out beside another.
 fn bodies(text: Option<String>, html: Option<String>) -> Result<Object, ApiError> {
+    let html = html.filter(|it| !it.is_empty() || text.is_none());
     let text = text.filter(|it| !it.is_empty() || html.is_none());
     let (mut object, mut values) = (Object::new(), Object::new());
     for (property, body) in [("textBody", text), ("htmlBody", html)] {
@@ -194,11 +202,14 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
             .content
             .ok_or_else(|| ApiError::missing("content"))?
             .0;
-        let (id, name) = (parts.len().to_string(), attachment.filename.as_deref());
-        let media_type = attachment.content_type.as_deref();
+        let (id, name) = (
+            parts.len().to_string(),
+            filled(attachment.filename.as_deref()),
+        );
+        let media_type = filled(attachment.content_type.as_deref());
         let media_type = media_type.or_else(|| name.and_then(media_type_of));
         let charset = media_type.and_then(|it| charset_of(it, &content));
-        let cid = attachment.content_id.as_deref();
+        let cid = filled(attachment.content_id.as_deref());
         let cid = cid.map(|it| it.trim_matches(['<', '>']));
         parts.push(json!({
             "blobId": id,
@@ -393,11 +404,29 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_optional_field_is_absent() {
+        let file =
+            json!({"content": "aGk=", "filename": "a.png", "content_type": "", "content_id": ""});
+        let changes = json!({
+            "cc": "", "bcc": [""], "reply_to": "", "html": "", "scheduled_at": "", "attachments": [file],
+        });
+        let message = compose(changes).expect("a message");
+        assert_eq!(message.row.recipients.len(), 1);
+        assert_eq!(message.row.release_ms, 0);
+        let text = String::from_utf8_lossy(&message.content);
+        assert!(text.contains("image/png"), "{text}");
+        for absent in ["Cc:", "Reply-To:", "Content-ID:", "text/html"] {
+            assert!(!text.contains(absent), "{absent} in {text}");
+        }
+    }
+
+    #[test]
     fn a_refusal_names_its_field() {
         let many: Vec<_> = (0..50).map(|number| format!("{number}@d.test")).collect();
         for (changes, expected) in [
             (json!({"from": null}), "Missing `from`"),
             (json!({"to": []}), "Missing `to`"),
+            (json!({"to": ""}), "Missing `to`"),
             (json!({"subject": null}), "Missing `subject`"),
             (json!({"text": null}), "Missing `html` or `text`"),
             (json!({"cc": "nobody"}), "`cc`"),
