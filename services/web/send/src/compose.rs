@@ -6,7 +6,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use postino_jmap::{Object, SetError};
 use postino_jmap_email::{Defaults, Draft};
-use postino_message::{fields, first_field, media_type_of};
+use postino_message::{fields, first_field, format_date, media_type_of, parse_date};
 use postino_proto::application::REFERENCE_FIELD;
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
@@ -25,7 +25,7 @@ const STORED_SUBJECT: usize = 1000;
 /// RFC 5322 section 2.1.1.
 const MAX_LINE: usize = 998;
 /// Header fields that `headers` cannot set, besides `Content-*`.
-const RESERVED: [&str; 8] = [
+const RESERVED: [&str; 9] = [
     "From",
     "Sender",
     "To",
@@ -33,6 +33,7 @@ const RESERVED: [&str; 8] = [
     "Bcc",
     "Subject",
     "MIME-Version",
+    "Return-Path",
     REFERENCE_FIELD,
 ];
 
@@ -246,6 +247,11 @@ fn custom_field(name: &str, value: String) -> Result<(String, Value), ApiError> 
         "is set by the server"
     } else if value.contains(|c: char| c.is_control() && c != '\t') {
         "has a line break or another control character"
+    } else if name.eq_ignore_ascii_case("Date") {
+        match date(&value) {
+            Some(date) => return Ok((format!("header:{name}"), format!(" {date}").into())),
+            None => "must be a date such as Tue, 24 Nov 2026 14:32:18 +0000",
+        }
     } else if value.is_ascii() {
         let mut value = format!(" {value}");
         if name.len() + 1 + value.len() > MAX_LINE {
@@ -260,12 +266,50 @@ fn custom_field(name: &str, value: String) -> Result<(String, Value), ApiError> 
         // Only the phrase may be encoded (RFC 2919 section 3), as in an address.
         let list = json!([{"name": phrase.trim().trim_matches('"'), "email": id}]);
         return Ok((format!("header:{name}:asAddresses"), list));
+    } else if name.eq_ignore_ascii_case("Reply-To") {
+        match reply_addresses(&value) {
+            Some(list) => return Ok((format!("header:{name}:asAddresses"), address_list(&list))),
+            None => "must be a list of addresses",
+        }
     } else {
-        return Ok((format!("header:{name}:asText"), value.into()));
+        let property = format!("header:{name}:asText");
+        // A field with a syntax of its own, such as References, has no text form.
+        let probe = Object::from_iter([(property.clone(), Value::from("a"))]);
+        if Draft::parse(&probe).is_ok() {
+            return Ok((property, value.into()));
+        }
+        "must be ASCII"
     };
     Err(ApiError::invalid(format!("`{name}` in `headers` {fault}.")))
 }
 
+/// A date in the form of RFC 5322 section 3.3. The parser takes an unknown zone for UTC, so the zone is checked here.
+fn date(value: &str) -> Option<String> {
+    let mut words = value.split('(').next()?.split_whitespace();
+    let (zone, time) = (words.next_back()?, words.next_back()?);
+    let is_offset =
+        |digits: &str| digits.len() == 4 && digits.bytes().all(|it| it.is_ascii_digit());
+    let is_zone = matches!(zone, "GMT" | "UT" | "UTC")
+        || zone.strip_prefix(['+', '-']).is_some_and(is_offset);
+    let date = parse_date(value.as_bytes())?;
+    (is_zone && time.contains(':')).then(|| format_date(date))
+}
+
+/// The addresses of a Reply-To value, if it has any and all are valid.
+fn reply_addresses(value: &str) -> Option<Vec<Mailbox>> {
+    let header = format!("Reply-To: {value}\r\n\r\n");
+    let field = first_field(header.as_bytes(), "Reply-To")?;
+    let mut list = Vec::new();
+    for it in postino_jmap_email::header::address_list(&field) {
+        list.push(Mailbox {
+            name: it.name.unwrap_or_default(),
+            address: it.email.parse().ok()?,
+        });
+    }
+    (!list.is_empty()).then_some(list)
+}
+
+/// Names the request's field instead of the JMAP property.
 fn refused(error: SetError) -> ApiError {
     let property = error
         .details
@@ -275,7 +319,12 @@ fn refused(error: SetError) -> ApiError {
         property.unwrap_or("headers"),
         error.description.unwrap_or_default(),
     );
-    ApiError::invalid(format!("`{property}` is not valid: {why}"))
+    let field = match property.split(':').nth(1) {
+        Some(name) => format!("`{name}` in `headers`"),
+        None if property == "replyTo" => "`reply_to`".to_owned(),
+        None => format!("`{property}`"),
+    };
+    ApiError::invalid(format!("{field} is not valid: {why}"))
 }
 
 #[cfg(test)]
@@ -417,6 +466,49 @@ mod tests {
         assert!(text.contains("image/png"), "{text}");
         for absent in ["Cc:", "Reply-To:", "Content-ID:", "text/html"] {
             assert!(!text.contains(absent), "{absent} in {text}");
+        }
+    }
+
+    #[test]
+    fn a_custom_reply_to_may_have_any_name() {
+        let changes = json!({"headers": {"Reply-To": "Jö <j@b.test>, k@b.test"}});
+        let message = compose(changes).expect("a message");
+        assert!(!message.needs_smtputf8);
+        let found = field(&message, "Reply-To").expect("a field");
+        for expected in ["Jö", "<j@b.test>", "k@b.test"] {
+            assert!(found.contains(expected), "{expected} in {found}");
+        }
+    }
+
+    #[test]
+    fn a_custom_date_is_written_in_the_standard_form() {
+        for date in [
+            "24 Nov 2026 14:32 GMT",
+            "Tue, 24 Nov 2026 14:32:00 +0000 (UTC)",
+        ] {
+            let message = compose(json!({"headers": {"Date": date}})).expect("a message");
+            let expected = "Tue, 24 Nov 2026 14:32:00 +0000";
+            assert_eq!(field(&message, "Date").as_deref(), Some(expected));
+        }
+    }
+
+    #[test]
+    fn a_refused_header_has_the_name_of_the_request() {
+        let long = "a".repeat(999);
+        for (name, value) in [
+            ("Date", "x"),
+            ("date", "Tue Nov 24 2026 14:32:18 GMT+0100"),
+            ("Return-Path", "<a@b.test>"),
+            ("Reply-To", "Jö"),
+            ("References", "<ö@b.test>"),
+            ("X-A", long.as_str()),
+        ] {
+            let error = compose(json!({"headers": {name: value}}))
+                .err()
+                .expect(name);
+            let start = format!("`{name}` in `headers` ");
+            assert!(error.message.starts_with(&start), "{error:?}");
+            assert!(!error.message.contains("header:"), "{error:?}");
         }
     }
 
