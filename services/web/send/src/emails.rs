@@ -259,9 +259,10 @@ fn describe(message: &SentMessage) -> Value {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Schedule {
+    #[serde(default, deserialize_with = "request::named::scheduled_at")]
     scheduled_at: Option<String>,
     /// The Python SDK repeats the id of the path.
-    #[serde(rename = "id")]
+    #[serde(rename = "id", default, deserialize_with = "request::named::id")]
     _id: Option<String>,
 }
 

@@ -26,19 +26,31 @@ pub(crate) type Batch = List<Email, 100>;
 pub(crate) type Addresses = List<String, MAX_RECIPIENTS>;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object")]
 pub(crate) struct Email {
+    #[serde(default, deserialize_with = "named::from")]
     pub(crate) from: Option<String>,
+    #[serde(default, deserialize_with = "named::to")]
     pub(crate) to: Option<Addresses>,
+    #[serde(default, deserialize_with = "named::cc")]
     pub(crate) cc: Option<Addresses>,
+    #[serde(default, deserialize_with = "named::bcc")]
     pub(crate) bcc: Option<Addresses>,
+    #[serde(default, deserialize_with = "named::reply_to")]
     pub(crate) reply_to: Option<Addresses>,
+    #[serde(default, deserialize_with = "named::subject")]
     pub(crate) subject: Option<String>,
+    #[serde(default, deserialize_with = "named::text")]
     pub(crate) text: Option<String>,
+    #[serde(default, deserialize_with = "named::html")]
     pub(crate) html: Option<String>,
+    #[serde(default, deserialize_with = "named::headers")]
     pub(crate) headers: Option<Headers>,
+    #[serde(default, deserialize_with = "named::tags")]
     pub(crate) tags: Option<List<Tag, 50>>,
+    #[serde(default, deserialize_with = "named::attachments")]
     pub(crate) attachments: Option<List<Attachment, 100>>,
+    #[serde(default, deserialize_with = "named::scheduled_at")]
     pub(crate) scheduled_at: Option<String>,
     /// Not supported, but may be null.
     pub(crate) template: Option<IgnoredAny>,
@@ -47,31 +59,57 @@ pub(crate) struct Email {
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object")]
 pub(crate) struct Tag {
+    #[serde(deserialize_with = "named::name")]
     pub(crate) name: String,
+    #[serde(deserialize_with = "named::value")]
     pub(crate) value: String,
 }
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object")]
 pub(crate) struct Attachment {
+    #[serde(default, deserialize_with = "named::content")]
     pub(crate) content: Option<Content>,
+    #[serde(default, deserialize_with = "named::filename")]
     pub(crate) filename: Option<String>,
+    #[serde(default, deserialize_with = "named::content_type")]
     pub(crate) content_type: Option<String>,
     /// The Python SDK has both names.
     #[serde(alias = "inline_content_id")]
+    #[serde(default, deserialize_with = "named::content_id")]
     pub(crate) content_id: Option<String>,
     /// Not supported, but may be null.
     pub(crate) path: Option<IgnoredAny>,
+}
+
+/// For `deserialize_with`: functions that add their field's name to an error.
+pub(crate) mod named {
+    use serde::{Deserialize, Deserializer, de};
+
+    macro_rules! fields {
+        ($($field:ident)*) => {$(
+            pub(crate) fn $field<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+                deserializer: D,
+            ) -> Result<T, D::Error> {
+                T::deserialize(deserializer).map_err(|error| {
+                    <D::Error as de::Error>::custom(format!("`{}`: {error}", stringify!($field)))
+                })
+            }
+        )*};
+    }
+
+    fields!(from to cc bcc reply_to subject text html headers tags attachments scheduled_at);
+    fields!(name value content filename content_type content_id id);
 }
 
 pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body).map_err(|error| {
         let text = error.to_string();
         let text = &text[..text.floor_char_boundary(MAX_ERROR)];
-        let unknown = text.strip_prefix("unknown field `");
-        match unknown.and_then(|rest| rest.split_once('`')) {
+        let unknown = text.split_once("unknown field `");
+        match unknown.and_then(|(_, rest)| rest.split_once('`')) {
             Some((field, _)) => ApiError::unsupported(field),
             None => ApiError::invalid(format!("The body is not valid: {text}.")),
         }
@@ -134,14 +172,14 @@ impl<'de> Visitor<'de> for HeadersVisitor {
     type Value = Headers;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("`headers` as an object")
+        formatter.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Headers, A::Error> {
         let mut fields = Vec::new();
         while let Some((name, value)) = object.next_entry::<String, Option<String>>()? {
             if fields.len() == MAX_HEADERS {
-                let text = format!("`headers` has more than {MAX_HEADERS} fields");
+                let text = format!("an object has more than {MAX_HEADERS} fields");
                 return Err(de::Error::custom(text));
             }
             fields.extend(value.map(|value| (name, value)));
@@ -171,7 +209,7 @@ impl<'de> Visitor<'de> for ContentVisitor {
     type Value = Content;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("`content` in Base64 or as an array of bytes")
+        formatter.write_str("Base64 or an array of bytes")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Content, E> {
@@ -179,7 +217,7 @@ impl<'de> Visitor<'de> for ContentVisitor {
             true => BASE64.decode(text.replace(['\r', '\n'], "")),
             false => BASE64.decode(text),
         };
-        let invalid = |_| E::custom("an attachment's `content` is not Base64");
+        let invalid = |_| E::custom("the text is not Base64");
         decoded.map(Content).map_err(invalid)
     }
 
@@ -240,6 +278,22 @@ mod tests {
         ] {
             let attachment = parsed::<Attachment>(&body).expect("an attachment");
             assert_eq!(attachment.content_id.as_deref(), Some("a"));
+        }
+    }
+
+    #[test]
+    fn a_value_of_the_wrong_type_names_its_field() {
+        for (body, expected) in [
+            (json!({"to": 5}), "`to`: invalid type"),
+            (json!({"subject": []}), "`subject`: invalid type"),
+            (json!({"headers": {"X-A": 5}}), "`headers`: invalid type"),
+            (
+                json!({"tags": [{"value": 5}]}),
+                "`tags`: `value`: invalid type",
+            ),
+        ] {
+            let error = parsed::<Email>(&body).err().expect(expected);
+            assert!(error.contains(expected), "{error}");
         }
     }
 
