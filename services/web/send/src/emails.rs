@@ -119,6 +119,7 @@ async fn submit(
         api,
         caller,
         key,
+        running: api.busy.enter(caller.account.account),
         traceparent: client::traceparent(headers),
     };
     sending.run(messages).await

@@ -1,9 +1,10 @@
 //! The send API below `/api/send`, a subset of Resend's, and the webhooks of its messages.
 //!
 //! A request is parsed and composed here, and submitted to ingress like mail from JMAP. The commit that
-//! accepts a message also uses up its idempotency key, so this crate keeps no state.
+//! accepts a message also uses up its idempotency key, so this crate keeps no durable state.
 
 mod address;
+mod busy;
 mod compose;
 mod emails;
 mod error;

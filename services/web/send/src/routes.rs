@@ -12,6 +12,7 @@ use postino_client::{CallError, IngressClient, StoreClient, Submitter};
 use postino_web_login::{Json, Logins, SendCaller};
 use serde_json::Value;
 
+use crate::busy::Busy;
 use crate::error::ApiError;
 use crate::{emails, suppressions};
 
@@ -28,6 +29,7 @@ pub(crate) struct Api {
     ingress: IngressClient,
     /// The largest request body and message, in bytes.
     pub(crate) message_size: usize,
+    pub(crate) busy: Busy,
     recent: Mutex<Option<(Instant, Submitter)>>,
 }
 
@@ -37,6 +39,7 @@ pub fn router(logins: Logins, ingress: IngressClient, message_size: u64) -> Rout
         logins,
         ingress,
         message_size: usize::try_from(message_size).unwrap_or(usize::MAX),
+        busy: Busy::new(),
         recent: Mutex::new(None),
     };
     let openapi = async || ([(header::CONTENT_TYPE, "application/json")], OPENAPI);

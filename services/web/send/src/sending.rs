@@ -24,6 +24,7 @@ use postino_web_login::SendCaller;
 use prost::Message as _;
 use tokio::time::{Instant, sleep};
 
+use crate::busy::Running;
 use crate::compose::Message;
 use crate::error::ApiError;
 use crate::routes::Api;
@@ -43,6 +44,7 @@ pub(crate) struct Sending<'a> {
     pub(crate) api: &'a Api,
     pub(crate) caller: &'a SendCaller,
     pub(crate) key: Option<IdempotencyKey>,
+    pub(crate) running: Running<'a>,
     pub(crate) traceparent: &'a str,
 }
 
@@ -59,7 +61,10 @@ enum Failure {
 impl Sending<'_> {
     /// Returns the queue id of each message.
     pub(crate) async fn run(&self, mut messages: Vec<Message>) -> Result<Vec<String>, ApiError> {
-        let prepared = self.prepare(addresses(&messages)).await?;
+        let prepared = match self.assume_prepared(&messages) {
+            Some(prepared) => prepared,
+            None => self.prepare(addresses(&messages)).await?,
+        };
         let mut ids: Vec<_> = (0..messages.len()).map(|it| used(&prepared, it)).collect();
         suppress(&mut messages, &prepared.suppressed);
         let is_batch = messages.len() > 1;
@@ -104,6 +109,19 @@ impl Sending<'_> {
         }
     }
 
+    /// The likely answer of `prepare` for a single message with a new key. If it is wrong, the store refuses
+    /// the message, and `send` asks.
+    fn assume_prepared(&self, messages: &[Message]) -> Option<PrepareSendResponse> {
+        let key = self.key.as_ref();
+        if key.is_some_and(|key| self.api.busy.is_repeated(key)) || messages.len() > 1 {
+            return None;
+        }
+        Some(PrepareSendResponse {
+            shard: self.running.shard_without_suppression()?,
+            ..PrepareSendResponse::default()
+        })
+    }
+
     /// Reads the use of the key, the suppressions among `addresses`, and the account's shard.
     async fn prepare(&self, addresses: Vec<String>) -> Result<PrepareSendResponse, ApiError> {
         let key = self.key.clone().unwrap_or_default();
@@ -112,7 +130,9 @@ impl Sending<'_> {
             key: key.hash,
             addresses,
         };
+        let asked = Instant::now().into_std();
         let prepared = self.api.store().prepare_send(request).await?;
+        self.running.record(asked, &prepared);
         if prepared
             .used
             .iter()
