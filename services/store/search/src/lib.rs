@@ -26,14 +26,14 @@ use std::time::Duration;
 use postino_proto::store::v1::search_index_server::{SearchIndex, SearchIndexServer};
 use postino_proto::store::v1::{Account, FindTextRequest, FindTextResponse};
 use postino_store_cluster::shards::{Shards, broken};
-use postino_store_request::accounts::{self, no_mailbox, read_account};
+use postino_store_request::accounts::{self, no_mailbox, read_account, read_account_small};
 use postino_store_request::add_routes;
 use postino_store_request::router::Router;
 use postino_store_state::model::mailbox;
 use postino_telemetry::metric::Exposition;
 use tonic::{Request, Response, Status};
 
-use files::Source;
+use files::{Files, Source};
 use indexer::Indexer;
 use plan::Plan;
 use query::Needle;
@@ -113,16 +113,26 @@ impl SearchService {
             Ok((source, pool::mailboxes(snapshot, source).map_err(broken)?))
         });
         let (source, mailboxes) = read.await?;
-        let question = Arc::new((mailboxes, needles));
-        let find = || {
-            let (indexer, question) = (Arc::clone(&self.indexer), Arc::clone(&question));
-            move || pool::find(&indexer.files, source, &question.0, &question.1)
+        let find = move |files: &Files| pool::find(files, source, &mailboxes, &needles);
+        self.look_up(source, find).await
+    }
+
+    /// Runs a lookup and starts its plan. After a wait for the plan, runs the lookup again.
+    async fn look_up(
+        &self,
+        source: Source,
+        find: impl Fn(&Files) -> (FindTextResponse, Plan) + Send + Sync + 'static,
+    ) -> Result<FindTextResponse, Status> {
+        let find = Arc::new(find);
+        let work = || {
+            let (indexer, find) = (Arc::clone(&self.indexer), Arc::clone(&find));
+            move || find(&indexer.files)
         };
-        let (response, plan) = self.workers.run(account, find()).await?;
+        let (response, plan) = self.workers.run(source.account, work()).await?;
         let Some(indexing) = self.index(source, plan).await else {
             return Ok(response);
         };
-        let (mut response, _) = self.workers.run(account, find()).await?;
+        let (mut response, _) = self.workers.run(source.account, work()).await?;
         response.indexing = indexing;
         Ok(response)
     }
@@ -159,8 +169,7 @@ impl SearchIndex for SearchService {
         }
         let (group, account) = accounts::readable(&self.shards, request.account)?;
         let (cluster, mailbox) = (self.shards.node()?.identity().cluster, request.mailbox);
-        let indexer = Arc::clone(&self.indexer);
-        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
+        let read = read_account_small(&self.shards, &group, account, move |snapshot, space| {
             let row = mailbox::find(snapshot, space, account, mailbox).map_err(broken)?;
             let row = row.ok_or_else(no_mailbox)?;
             let source = Source {
@@ -170,18 +179,18 @@ impl SearchIndex for SearchService {
                 mailbox,
                 uid_validity: row.uid_validity,
             };
-            let plan = Plan::new(&indexer.files.list(source), row.uid_next, row.exists);
-            Ok((source, row.uid_next, plan))
+            Ok((source, row.uid_next, row.exists))
         });
-        let (source, uid_next, plan) = read.await?;
-        let indexing = self.index(source, plan).await == Some(true);
-        let indexer = Arc::clone(&self.indexer);
-        let find = move || query::find(&indexer.files, source, uid_next, &needles);
-        let matches = self.workers.run(account, find).await?;
-        Ok(Response::new(FindTextResponse {
-            matches,
-            indexing,
-            small_mailboxes: Vec::new(),
-        }))
+        let (source, uid_next, exists) = read.await?;
+        let find = move |files: &Files| {
+            let names = files.list(source);
+            let response = FindTextResponse {
+                matches: query::find(files, source, &names, uid_next, &needles),
+                indexing: false,
+                small_mailboxes: Vec::new(),
+            };
+            (response, Plan::new(&names, uid_next, exists))
+        };
+        Ok(Response::new(self.look_up(source, find).await?))
     }
 }

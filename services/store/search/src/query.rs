@@ -10,7 +10,7 @@ use postino_proto::store::v1::{TextMatches, TextNeedle, TextScope};
 use roaring::RoaringBitmap;
 use tonic::Status;
 
-use super::files::{Files, Source};
+use super::files::{Files, Name, Source};
 use super::segment::{Accents, BODY, HEADER, Segment, Verdict, field_section};
 use super::words::words;
 
@@ -80,17 +80,18 @@ impl Needle {
     }
 }
 
-/// The matches of each needle among the UIDs below `uid_next`. Reads files.
+/// The matches of each needle among the UIDs below `uid_next`, from the segments `names`. Reads files.
 pub(super) fn find(
     files: &Files,
     source: Source,
+    names: &[Name],
     uid_next: u32,
     needles: &[Needle],
 ) -> Vec<TextMatches> {
     let mut unindexed = RoaringBitmap::new();
     unindexed.insert_range(1..uid_next);
     let mut found = Found::new(needles);
-    for name in files.list(source) {
+    for &name in names {
         let Some(segment) = files.load(source, name) else {
             continue;
         };
