@@ -20,6 +20,7 @@ export interface Texts extends SharedTexts {
   filters: typeof import("../settings/filters/messages").t;
   folders: typeof import("../mail/mailboxes").names;
   junk: typeof import("../junk/messages").t;
+  labels: typeof import("../labels/messages").t;
   mail: typeof import("../mail/messages").t;
   notifications: typeof import("../notifications/Notifications").t;
   push: typeof import("../notifications/messages").t;

@@ -4,6 +4,7 @@ import { LazyReminders } from "../calendar";
 import { Composers } from "../compose";
 import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect } from "../jmap/client";
+import { noteLabels } from "../labels/state";
 import { resumeNotifications } from "../notifications/subscription";
 import { loadPreferences } from "../settings/preferences";
 import { refreshPatterns } from "../shared/format";
@@ -12,6 +13,7 @@ import { Await } from "../shared/Status";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { area } from "./areas";
+import { listing } from "./listing";
 import { adoptMailboxes, loadMailboxes, mailboxes } from "./mailboxes";
 import { expectPaint, painted } from "./paint";
 import { Shell } from "./Shell";
@@ -31,6 +33,7 @@ void painted.then(() => {
   if (!sharedId) followSnoozes();
   void resumeNotifications();
   loadPreferences().catch(() => undefined);
+  effect(() => noteLabels(listing.value?.data.value?.rows.flatMap(({ emails }) => emails) ?? []));
   // The first paint does without Intl.
   effect(refreshPatterns);
   adoptMailboxes(mailboxes.value);

@@ -41,7 +41,7 @@ function content(): JSX.Element {
   return (
     <Empty icon={SearchX}>
       <p role="status">{t.noResults}</p>
-      {!/\b(?:in|label):/i.test(text) && <a href={searchHref(`${text} in:anywhere`)}>{t.searchEverywhere}</a>}
+      {!/\b(?:in:|label:anywhere)/i.test(text) && <a href={searchHref(`${text} in:anywhere`)}>{t.searchEverywhere}</a>}
     </Empty>
   );
 }

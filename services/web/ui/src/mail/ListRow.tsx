@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { compose } from "../compose";
 import { sharedId } from "../jmap/accounts";
+import { RowMarks } from "../labels/Labels";
 import { IconButton } from "../shared/Button";
 import { dateTime, shortTime, size as sizeText } from "../shared/format";
 import { SnoozeMark } from "../snooze/SnoozeMark";
@@ -150,6 +151,7 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
             {snippet?.subject ? <Marked html={snippet.subject} /> : subject}
           </span>
           {isCompact && preview}
+          <RowMarks emails={emails} />
           {folder && <span class="folder-tag truncate">{nameOf(folder)}</span>}
           {emails.some(({ hasAttachment }) => hasAttachment) && (
             <Paperclip size={14} role="img" aria-label={t.hasAttachment} />

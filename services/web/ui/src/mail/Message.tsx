@@ -9,6 +9,7 @@ import { downloadUrl } from "../jmap/blobs";
 import { JunkNotice } from "../junk/JunkNotice";
 import { t as junk } from "../junk/messages";
 import { askBlock, authorOf } from "../junk/rules";
+import { MessageMarks } from "../labels/MessageMarks";
 import { Delivery } from "../sent/Delivery";
 import { Button, IconButton } from "../shared/Button";
 import { dateTime, shortTime } from "../shared/format";
@@ -132,6 +133,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
       {isExpanded && (
         <div class="message-content stack">
           <Recipients email={email} content={content} />
+          <MessageMarks email={email} content={content} />
           <ExternalNotice email={email} />
           {folders.some(({ role }) => role === "junk") && <JunkNotice email={email} />}
           {!sharedId && content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}

@@ -51,14 +51,25 @@ export function RowMenu({ list }: { list: Listing }): JSX.Element | null {
   useEffect(() => (row ? closeRowMenu : undefined), [Boolean(row)]);
   if (!menu || !row) return null;
   const selection = list.isSelected(row) ? selectionTarget() : undefined;
-  const { archive, remove, read, unread, snooze, moveTo, junk, star } = triage(selection ?? rowsTarget([row]));
+  const { archive, remove, read, unread, snooze, moveTo, junk, star, labels } = triage(selection ?? rowsTarget([row]));
   const open = { label: t.openInTab, icon: ExternalLink, run: () => void window.open(listHref(row.threadId)) };
   return (
     <MenuList
       key={menu}
       label={t.actions}
       anchor={() => menu.anchor}
-      items={[archive, remove, read, (selection || !read) && unread, star, snooze, moveTo, junk, !selection && open]}
+      items={[
+        archive,
+        remove,
+        read,
+        (selection || !read) && unread,
+        star,
+        snooze,
+        moveTo,
+        labels,
+        junk,
+        !selection && open,
+      ]}
       onLeave={closeRowMenu}
       onClose={() => {
         closeRowMenu();

@@ -16,6 +16,7 @@ const OPERATORS = [
   "is:unread",
   "is:starred",
   "in:",
+  "label:",
   "before:",
   "after:",
   "larger:",

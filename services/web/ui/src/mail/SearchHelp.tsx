@@ -10,6 +10,7 @@ const EXAMPLES = [
   "filename:pdf",
   "is:unread",
   "is:starred",
+  "label:work",
   "in:sent",
   "in:anywhere",
   "after:2026-01-31",

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { compose } from "../compose";
 import { sharedId } from "../jmap/accounts";
 import { session } from "../jmap/client";
+import { LabelLinks } from "../labels/Labels";
 import { Button } from "../shared/Button";
 import { AccountList } from "../sharing/Accounts";
 import { Folder } from "./Folder";
@@ -54,6 +55,7 @@ export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
             {t.newFolder}
           </Button>
         )}
+        <LabelLinks onLeave={onLeave} />
       </div>
       {!sharedId && <Quota />}
     </nav>

@@ -8,6 +8,7 @@ import { t as sharing } from "../sharing/messages";
 import { may, mayAddTo, mayChange } from "../sharing/rights";
 import { change, destroy, findAgain, findAll, type Members, unsampled, working } from "./changes";
 import { countOmitted, type Filed, isStarred, isUnread, mailboxesOf, withPending } from "./emails";
+import { groupingChoice } from "./grouping";
 import { type Listing, listing, type Row } from "./listing";
 import { findRole, mailboxOf, nameOf, type Role, withRole } from "./mailboxes";
 import { t } from "./messages";
@@ -94,8 +95,11 @@ async function resolve({ threads, source, selectedIn }: Target, members?: Member
   return (await findAll(threads.all).finally(dismiss)).map((email) => [email]);
 }
 
+/** A number of rows, in words. */
+export const countRows = (n: number): string => (groupingChoice.value === "messages" ? t.messages : t.conversations)(n);
+
 function subject({ threads }: Target, found: Filed[][]): string {
-  return Array.isArray(threads) ? t.conversations(found.length) : t.messages(found.length);
+  return Array.isArray(threads) ? countRows(found.length) : t.messages(found.length);
 }
 
 /** The emails of a conversation that a move takes. In a search, the user's own and discarded ones stay if they can. */
@@ -223,6 +227,11 @@ export function toggleStar(target: Target): void {
     await change(emails, () => ({ keywords: { $flagged } }), done);
   };
   run().catch(toastError);
+}
+
+/** Adds (true) and removes (false) keywords on every email. */
+export async function setKeywords(target: Target, keywords: Record<string, boolean>, done: string): Promise<void> {
+  await change((await resolve(target, "emailIds")).flat(), () => ({ keywords }), done);
 }
 
 /** Moves one message of a conversation. Its hidden copies follow it to Trash. */

@@ -18,9 +18,12 @@ const UNDO_MS = 10_000;
 let queue: Promise<unknown> = Promise.resolve();
 let last: { undo: () => void; dismiss: () => void } | undefined;
 
+/** RFC 6901: a keyword may contain these characters. */
+const escaped = (member: string): string => member.replaceAll("~", "~0").replaceAll("/", "~1");
+
 function patch(change: Change): object {
   const entries = PROPERTIES.flatMap((property) =>
-    Object.entries(change[property] ?? {}).map(([member, is]) => [`${property}/${member}`, is || null]),
+    Object.entries(change[property] ?? {}).map(([member, is]) => [`${property}/${escaped(member)}`, is || null]),
   );
   return Object.fromEntries(entries);
 }
@@ -66,7 +69,7 @@ function plan(emails: Filed[], changeOf: (email: Filed) => Change): [Changes, Ch
     const wanted = changeOf(email);
     for (const property of PROPERTIES) {
       const differing = Object.entries(wanted[property] ?? {}).filter(
-        ([member, is]) => is !== member in email[property],
+        ([member, is]) => is !== Object.hasOwn(email[property], member),
       );
       if (differing.length === 0) continue;
       const inverse = differing.map(([member, is]) => [member, !is]);

@@ -16,18 +16,29 @@ const PROPERTIES = [
   "attachments",
   "bodyValues",
 ] as const;
+export const RECEIPT_TO = "header:Disposition-Notification-To";
+/** The fields in which a sender asks for attention. */
+const REQUESTS = ["header:Importance", "header:X-Priority", RECEIPT_TO] as const;
+type Requests = Record<(typeof REQUESTS)[number], string | null>;
 const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "disposition", "cid", "header:Content-Type"];
 /** Longer plain text is shown in the frame, like HTML. */
 const MAX_TEXT_BYTES = 256 * 1024;
 
 /** What an expanded message shows beyond its summary. */
-export interface Content extends Pick<Email, (typeof PROPERTIES)[number]>, Checked {
+export interface Content extends Pick<Email, (typeof PROPERTIES)[number]>, Checked, Requests {
   hasRemoteImages: boolean;
   [LIST_POST]: string[] | null;
 }
 
 export const CONTENT_ARGUMENTS = {
-  properties: [...PROPERTIES, "hasRemoteImages", "senderCheck", "header:Authentication-Results:all", LIST_POST],
+  properties: [
+    ...PROPERTIES,
+    ...REQUESTS,
+    "hasRemoteImages",
+    "senderCheck",
+    "header:Authentication-Results:all",
+    LIST_POST,
+  ],
   bodyProperties: PART_PROPERTIES,
   fetchHTMLBodyValues: true,
   maxBodyValueBytes: MAX_TEXT_BYTES,
@@ -44,6 +55,12 @@ export function plainText({ htmlBody, bodyValues }: Content): string | undefined
   const values = htmlBody.map(({ type, partId }) => (type === "text/plain" ? bodyValues[partId ?? ""] : undefined));
   if (values.some((part) => !part || part.isTruncated)) return undefined;
   return values.map((part, at) => unflow(part?.value ?? "", htmlBody[at]?.["header:Content-Type"] ?? "")).join("\n");
+}
+
+/** RFC 2156 section 5.3.4, or else X-Priority, which counts from 1, the highest, to 5. */
+export function importance(content: Requests): "high" | "low" | undefined {
+  const text = content["header:Importance"] ?? content["header:X-Priority"] ?? "";
+  return /^\s*(?:high|[12])\b/i.test(text) ? "high" : /^\s*(?:low|[45])\b/i.test(text) ? "low" : undefined;
 }
 
 export function senderProblem({ senderCheck }: Content): "forged" | "unverified" | undefined {

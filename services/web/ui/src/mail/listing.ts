@@ -3,6 +3,7 @@ import { type Call, ref } from "../jmap/client";
 import type { QueryResponse } from "../jmap/types";
 import { type Extra, isUnread, type Summary, shownIn } from "./emails";
 import { Feed } from "./feed";
+import { groupingChoice } from "./grouping";
 import { mailboxOf } from "./mailboxes";
 import { ORDERS, type Order } from "./order";
 import type { Filter } from "./search";
@@ -17,6 +18,7 @@ export interface Snippet {
 
 /** A conversation in the list. */
 export interface Row {
+  /** Without conversations, the id of the email. */
   threadId: string;
   /** The first email that matches, in the order of the list. */
   email: Summary;
@@ -59,6 +61,7 @@ export class Listing extends Feed<Slice> {
     readonly mailboxId: string | undefined,
     readonly order: Order,
     readonly isUnreadOnly: boolean,
+    private readonly collapseThreads: boolean,
   ) {
     super();
   }
@@ -138,7 +141,7 @@ export class Listing extends Feed<Slice> {
   }
 
   protected async load(): Promise<{ data: Slice; state: string }> {
-    const { filter, wanted } = this;
+    const { filter, wanted, collapseThreads } = this;
     // A search's total would make the server confirm every match.
     const calculateTotal = this.mailboxId !== undefined;
     const ids = ref(0, "Email/query", "/ids");
@@ -146,13 +149,14 @@ export class Listing extends Feed<Slice> {
     if (wanted.position !== this.data.peek()?.position) this.summaries.clear();
     const { results, threads } = await this.summaries.load<[QueryResponse, unknown, { list: Snippet[] }]>({
       before: [
-        ["Email/query", { filter, sort: ORDERS[this.order], collapseThreads: true, calculateTotal, ...wanted }],
+        ["Email/query", { filter, sort: ORDERS[this.order], collapseThreads, calculateTotal, ...wanted }],
         ["Email/get", { "#ids": ids, properties: ["threadId"] }],
         ...snippets,
       ],
       threads: { "#ids": ref(1, "Email/get", "/list/*/threadId") },
       sample: { sampleSize: SAMPLE_SIZE, "#sampleIncludes": ids },
       extra: this.extraProperties(),
+      alone: !collapseThreads && { "#ids": ids },
     });
     const [found, , marked] = results;
     const byId = new Map([...threads.values()].flat().map((email) => [email.id, email]));
@@ -160,7 +164,8 @@ export class Listing extends Feed<Slice> {
       const email = byId.get(id);
       if (!email) return [];
       const snippet = calculateTotal ? undefined : marked.list.find(({ emailId }) => emailId === id);
-      return { threadId: email.threadId, email, emails: threads.get(email.threadId) ?? [], snippet };
+      const threadId = collapseThreads ? email.threadId : id;
+      return { threadId, email, emails: threads.get(threadId) ?? [], snippet };
     });
     if (this.isUnreadOnly) {
       for (const email of byId.values()) if (isUnread(email)) this.listed.add(email.id);
@@ -176,12 +181,13 @@ export class Listing extends Feed<Slice> {
 export const listingKey = computed(() => {
   const found = query.value;
   if (!found || "invalid" in found) return undefined;
-  return JSON.stringify([found.filter, searchText.value === undefined, order.value, isUnreadOnly.value]);
+  const isGrouped = groupingChoice.value === "conversations";
+  return JSON.stringify([found.filter, searchText.value === undefined, order.value, isUnreadOnly.value, isGrouped]);
 });
 
 /** The list of the present route. */
 export const listing = computed(() => {
   if (!listingKey.value) return undefined;
-  const [filter, isMailbox, sort, unreadOnly] = JSON.parse(listingKey.value);
-  return new Listing(filter, isMailbox ? filter.inMailbox : undefined, sort, unreadOnly);
+  const [filter, isMailbox, sort, unreadOnly, isGrouped] = JSON.parse(listingKey.value);
+  return new Listing(filter, isMailbox ? filter.inMailbox : undefined, sort, unreadOnly, isGrouped);
 });

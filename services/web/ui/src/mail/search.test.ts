@@ -4,6 +4,7 @@ import { parseSearch } from "./search";
 
 const folders = {
   find: (name: string) => (name === "my work" ? "M1" : undefined),
+  findKeywords: (name: string) => ({ Red: ["red"], "My Work": ["my_work"] })[name] ?? [],
   hidden: [],
   addresses: ["a@x.test", "b@x.test"],
   now: Date.UTC(2026, 2, 10, 12, 0, 0, 5),
@@ -33,6 +34,8 @@ test("terms become conditions", () => {
     ["from:me", or({ from: "a@x.test" }, { from: "b@x.test" })],
     ['-to:Me from:"me"', and(not(or({ to: "a@x.test" }, { to: "b@x.test" })), { from: "me" })],
     ['label:"my work"', { inMailbox: "M1" }],
+    ['label:"My Work"', or({ inMailbox: "M1" }, { hasKeyword: "my_work" })],
+    ['tag:"My Work" -label:Red', and({ hasKeyword: "my_work" }, not({ hasKeyword: "red" }))],
     ["newer_than:2d older_than:3h", and({ after: "2026-03-08T12:00:00Z" }, { before: "2026-03-10T09:00:00Z" })],
     ["newer_than:9999y", { after: "1970-01-01T00:00:00Z" }],
     ["subject:(two words) c", and(and({ subject: "two" }, { subject: "words" }), { text: "c" })],
@@ -76,6 +79,9 @@ test("an unknown operator is reported", () => {
 test("Trash and Junk are searched only on request", () => {
   const hiding = { ...folders, hidden: ["M9"] };
   assert.deepEqual(parseSearch("a", hiding), { filter: and({ text: "a" }, { inMailboxOtherThan: ["M9"] }) });
+  assert.deepEqual(parseSearch("label:Red", hiding), {
+    filter: and({ hasKeyword: "red" }, { inMailboxOtherThan: ["M9"] }),
+  });
   assert.deepEqual(parseSearch("label:anywhere", hiding), { filter: {} });
   assert.deepEqual(parseSearch("a in:anywhere", hiding), { filter: and({ text: "a" }, {}) });
 });

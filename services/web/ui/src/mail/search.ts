@@ -5,6 +5,8 @@ export type Filter = Record<string, unknown>;
 export interface Context {
   /** The id of the mailbox with this role, name or path. The argument is in lower case. */
   find: (name: string) => string | undefined;
+  /** The keywords of the labels with this name. */
+  findKeywords: (name: string) => string[];
   /** Searched only if `in:` asks for them. */
   hidden: string[];
   /** The addresses that `me` stands for. */
@@ -30,7 +32,7 @@ interface Terms {
 /** The text between parentheses, which may contain this many further levels. */
 const enclosed = (levels: number): string => (levels ? `(?:[^()]|\\(${enclosed(levels - 1)}\\))*` : "[^()]*");
 const OPERATOR =
-  "(?:from|to|b?cc|subject|body|filename|has|is|in|label|before|after|(?:new|old)er_than|larger|smaller):";
+  "(?:from|to|b?cc|subject|body|filename|has|is|in|label|tag|before|after|(?:new|old)er_than|larger|smaller):";
 /** A space may follow a known operator, unless another one comes next. */
 const GAP = String.raw`(?<=\b${OPERATOR})\s+(?!-?${OPERATOR})`;
 // The scheme of a URL is not an operator.
@@ -91,8 +93,13 @@ function condition(operator: string, value: string, context: Context): Filter | 
     case "is":
       return STATES.get(lower);
     case "in":
-    case "label":
       return lower === "anywhere" ? {} : given("inMailbox", context.find(lower));
+    case "label":
+    case "tag": {
+      const folder = operator === "label" ? condition("in", value, context) : undefined;
+      const all = [folder ?? [], context.findKeywords(value).map((hasKeyword) => ({ hasKeyword }))].flat();
+      return all.length > 0 ? join("OR", all) : undefined;
+    }
     case "before":
     case "after":
       return given(operator, day(value));
@@ -156,7 +163,7 @@ function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal
     if (found === undefined) return { invalid: whole };
     if (found === null) return { invalid: whole, unsupported: operator };
     const term = minus ? { operator: "NOT", conditions: [found] } : found;
-    namesFolder ||= (operator === "in" || operator === "label") && !minus;
+    namesFolder ||= (operator === "in" || (operator === "label" && Boolean(condition("in", value, context)))) && !minus;
     if (isAlternative) groups.at(-1)?.push(term);
     else groups.push([term]);
     [isAlternative, isNegated] = [false, false];

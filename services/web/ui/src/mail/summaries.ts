@@ -14,6 +14,8 @@ interface Request {
   /** The arguments of Thread/get that select the sample. */
   sample: object;
   extra: (keyof Extra)[];
+  /** Instead of threads: the arguments of Email/get that name emails. Each is returned as a thread, under its own id. */
+  alone?: object | false;
 }
 
 interface Loaded<T> {
@@ -47,7 +49,8 @@ export class Summaries {
     this.known = undefined;
   }
 
-  load<T extends unknown[]>({ before, threads, sample, extra }: Request): Promise<Loaded<T>> {
+  load<T extends unknown[]>({ before, threads, sample, extra, alone }: Request): Promise<Loaded<T>> {
+    if (alone) return loadAlone(before, { ...alone, properties: [...SUMMARY, ...extra] });
     const read = (given: object) => this.read<T>([...before, ["Thread/get", given]], [...SUMMARY, ...extra]);
     // A process of 0.3.0 has no samples.
     return read({ ...threads, ...sample }).catch(ifUnknown("property", () => read(threads)));
@@ -78,6 +81,12 @@ export class Summaries {
     const changed = new Set([...created, ...updated]);
     return { results, emails: hasMoreChanges ? [] : known.emails.filter(({ id }) => !changed.has(id)) };
   }
+}
+
+async function loadAlone<T>(before: Call[], given: object): Promise<Loaded<T>> {
+  const results = await batch<unknown[]>(...before, ["Email/get", given]);
+  const { list, state } = results.pop() as GetResponse<Summary>;
+  return { results: results as T, threads: new Map(list.map((email) => [email.id, [email]])), state };
 }
 
 interface Answer {

@@ -3,6 +3,7 @@ import { ifUnknown } from "../jmap/client";
 import { likelyCopies } from "./copies";
 import { countOmitted, type Extra, isDraft, isUnread, type Summary, shownIn } from "./emails";
 import { Feed } from "./feed";
+import { isEmailId } from "./grouping";
 import { listing, type Row } from "./listing";
 import { Summaries } from "./summaries";
 import { currentMailbox, openThreadId } from "./view";
@@ -105,7 +106,13 @@ export class OpenThread extends Feed<Summary[]> {
     const sampleIncludes = [...this.expanded.peek()].slice(-MAX_EXPANDED).concat(this.hit ?? []);
     const sample = { sampleSize: this.sampleSize, sampleIncludes };
     const read = (...extra: (keyof Extra)[]) =>
-      this.summaries.load({ before: [], threads: { ids: [this.id] }, sample, extra });
+      this.summaries.load({
+        before: [],
+        threads: { ids: [this.id] },
+        sample,
+        extra,
+        alone: isEmailId(this.id) && { ids: [this.id] },
+      });
     const { threads, state } = await read("sentBy").catch(ifUnknown("property", read));
     return { data: threads.get(this.id) ?? [], state };
   }

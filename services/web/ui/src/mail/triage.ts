@@ -1,6 +1,8 @@
 // The actions on conversations that the user's rights allow, for toolbars, rows and menus.
-import { Archive, Clock, FolderInput, Inbox, Mail, MailOpen, OctagonAlert, Star, Trash2 } from "lucide-preact";
+import { Archive, Clock, FolderInput, Inbox, Mail, MailOpen, OctagonAlert, Star, Tag, Trash2 } from "lucide-preact";
+import { t as labelling } from "../labels/messages";
 import type { MenuItem } from "../shared/Menu";
+import { toastError } from "../shared/overlays";
 import { askSnooze, canSnooze } from "../snooze/dialog";
 import { t as snoozing } from "../snooze/messages";
 import {
@@ -20,7 +22,7 @@ import { moveTarget } from "./MoveDialog";
 import { t } from "./messages";
 
 export type Action = MenuItem & Required<Pick<MenuItem, "icon">>;
-type Name = "archive" | "remove" | "read" | "unread" | "snooze" | "moveTo" | "junk" | "star";
+type Name = "archive" | "remove" | "read" | "unread" | "snooze" | "moveTo" | "junk" | "star" | "labels";
 
 /** `read` is offered only if something may be unread. */
 export function triage(target: Target): Record<Name, Action | false> {
@@ -49,6 +51,11 @@ export function triage(target: Target): Record<Name, Action | false> {
       label: role === "junk" ? t.notJunk : t.junk,
       icon: role === "junk" ? Inbox : OctagonAlert,
       run: () => toggleJunk(target),
+    },
+    labels: allows(target, "maySetKeywords") && {
+      label: labelling.edit,
+      icon: Tag,
+      run: () => import("../labels/dialog").then(({ askLabels }) => askLabels(target)).catch(toastError),
     },
     star: allows(target, "maySetKeywords") && {
       label: hasStars(target) ? t.removeStar : t.addStar,

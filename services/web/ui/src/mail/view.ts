@@ -5,6 +5,7 @@ import { computed, signal } from "@preact/signals";
 import { identities } from "../compose/identities";
 import { sharedId } from "../jmap/accounts";
 import type { Mailbox } from "../jmap/types";
+import { findKeywords } from "../labels/state";
 import { href, navigate, route } from "../shared/router";
 import { me } from "../shared/session";
 import { media } from "../shared/theme";
@@ -53,7 +54,7 @@ export const isOutgoing = computed(() => ["sent", "drafts"].includes(currentMail
 export const isDiscarded = (mailbox: Mailbox | undefined): boolean =>
   mailbox?.role === "trash" || mailbox?.role === "junk";
 
-function findFolder(name: string): string | undefined {
+export function findFolder(name: string): string | undefined {
   const spellings = [(mailbox: Mailbox) => mailbox.role ?? "", pathOf, labelOf, nameOf];
   const found = spellings.map((of) => mailboxes.value.find((mailbox) => of(mailbox).toLowerCase() === name));
   return (found.find(Boolean) ?? (name === "spam" ? findRole("junk") : undefined))?.id;
@@ -67,7 +68,7 @@ export const query = computed((): Search | undefined => {
   if (searchText.value === undefined) return currentMailbox.value && { filter: { inMailbox: currentMailbox.value.id } };
   const hidden = mailboxes.value.filter(isDiscarded).map(({ id }) => id);
   const addresses = [...new Set([me.value?.address ?? [], identities.value.map(({ email }) => email)].flat())];
-  return parseSearch(searchText.value, { find: findFolder, hidden, addresses, now: searchedAt.value });
+  return parseSearch(searchText.value, { find: findFolder, findKeywords, hidden, addresses, now: searchedAt.value });
 });
 
 export const mailboxHref = ({ role, id }: Mailbox): string => href(["mailbox", isRole(role) ? role : id]);

@@ -2,13 +2,16 @@ import { X } from "lucide-preact";
 import type { JSX } from "preact";
 import { LazyDefaultReminder } from "../calendar";
 import { HANDLER } from "../compose/mailtoUrl";
+import { SavedLabels } from "../labels/SavedLabels";
 import { densityChoice } from "../mail/density";
+import { groupingChoice } from "../mail/grouping";
 import { Notifications } from "../notifications/Notifications";
 import { Button, IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
 import { type Language, languageChoice } from "../shared/i18n";
 import { toastError } from "../shared/overlays";
 import { themeChoice } from "../shared/theme";
+import { Check } from "./Check";
 import { Choice, optionsOf } from "./Choice";
 import { Item } from "./Item";
 import { t } from "./messages";
@@ -64,7 +67,13 @@ export function General(): JSX.Element {
             )}
           </Field>
         </div>
+        <Check
+          label={t.conversations}
+          checked={groupingChoice.value === "conversations"}
+          onChange={(conversations) => update({ conversations })}
+        />
       </Section>
+      <SavedLabels />
       <Notifications />
       <Section title={t.writing}>
         <div class="settings-pair">

@@ -22,6 +22,7 @@ export const t = messages("settings", {
   modelTranslated: "German, Spanish and French were translated by a language model, and may have errors.",
   density: "Message list",
   densities: { comfortable: "Comfortable", compact: "Compact" },
+  conversations: "Group messages into conversations",
   theme: "Theme",
   themes: {
     auto: "Same as the system",

@@ -2,7 +2,9 @@ import { signal } from "@preact/signals";
 import { call, set } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse } from "../jmap/types";
+import { isKeyword, isLabel, type Label } from "../labels/keyword";
 import { DENSITIES, type Density, densityChoice } from "../mail/density";
+import { groupingChoice } from "../mail/grouping";
 import { LANGUAGE_CHOICES, type Language, languageChoice } from "../shared/i18n";
 import { themeChoice } from "../shared/theme";
 
@@ -12,6 +14,10 @@ export interface Preferences {
   language: Language | "auto" | null;
   theme: "auto" | "light" | "dark" | null;
   density: Density | null;
+  /** Whether a list has a row for each conversation, or else for each message. */
+  conversations: boolean;
+  /** The labels that the user has applied, with the spelling of their names. */
+  labels: Label[];
   /** How long the server holds a sent message, so that it can be undone. */
   undoSeconds: number;
   format: "html" | "text";
@@ -24,10 +30,16 @@ export const UNDO_SECONDS = [0, 5, 10, 20, 30];
 /** Any JMAP client can store any value, so each one is checked. */
 function parse(given: Record<string, unknown>): Preferences {
   const senders = Array.isArray(given.imageSenders) ? given.imageSenders : [];
+  const labels = Array.isArray(given.labels) ? given.labels : [];
   return {
     language: LANGUAGE_CHOICES.find((value) => value === given.language) ?? null,
     theme: (["auto", "light", "dark"] as const).find((value) => value === given.theme) ?? null,
     density: DENSITIES.find((value) => value === given.density) ?? null,
+    conversations: given.conversations !== false,
+    labels: labels.filter(
+      (it) =>
+        typeof it?.name === "string" && typeof it.keyword === "string" && isKeyword(it.keyword) && isLabel(it.keyword),
+    ),
     undoSeconds: UNDO_SECONDS.find((value) => value === given.undoSeconds) ?? 10,
     format: given.format === "text" ? "text" : "html",
     imageSenders: senders.filter((sender) => typeof sender === "string"),
@@ -42,6 +54,7 @@ function adopt(next: Preferences): void {
   preferences.value = next;
   if (next.language) languageChoice.value = next.language;
   if (next.density) densityChoice.value = next.density;
+  groupingChoice.value = next.conversations ? "conversations" : "messages";
   if (next.theme) themeChoice.value = next.theme;
 }
 

@@ -2,6 +2,25 @@
 import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
+export const labels: Texts["labels"] = {
+  labels: "Labels",
+  edit: "Labels…",
+  newLabel: "Neues Label",
+  addLabel: "Label hinzufügen",
+  apply: "Anwenden",
+  changed: "Labels geändert.",
+  standard: ["Wichtig", "Dienstlich", "Persönlich", "Zu erledigen", "Später"],
+  tooLong: (limit) =>
+    `Dieser Name ist zu lang. Erlaubt sind ${limit} Zeichen; Umlaute und Zeichen anderer Schriften zählen mindestens sechsfach.`,
+  reserved: "E-Mail-Programme verwenden diesen Namen für Spam. Wählen Sie einen anderen.",
+  about: "Diese Labels werden immer aufgeführt. Wenn Sie hier eines entfernen, behalten die Nachrichten es.",
+  answered: "Beantwortet",
+  forwarded: "Weitergeleitet",
+  high: "Hohe Wichtigkeit",
+  low: "Niedrige Wichtigkeit",
+  receipt: "Lesebestätigung angefordert. Webmail sendet keine.",
+};
+
 export const junk: Texts["junk"] = {
   why: "Warum ist diese Nachricht im Spam-Ordner?",
   reasons: {

@@ -23,6 +23,7 @@ export const settings: Texts["settings"] = {
   modelTranslated:
     "Deutsch, Spanisch und Französisch wurden von einem Sprachmodell übersetzt und können Fehler enthalten.",
   density: "Nachrichtenliste",
+  conversations: "Nachrichten zu Konversationen gruppieren",
   densities: { comfortable: "Normal", compact: "Kompakt" },
   theme: "Design",
   themes: { auto: "Wie im System", light: "Hell", dark: "Dunkel" },

@@ -2,6 +2,25 @@
 import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
+export const labels: Texts["labels"] = {
+  labels: "Etiquetas",
+  edit: "Etiquetas…",
+  newLabel: "Nueva etiqueta",
+  addLabel: "Añadir etiqueta",
+  apply: "Aplicar",
+  changed: "Etiquetas cambiadas.",
+  standard: ["Importante", "Trabajo", "Personal", "Por hacer", "Más tarde"],
+  tooLong: (limit) =>
+    `Este nombre es demasiado largo. El límite es de ${limit} caracteres, y uno con acento o de otra escritura cuenta como 6 o más.`,
+  reserved: "Los clientes de correo usan este nombre para el spam. Hace falta otro.",
+  about: "Estas etiquetas siempre aparecen en la lista. Al quitar una aquí, sus mensajes la conservan.",
+  answered: "Respondido",
+  forwarded: "Reenviado",
+  high: "Importancia alta",
+  low: "Importancia baja",
+  receipt: "Confirmación de lectura solicitada. El correo web no envía ninguna.",
+};
+
 export const junk: Texts["junk"] = {
   why: "¿Por qué está este mensaje en Spam?",
   reasons: {

@@ -23,6 +23,7 @@ export const settings: Texts["settings"] = {
   modelTranslated:
     "El alemán, el español y el francés fueron traducidos por un modelo de lenguaje y pueden contener errores.",
   density: "Lista de mensajes",
+  conversations: "Agrupar los mensajes en conversaciones",
   densities: { comfortable: "Normal", compact: "Compacta" },
   theme: "Tema",
   themes: { auto: "Igual que el sistema", light: "Claro", dark: "Oscuro" },

@@ -2,6 +2,25 @@
 import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
+export const labels: Texts["labels"] = {
+  labels: "Libellés",
+  edit: "Libellés…",
+  newLabel: "Nouveau libellé",
+  addLabel: "Ajouter le libellé",
+  apply: "Appliquer",
+  changed: "Libellés modifiés.",
+  standard: ["Important", "Travail", "Personnel", "À faire", "Plus tard"],
+  tooLong: (limit) =>
+    `Ce nom est trop long. La limite est de ${limit} caractères, et un caractère accentué ou d’une autre écriture compte pour 6 ou plus.`,
+  reserved: "Les logiciels de messagerie utilisent ce nom pour les indésirables. Choisissez-en un autre.",
+  about: "Ces libellés sont toujours proposés. Si vous en retirez un ici, ses messages le conservent.",
+  answered: "Répondu",
+  forwarded: "Transféré",
+  high: "Importance haute",
+  low: "Importance basse",
+  receipt: "Accusé de lecture demandé. Le webmail n’en envoie pas.",
+};
+
 export const junk: Texts["junk"] = {
   why: "Pourquoi ce message est-il dans les indésirables ?",
   reasons: {

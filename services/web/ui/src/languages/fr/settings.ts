@@ -23,6 +23,7 @@ export const settings: Texts["settings"] = {
   modelTranslated:
     "L’allemand, l’espagnol et le français ont été traduits par un modèle de langage et peuvent contenir des erreurs.",
   density: "Liste des messages",
+  conversations: "Regrouper les messages en conversations",
   densities: { comfortable: "Normale", compact: "Compacte" },
   theme: "Thème",
   themes: { auto: "Comme le système", light: "Clair", dark: "Sombre" },

@@ -1,6 +1,25 @@
 import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
+export const labels: Texts["labels"] = {
+  labels: "Etichette",
+  edit: "Etichette…",
+  newLabel: "Nuova etichetta",
+  addLabel: "Aggiungi etichetta",
+  apply: "Applica",
+  changed: "Etichette modificate.",
+  standard: ["Importante", "Lavoro", "Personale", "Da fare", "Più tardi"],
+  tooLong: (limit) =>
+    `Questo nome è troppo lungo. Il limite è di ${limit} caratteri, e uno accentato o di un’altra scrittura conta come 6 o più.`,
+  reserved: "I client di posta usano questo nome per lo spam. Scegline un altro.",
+  about: "Queste etichette sono sempre elencate. Se ne rimuovi una qui, i suoi messaggi la mantengono.",
+  answered: "Risposto",
+  forwarded: "Inoltrato",
+  high: "Importanza alta",
+  low: "Importanza bassa",
+  receipt: "Conferma di lettura richiesta. La webmail non ne invia.",
+};
+
 export const junk: Texts["junk"] = {
   why: "Perché questo messaggio è nella posta indesiderata?",
   reasons: {

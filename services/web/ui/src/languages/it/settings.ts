@@ -95,6 +95,7 @@ export const settings: Texts["settings"] = {
   modelTranslated:
     "Tedesco, spagnolo e francese sono stati tradotti da un modello linguistico e possono contenere errori.",
   density: "Elenco dei messaggi",
+  conversations: "Raggruppa i messaggi in conversazioni",
   densities: { comfortable: "Normale", compact: "Compatto" },
   theme: "Tema",
   themes: {

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { isValid } from "../../compose/addresses";
 import { t as composing } from "../../compose/messages";
+import { LabelField } from "../../labels/LabelField";
 import { labelOf, mailboxes, pathOf } from "../../mail/mailboxes";
 import { Button } from "../../shared/Button";
 import { Dialog } from "../../shared/Dialog";
@@ -33,7 +34,7 @@ const RULE: Rule = {
 
 function finish(given: Rule): Rule {
   const conditions = given.conditions.map((condition) => ({ ...condition, value: condition.value.trim() }));
-  const unused = given.discard && { moveTo: "", markRead: false, star: false };
+  const unused = given.discard && { moveTo: "", markRead: false, star: false, label: undefined };
   const rule = { ...given, conditions, forwardTo: given.forwardTo.trim(), ...unused };
   if (rule.forwardTo && !isValid({ name: null, email: rule.forwardTo })) {
     throw new Error(composing.invalidAddress(rule.forwardTo));
@@ -119,6 +120,7 @@ export function RuleDialog({ rule: old, onSave, onClose }: Props): JSX.Element {
                 />
               )}
             </Field>
+            {!rule.discard && <LabelField initial={rule.label} onChange={(label) => change({ label })} />}
           </div>
           {(["markRead", "star", "discard", "stop"] as const)
             .filter((action) => !rule.discard || action === "discard" || action === "stop")

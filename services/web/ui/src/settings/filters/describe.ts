@@ -1,3 +1,5 @@
+import { t as labelling } from "../../labels/messages";
+import { labelFor } from "../../labels/state";
 import { labelOf, mailboxes, pathOf } from "../../mail/mailboxes";
 import { t } from "./messages";
 import type { Condition, Rule } from "./sieve";
@@ -18,6 +20,7 @@ export function describeActions(rule: Rule): string {
     rule.moveTo && `${t.moveTo} ${folderLabel(rule.moveTo) ?? rule.moveTo}`,
     rule.markRead && t.markRead,
     rule.star && t.star,
+    rule.label && `${labelling.addLabel} “${labelFor(rule.label.keyword).name}”`,
     rule.forwardTo && `${t.forwardTo} ${rule.forwardTo}`,
     rule.discard && t.discard,
   ];

@@ -3,6 +3,8 @@
 // A script carries its rules in a comment. It belongs to the builder only while those rules generate exactly that
 // script. So the output for given rules must never change: a different output needs a new version in `MARK`.
 
+import type { Label } from "../../labels/keyword";
+
 export const FIELDS = ["from", "to", "subject", "list", "header", "body", "size"] as const;
 export type Field = (typeof FIELDS)[number];
 export type Match = "contains" | "lacks" | "is" | "isNot" | "starts" | "ends" | "over" | "under";
@@ -31,6 +33,7 @@ export interface Rule {
   moveTo: string;
   markRead: boolean;
   star: boolean;
+  label?: Label | undefined;
   /** An address that gets a copy, or empty. */
   forwardTo: string;
   discard: boolean;
@@ -78,6 +81,7 @@ function actions(rule: Rule, needs: Set<string>): string[] {
   const all: [isWanted: boolean, command: string, extension?: string][] = [
     [rule.markRead, `addflag ${quote("\\Seen")};`, "imap4flags"],
     [rule.star, `addflag ${quote("\\Flagged")};`, "imap4flags"],
+    [rule.label !== undefined, `addflag ${quote(rule.label?.keyword ?? "")};`, "imap4flags"],
     [rule.forwardTo !== "", `redirect :copy ${quote(rule.forwardTo)};`, "copy"],
     [rule.moveTo !== "", `fileinto ${quote(rule.moveTo)};`, "fileinto"],
     [rule.discard, "discard;"],
