@@ -2,6 +2,7 @@ import { CircleAlert, X } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressesOf, complete, type Suggestion } from "../contacts/completion";
+import { withCorrespondents } from "../contacts/correspondents";
 import type { Address } from "../jmap/types";
 import { distinct, formatAddress, isValid, keyOf, parseList } from "./addresses";
 import { t } from "./messages";
@@ -24,6 +25,9 @@ function useSuggestions(text: string): Suggestion[] {
     const timer = setTimeout(async () => {
       const list = await complete(text);
       if (isCurrent) setFound({ text, list });
+      // This search is slower. It only appends, so the chosen suggestion keeps its place.
+      const more = await withCorrespondents(list, text, () => isCurrent);
+      if (isCurrent) setFound({ text, list: more });
     }, TYPING_MS);
     return () => {
       isCurrent = false;

@@ -2,7 +2,7 @@ import { call, offers } from "../jmap/client";
 import type { Address } from "../jmap/types";
 
 export const CONTACTS = "urn:ietf:params:jmap:contacts";
-const LIMIT = 8;
+export const LIMIT = 8;
 /** The places that earlier recipients may take before the address books. */
 const RECENT = 4;
 

@@ -116,7 +116,7 @@ function condition(operator: string, value: string, context: Context): Filter | 
   }
 }
 
-function phrase(text: string): string {
+export function phrase(text: string): string {
   return /[\s"']/.test(text) ? `"${text.replace(/["\\]/g, "\\$&")}"` : text;
 }
 
