@@ -66,7 +66,7 @@ export async function queryCards(
   return { total, list };
 }
 
-async function loadAccount(id: string, address: string): Promise<Account> {
+export async function loadAccount(id: string, address: string): Promise<Account> {
   const [[books], groups] = await Promise.all([
     batch<[{ list: Book[] }]>(["AddressBook/get", { accountId: id, properties: ["name", "isDefault", "myRights"] }]),
     queryCards(id, { filter: { kind: "group" } }, ["uid", "name", "members", "addressBookIds"]),

@@ -1,12 +1,13 @@
 import { Download, Upload } from "lucide-preact";
-import { downloadUrl, upload } from "../jmap/blobs";
+import { download, downloadUrl, upload } from "../jmap/blobs";
 import { call, session } from "../jmap/client";
+import type { MailFile } from "../mail/files";
 import { Field } from "../shared/Field";
 import { size } from "../shared/format";
 import type { MenuItem } from "../shared/Menu";
 import { ask, show, toast } from "../shared/overlays";
 import { Notice } from "../shared/Status";
-import { type Account, bookName, refresh, writable } from "./api";
+import { type Account, bookName, loadAccount, refresh, writable } from "./api";
 import { t } from "./messages";
 import { BookChoice } from "./questions";
 
@@ -51,6 +52,12 @@ function report({ created, updated, unchanged, refused, problems, warnings = [] 
     );
 }
 
+async function importInto(account: Account, bookId: string, file: Blob): Promise<void> {
+  if (file.size > session().maxSizeUpload) throw new Error(t.tooLarge(size(session().maxSizeUpload)));
+  const { blobId } = await upload(file);
+  report(await call<Report>("AddressBook/import", { accountId: account.id, id: bookId, blobId }).finally(refresh));
+}
+
 function importFile(account: Account): void {
   let file: File | undefined;
   ask({
@@ -75,13 +82,25 @@ function importFile(account: Account): void {
       </>
     ),
     async onSubmit(value) {
-      if (!file) return;
-      if (file.size > session().maxSizeUpload) throw new Error(t.tooLarge(size(session().maxSizeUpload)));
-      const { blobId } = await upload(file);
-      report(
-        await call<Report>("AddressBook/import", { accountId: account.id, id: value("book"), blobId }).finally(refresh),
-      );
+      if (file) await importInto(account, value("book"), file);
     },
+  });
+}
+
+/** Asks, and imports a message's vCard file into an own address book. */
+export async function importAttachment({ blobId, name }: MailFile): Promise<void> {
+  const account = await loadAccount(session().ownId, "");
+  ask({
+    title: t.adopt,
+    submit: t.import,
+    body: (
+      <>
+        <p>{t.aboutAttachment(name)}</p>
+        <BookChoice books={writable(account)} />
+      </>
+    ),
+    // The message may be in another account.
+    onSubmit: async (value) => importInto(account, value("book"), new Blob([await download(blobId)])),
   });
 }
 

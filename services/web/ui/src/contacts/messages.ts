@@ -31,6 +31,8 @@ export const t = messages("contacts", {
   leftOut: (n: number) => `Members that could not be added: ${count(n)}.`,
   edit: "Edit contact",
   adopt: "Add to my contacts",
+  open: "Open contact",
+  aboutAttachment: (name: string) => `The contacts in “${name}” are imported. Those that you already have are updated.`,
   adopted: "Added to your contacts.",
   rename: "Rename",
   share: "Share",

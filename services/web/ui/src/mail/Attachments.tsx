@@ -1,13 +1,14 @@
-import { Download, FileText, Mail } from "lucide-preact";
+import { Download, FileText, Mail, UserPlus } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { downloadUrl } from "../jmap/blobs";
 import type { BodyPart } from "../jmap/types";
-import { Button } from "../shared/Button";
+import { Button, IconButton } from "../shared/Button";
 import { size } from "../shared/format";
 import { useAction } from "../shared/hooks";
 import { toastError } from "../shared/overlays";
 import { Viewer } from "../viewer/Viewer";
+import { isOffered } from "./areas";
 import { type MailFile, mailFile } from "./files";
 import { t } from "./messages";
 
@@ -15,6 +16,10 @@ const MAX_THUMBNAIL_BYTES = 4 * 1024 * 1024;
 
 /** Without a viewer, as on most phones, the browser downloads a PDF. */
 const opensInPlace = ({ kind }: MailFile): boolean => (kind === "pdf" ? navigator.pdfViewerEnabled : Boolean(kind));
+
+const isVcard = ({ name, type }: MailFile): boolean => /^text\/(?:x-)?vcard$/.test(type) || /\.vcf$/i.test(name);
+const saveContacts = (file: MailFile) =>
+  import("../contacts/files").then(({ importAttachment }) => importAttachment(file)).catch(toastError);
 
 export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | null {
   const [open, setOpen] = useState<MailFile>();
@@ -52,6 +57,9 @@ export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | nul
                   <small class="muted">{size(file.size)}</small>
                 </span>
               </a>
+              {isVcard(file) && isOffered("contacts") && (
+                <IconButton icon={UserPlus} label={t.saveContacts(name)} onClick={() => saveContacts(file)} />
+              )}
               {opensInPlace(file) && (
                 <button
                   type="button"

@@ -1,4 +1,18 @@
-import { Ban, Code, Copy, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
+import {
+  Ban,
+  Code,
+  Contact,
+  Copy,
+  Download,
+  Filter,
+  Forward,
+  Mails,
+  Paperclip,
+  Pencil,
+  Reply,
+  ReplyAll,
+  Trash2,
+} from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { LazyInvitations } from "../calendar";
@@ -65,6 +79,13 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
   const author = sharedId || isOwn || isDraft(email) ? undefined : authorOf(email);
   const answer = (kind: "reply" | "replyAll" | "replyList" | "forward" | "forwardAttached" | "draft") => () =>
     compose({ kind, emailId: email.id });
+  const hasCard = isExpanded && authorOf(email) !== undefined && !isDraft(email);
+  const openCard = () => import("./SenderCard").then(({ showSender }) => showSender(email)).catch(toastError);
+  const addFilter = () =>
+    import("../settings/filters/similar").then(({ filterSimilar }) => filterSimilar(email)).catch(toastError);
+  // A button cannot contain another, so the keyboard reaches the card through the menu.
+  const onHeadClick = ({ target }: MouseEvent) =>
+    hasCard && (target as Element).closest(".message-sender, .avatar") ? openCard() : onToggle();
 
   return (
     <article
@@ -72,11 +93,11 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
       aria-label={`${name}, ${dateTime(email.receivedAt)}`}
     >
       <div class="message-head">
-        <button type="button" class="message-toggle" aria-expanded={isExpanded} onClick={onToggle}>
+        <button type="button" class="message-toggle" aria-expanded={isExpanded} onClick={onHeadClick}>
           <Avatar address={sender} />
           <span class="message-lines">
             <span class="row">
-              <bdi class="message-sender truncate">{name}</bdi>
+              <bdi class={`message-sender truncate ${hasCard ? "has-card" : ""}`}>{name}</bdi>
               <ExternalMark emails={[email]} />
               {isDraft(email) ? (
                 <span class="draft-mark">{t.draft}</span>
@@ -116,6 +137,8 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
                   icon: Copy,
                   run: () => copyToInbox(email.id).catch(toastError),
                 },
+                hasCard && { label: t.aboutSender, icon: Contact, run: openCard },
+                author !== undefined && { label: t.filterSimilar, icon: Filter, run: addFilter },
                 author !== undefined && { label: junk.block, icon: Ban, run: () => askBlock(author, email) },
                 !folders.some(({ role }) => role === "trash") &&
                   mayChange(email, "mayRemoveItems") &&

@@ -136,21 +136,26 @@ export async function destroy(emails: Filed[], mailboxId: string): Promise<void>
   }
 }
 
-/** Every email that matches, after the changes that are on their way. */
-export async function findAll(filter: Filter): Promise<Filed[]> {
+/** The emails that match, newest first, after the changes that are on their way. They also have the `extra` properties. */
+export async function* pages(filter: Filter, extra: string[], limit: number): AsyncGenerator<Filed[]> {
   await queue;
-  const limit = session().maxObjectsInGet;
-  const found: Filed[] = [];
   // An anchor, unlike a position, is not shifted by new mail.
   for (let from: object = {}; ; ) {
     const [{ ids }, { list }] = await batch<[QueryResponse, GetResponse<Filed>]>(
       ["Email/query", { filter, sort: NEWEST_FIRST, limit, ...from }],
-      ["Email/get", { "#ids": ref(0, "Email/query", "/ids"), properties: FILED }],
+      ["Email/get", { "#ids": ref(0, "Email/query", "/ids"), properties: [...FILED, ...extra] }],
     );
-    found.push(...list);
-    if (ids.length < limit) return found;
+    yield list;
+    if (ids.length < limit) return;
     from = { anchor: ids.at(-1), anchorOffset: 1 };
   }
+}
+
+/** Every email that matches. */
+export async function findAll(filter: Filter): Promise<Filed[]> {
+  const found: Filed[] = [];
+  for await (const page of pages(filter, [], session().maxObjectsInGet)) found.push(...page);
+  return found;
 }
 
 /** The server's present state of these emails. */

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { X } from "lucide-preact";
-import type { ComponentChildren, JSX } from "preact";
+import { type ComponentChildren, Fragment, type JSX } from "preact";
 import { Button, IconButton } from "./Button";
 import { Dialog } from "./Dialog";
 import { Form } from "./Form";
@@ -60,16 +60,22 @@ export function ask({ body, onSubmit, title, ...form }: Question): void {
   dialog.value = own;
 }
 
+/** Opens a component that renders its own `Dialog`, in place of the open one. */
+export function present(render: (close: () => void) => JSX.Element): void {
+  const close = (): void => {
+    if (dialog.value === own) dialog.value = null;
+  };
+  const own = <Fragment key={++lastId}>{render(close)}</Fragment>;
+  dialog.value = own;
+}
+
 /** Opens a dialog whose content has its own buttons. */
 export function show(title: string, content: ComponentChildren): void {
-  const close = (): void => {
-    dialog.value = null;
-  };
-  dialog.value = (
-    <Dialog key={++lastId} title={title} onClose={close}>
+  present((close) => (
+    <Dialog title={title} onClose={close}>
       {content}
     </Dialog>
-  );
+  ));
 }
 
 /** Renders the toasts and the dialog of `ask`. */

@@ -32,6 +32,8 @@ export const contacts: Texts["contacts"] = {
   leftOut: (n) => `Mitglieder, die nicht hinzugefügt werden konnten: ${count(n)}.`,
   edit: "Kontakt bearbeiten",
   adopt: "Zu meinen Kontakten hinzufügen",
+  open: "Kontakt öffnen",
+  aboutAttachment: (name) => `Die Kontakte in „${name}“ werden importiert. Bereits vorhandene werden aktualisiert.`,
   adopted: "Zu Ihren Kontakten hinzugefügt.",
   rename: "Umbenennen",
   share: "Freigeben",

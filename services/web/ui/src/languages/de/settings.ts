@@ -1,4 +1,5 @@
 // Translated by a language model.
+import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
 export const settings: Texts["settings"] = {
@@ -121,6 +122,20 @@ export const filters: Texts["filters"] = {
   discard: "Endgültig verwerfen",
   stop: "Übrige Filter überspringen",
   needsAction: "Wählen Sie mindestens eine Aktion.",
+  existing: {
+    title: "Auf vorhandene Nachrichten anwenden",
+    also: "Auch auf vorhandene Nachrichten anwenden",
+    folder: "Ordner",
+    apply: "Anwenden",
+    about: "Nur dieser Filter wird ausgeführt. Vorhandene Nachrichten werden nie weitergeleitet oder verworfen.",
+    hasBody: "Ein Filter mit einer Bedingung für den Text lässt sich nicht auf vorhandene Nachrichten anwenden.",
+    noEffect:
+      "Dieser Filter verschiebt und markiert nichts. Er lässt sich daher nicht auf vorhandene Nachrichten anwenden.",
+    checking: (checked) => `Nachrichten werden geprüft: ${count(checked)} …`,
+    found: (found, checked) => `Passende Nachrichten: ${count(found)} von ${count(checked)}.`,
+    skipped: (n) => `Wegen einer unlesbaren Kopfzeile übersprungen: ${count(n)}.`,
+    done: (n) => `Gefilterte Nachrichten: ${count(n)}.`,
+  },
   scripts: "Sieve-Skripte",
   scriptsAbout: "Für selbst geschriebene Regeln. Ein Skript ist aktiv und kann weitere einbinden.",
   script: "Skript",

@@ -32,6 +32,8 @@ export const contacts: Texts["contacts"] = {
   leftOut: (n) => `Miembros que no se pudieron añadir: ${count(n)}.`,
   edit: "Editar contacto",
   adopt: "Añadir a mis contactos",
+  open: "Abrir contacto",
+  aboutAttachment: (name) => `Se importan los contactos de «${name}». Los que ya tienes se actualizan.`,
   adopted: "Se añadió a tus contactos.",
   rename: "Cambiar nombre",
   share: "Compartir",

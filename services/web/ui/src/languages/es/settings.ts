@@ -1,4 +1,5 @@
 // Translated by a language model.
+import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
 export const settings: Texts["settings"] = {
@@ -120,6 +121,19 @@ export const filters: Texts["filters"] = {
   discard: "Descartar definitivamente",
   stop: "Omitir los filtros restantes",
   needsAction: "Elige al menos una acción.",
+  existing: {
+    title: "Aplicar al correo existente",
+    also: "Aplicar también al correo existente",
+    folder: "Carpeta",
+    apply: "Aplicar",
+    about: "Solo se ejecuta este filtro. El correo existente nunca se reenvía ni se descarta.",
+    hasBody: "Un filtro con una condición sobre el cuerpo no se puede aplicar al correo existente.",
+    noEffect: "Este filtro no mueve ni marca mensajes, así que no se puede aplicar al correo existente.",
+    checking: (checked) => `Comprobando mensajes: ${count(checked)}…`,
+    found: (found, checked) => `Mensajes que coinciden: ${count(found)} de ${count(checked)}.`,
+    skipped: (n) => `Omitidos por una cabecera ilegible: ${count(n)}.`,
+    done: (n) => `Mensajes filtrados: ${count(n)}.`,
+  },
   scripts: "Scripts de Sieve",
   scriptsAbout: "Para las reglas escritas a mano. Hay un solo script activo, que puede incluir otros.",
   script: "Script",

@@ -32,6 +32,8 @@ export const contacts: Texts["contacts"] = {
   leftOut: (n) => `Membres qui n’ont pas pu être ajoutés : ${count(n)}.`,
   edit: "Modifier le contact",
   adopt: "Ajouter à mes contacts",
+  open: "Ouvrir le contact",
+  aboutAttachment: (name) => `Les contacts de « ${name} » sont importés. Ceux que vous avez déjà sont mis à jour.`,
   adopted: "Ajouté à vos contacts.",
   rename: "Renommer",
   share: "Partager",

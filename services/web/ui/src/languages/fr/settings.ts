@@ -1,4 +1,5 @@
 // Translated by a language model.
+import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
 export const settings: Texts["settings"] = {
@@ -121,6 +122,20 @@ export const filters: Texts["filters"] = {
   discard: "Supprimer définitivement",
   stop: "Ignorer les filtres suivants",
   needsAction: "Choisissez au moins une action.",
+  existing: {
+    title: "Appliquer aux messages existants",
+    also: "Appliquer aussi aux messages existants",
+    folder: "Dossier",
+    apply: "Appliquer",
+    about: "Seul ce filtre s’applique. Les messages existants ne sont jamais transférés ni supprimés.",
+    hasBody: "Un filtre avec une condition sur le corps ne peut pas s’appliquer aux messages existants.",
+    noEffect:
+      "Ce filtre ne déplace ni ne marque aucun message. Il ne peut donc pas s’appliquer aux messages existants.",
+    checking: (checked) => `Vérification des messages : ${count(checked)}…`,
+    found: (found, checked) => `Messages correspondants : ${count(found)} sur ${count(checked)}.`,
+    skipped: (n) => `Ignorés à cause d’un en-tête illisible : ${count(n)}.`,
+    done: (n) => `Messages filtrés : ${count(n)}.`,
+  },
   scripts: "Scripts Sieve",
   scriptsAbout: "Pour les règles écrites à la main. Un seul script est actif, et il peut en inclure d’autres.",
   script: "Script",

@@ -31,6 +31,8 @@ export const contacts: Texts["contacts"] = {
   leftOut: (n) => `Membri che non è stato possibile aggiungere: ${count(n)}.`,
   edit: "Modifica contatto",
   adopt: "Aggiungi ai miei contatti",
+  open: "Apri il contatto",
+  aboutAttachment: (name) => `I contatti in «${name}» vengono importati. Quelli che hai già vengono aggiornati.`,
   adopted: "Aggiunto ai tuoi contatti.",
   rename: "Rinomina",
   share: "Condividi",

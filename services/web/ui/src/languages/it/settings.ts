@@ -1,3 +1,4 @@
+import { count } from "../../shared/format";
 import type { Texts } from "../texts";
 
 export const filters: Texts["filters"] = {
@@ -60,6 +61,19 @@ export const filters: Texts["filters"] = {
   discard: "Scarta definitivamente",
   stop: "Salta i filtri successivi",
   needsAction: "Scegli almeno un’azione.",
+  existing: {
+    title: "Applica alla posta esistente",
+    also: "Applica anche alla posta esistente",
+    folder: "Cartella",
+    apply: "Applica",
+    about: "Viene eseguito solo questo filtro. La posta esistente non viene mai inoltrata né scartata.",
+    hasBody: "Un filtro con una condizione sul corpo non si può applicare alla posta esistente.",
+    noEffect: "Questo filtro non sposta né contrassegna i messaggi, quindi non si può applicare alla posta esistente.",
+    checking: (checked) => `Controllo dei messaggi: ${count(checked)}…`,
+    found: (found, checked) => `Messaggi corrispondenti: ${count(found)} su ${count(checked)}.`,
+    skipped: (n) => `Saltati per un’intestazione illeggibile: ${count(n)}.`,
+    done: (n) => `Messaggi filtrati: ${count(n)}.`,
+  },
   scripts: "Script Sieve",
   scriptsAbout: "Per le regole scritte a mano. Un solo script è attivo, e può includerne altri.",
   script: "Script",

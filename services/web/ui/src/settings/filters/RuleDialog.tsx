@@ -15,6 +15,7 @@ import { Choice, optionsOf } from "../Choice";
 import { t as settings } from "../messages";
 import { ConditionRow } from "./ConditionRow";
 import { describeActions, describeConditions, folderLabel } from "./describe";
+import { askToApply } from "./existing";
 import { t } from "./messages";
 import type { Condition, Rule } from "./sieve";
 
@@ -46,20 +47,30 @@ function finish(given: Rule): Rule {
 interface Props {
   /** Absent for a new rule. */
   rule?: Rule;
+  /** The conditions that a new rule starts with. */
+  proposed?: Condition[];
   onSave: (rule: Rule) => Promise<void>;
   onClose: () => void;
 }
 
-export function RuleDialog({ rule: old, onSave, onClose }: Props): JSX.Element {
-  const [rule, setRule] = useState(old ?? RULE);
+export function RuleDialog({ rule: old, proposed = RULE.conditions, onSave, onClose }: Props): JSX.Element {
+  const [rule, setRule] = useState(old ?? { ...RULE, conditions: proposed });
+  const [isRetroactive, setRetroactive] = useState(false);
   const change = (patch: Partial<Rule>): void => setRule((now) => ({ ...now, ...patch }));
   const { conditions } = rule;
   const folders: [string, string][] = mailboxes.value.map((mailbox) => [pathOf(mailbox), labelOf(mailbox)]);
   if (old?.moveTo && !folderLabel(old.moveTo)) folders.push([old.moveTo, `${old.moveTo} (${t.folderMissing})`]);
 
+  async function submit(): Promise<void> {
+    const finished = finish(rule);
+    await onSave(finished);
+    onClose();
+    if (isRetroactive) askToApply(finished);
+  }
+
   return (
     <Dialog title={old ? settings.edit(old.name) : t.addFilter} onClose={onClose} isWide>
-      <Form submit={common.save} onSubmit={() => onSave(finish(rule)).then(onClose)} onCancel={onClose}>
+      <Form submit={common.save} onSubmit={submit} onCancel={onClose}>
         <Field label={settings.name}>
           {(field) => (
             <input
@@ -133,6 +144,7 @@ export function RuleDialog({ rule: old, onSave, onClose }: Props): JSX.Element {
               />
             ))}
         </fieldset>
+        <Check label={t.existing.also} checked={isRetroactive} onChange={setRetroactive} />
       </Form>
     </Dialog>
   );

@@ -1,4 +1,4 @@
-import { ArrowDown, ArrowUp, Pencil, Plus, Trash2 } from "lucide-preact";
+import { ArrowDown, ArrowUp, Pencil, Play, Plus, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { saveLabels } from "../../labels/naming";
@@ -10,6 +10,7 @@ import { Item } from "../Item";
 import { t as settings } from "../messages";
 import { Section } from "../Section";
 import { describeActions, describeConditions, folderLabel } from "./describe";
+import { askToApply } from "./existing";
 import type { Editing } from "./Filters";
 import { t } from "./messages";
 import { type Opened, plan, replaceRule } from "./plan";
@@ -92,6 +93,7 @@ export function Rules({ scripts, apply }: Editing): JSX.Element {
               items={[
                 index > 0 && { label: t.up, icon: ArrowUp, run: () => move(rule, index - 1) },
                 index < rules.length - 1 && { label: t.down, icon: ArrowDown, run: () => move(rule, index + 1) },
+                { label: t.existing.title, icon: Play, run: () => askToApply(rule) },
                 { label: settings.removeButton, icon: Trash2, isDestructive: true, run: () => askRemove(rule) },
               ]}
             />

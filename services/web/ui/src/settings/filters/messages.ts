@@ -1,3 +1,4 @@
+import { count } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 
 export const t = messages("filters", {
@@ -60,6 +61,19 @@ export const t = messages("filters", {
   discard: "Discard permanently",
   stop: "Skip the remaining filters",
   needsAction: "Choose at least one action.",
+  existing: {
+    title: "Apply to existing mail",
+    also: "Also apply to existing mail",
+    folder: "Folder",
+    apply: "Apply",
+    about: "Only this filter runs. Existing mail is never forwarded or discarded.",
+    hasBody: "A filter with a condition on the body cannot be applied to existing mail.",
+    noEffect: "This filter does not move or mark messages, so it cannot be applied to existing mail.",
+    checking: (checked: number) => `Checking messages: ${count(checked)}…`,
+    found: (found: number, checked: number) => `Matching messages: ${count(found)} of ${count(checked)}.`,
+    skipped: (n: number) => `Skipped, because a header cannot be decoded: ${count(n)}.`,
+    done: (n: number) => `Messages filtered: ${count(n)}.`,
+  },
   scripts: "Sieve scripts",
   scriptsAbout: "For rules that you write by hand. One script is active, and it can include others.",
   script: "Script",

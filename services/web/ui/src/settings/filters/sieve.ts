@@ -48,7 +48,7 @@ export interface Program {
 
 const MARK = "# postino-filters 1 ";
 
-const oneLine = (text: string): string => text.replace(/[\p{Cc}\p{Cs}\u2028\u2029]/gu, " ");
+export const oneLine = (text: string): string => text.replace(/[\p{Cc}\p{Cs}\u2028\u2029]/gu, " ");
 // RFC 5228 section 2.4.2. The script requires neither "variables" nor "encoded-character", so "$" is plain.
 const quote = (text: string): string => `"${oneLine(text).replace(/["\\]/g, "\\$&")}"`;
 
