@@ -2,6 +2,7 @@ import { ChevronUp, CircleAlert, Maximize2, Minimize2, Minus, SquareArrowOutUpRi
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../shared/Button";
+import { Badge } from "../shared/Status";
 import { isPhone } from "../shared/theme";
 import { ComposerForm } from "./ComposerForm";
 import { hasCaret, noteCaret, restoreCaret } from "./caret";
@@ -94,6 +95,7 @@ export function Composer({ draft, isInline }: { draft: Draft; isInline?: boolean
         {!isExpanded && needsAttention && (
           <CircleAlert class="attention" size={16} role="img" aria-label={t.attention} />
         )}
+        {!isExpanded && draft.sending.value === "waiting" && <Badge>{t.outbox}</Badge>}
         <h2 class="truncate" dir="auto">
           {title}
         </h2>

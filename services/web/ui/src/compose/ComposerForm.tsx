@@ -9,6 +9,7 @@ import { ask } from "../shared/overlays";
 import { Notice } from "../shared/Status";
 import { AttachmentList } from "./AttachmentList";
 import { convert } from "./body";
+import type { Timing } from "./content";
 import type { Draft } from "./Draft";
 import { discard, sendDraft } from "./drafts";
 import { HeaderFields } from "./HeaderFields";
@@ -16,9 +17,8 @@ import { htmlToText } from "./html";
 import { t } from "./messages";
 import { RichEditor } from "./RichEditor";
 import { attachmentWord } from "./reminder";
-import { obstacle } from "./send";
+import { obstacle, unqueue } from "./send";
 import { askSendTime } from "./sendLater";
-import type { Timing } from "./submit";
 
 function toggleFormat(draft: Draft): void {
   const { format, body, attachments } = draft.content.value;
@@ -131,6 +131,11 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
       <div class="conflict" aria-live="polite">
         {conflict && <Notice tone="warning">{t.conflicts[conflict]}</Notice>}
       </div>
+      {sending === "waiting" && (
+        <Notice>
+          {t.queued} <Button onClick={() => unqueue(draft)}>{t.unqueue}</Button>
+        </Notice>
+      )}
       {sending === "unsure" && <Notice tone="warning">{t.unsure}</Notice>}
       {problem && (
         <Notice tone="danger">
@@ -171,7 +176,7 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
           onClick={() => toggleFormat(draft)}
         />
         <span class="composer-status muted" role="status">
-          {isLocked ? t.sending : t.saving[draft.saving.value]}
+          {sending === "waiting" ? t.outbox : isLocked ? t.sending : t.saving[draft.saving.value]}
         </span>
         <IconButton icon={Trash2} label={t.discard} disabled={isLocked} onClick={() => confirmDiscard(draft)} />
       </div>

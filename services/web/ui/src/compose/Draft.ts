@@ -2,12 +2,20 @@ import { signal } from "@preact/signals";
 import { isTemporary, JmapError, session } from "../jmap/client";
 import { size } from "../shared/format";
 import { errorText } from "../shared/http";
-import { type Conflict, type Content, newMessageId, randomId, type SendRequest, type Snapshot } from "./content";
+import {
+  type Conflict,
+  type Content,
+  newMessageId,
+  randomId,
+  type SendRequest,
+  type Snapshot,
+  type Timing,
+} from "./content";
 import { identityOf } from "./identities";
 import { forget, keepCopy } from "./local";
 import { reasonFor, t } from "./messages";
 import { Uploads } from "./Uploads";
-import { createVersion, destroyVersions, findVersions } from "./versions";
+import { createVersion, destroyVersions, findVersions, isInSent } from "./versions";
 
 /** A save follows this long after the last change, and at most `MAX_DELAY_MS` after the first. */
 const IDLE_MS = 2000;
@@ -33,14 +41,17 @@ export class Draft {
   readonly uploads = new Uploads((file) => this.edit({ attachments: [...this.content.value.attachments, file] }));
   /** "local": the server cannot be reached or the save is postponed, and the browser has the changes. */
   readonly saving = signal<"idle" | "saving" | "saved" | "local" | "failed">("idle");
-  /** "unsure": a request to send has no answer yet, so the message may have been sent. */
-  readonly sending = signal<"no" | "sending" | "unsure">("no");
+  /** "waiting": in the outbox. "unsure": a request to send has no answer yet, so the message may have been sent. */
+  readonly sending = signal<"no" | "waiting" | "sending" | "unsure">("no");
   readonly problem = signal<Problem | null>(null);
   /** The local address of each pasted image, by Content-ID. */
   readonly previews = new Map<string, string>();
   emailId: string | null;
+  queued: Timing | null = null;
   request: SendRequest | null;
 
+  /** Whether it was restored from the outbox, from which another page may have sent it. */
+  private readonly wasQueued: boolean;
   private isDirty = false;
   /** Whether the server may have other versions than `emailId`. */
   private hasStrays = false;
@@ -62,6 +73,10 @@ export class Draft {
     this.content = signal(snapshot.content);
     this.emailId = snapshot.emailId;
     this.request = snapshot.request;
+    this.wasQueued = Boolean(snapshot.queued);
+    // Without locks, another tab may be sending it.
+    if (navigator.locks) this.queued = snapshot.queued ?? null;
+    else if (snapshot.queued) this.problem.value = { text: t.notResumed };
     this.writer = snapshot.writer ?? randomId();
     this.replaced = snapshot.replaced ?? [];
     this.isOutsideDrafts = snapshot.isOutsideDrafts ?? false;
@@ -141,7 +156,7 @@ export class Draft {
   remember(): void {
     if (this.isEnded) return;
     const snapshot = this.snapshot();
-    if (this.isDirty || this.hasStrays || this.request || snapshot.missing.length)
+    if (this.isDirty || this.hasStrays || this.queued || this.request || snapshot.missing.length)
       this.hasCopy = keepCopy(snapshot, session().ownId);
     else forget(this.messageId);
   }
@@ -181,6 +196,7 @@ export class Draft {
   /** Stops all work and removes the browser's copy. */
   end(): void {
     this.isEnded = true;
+    this.queued = null;
     clearTimeout(this.timer);
     for (const { key } of this.uploads.list.value) this.uploads.remove(key);
     for (const url of this.previews.values()) URL.revokeObjectURL(url);
@@ -188,10 +204,10 @@ export class Draft {
   }
 
   private snapshot(): Snapshot {
-    const { messageId, emailId, request, writer, replaced, isOutsideDrafts } = this;
+    const { messageId, emailId, queued, request, writer, replaced, isOutsideDrafts } = this;
     const missing = this.uploads.list.value.map(({ name }) => name);
     const [content, conflict] = [this.content.value, this.conflict.value];
-    return { messageId, emailId, request, writer, replaced, isOutsideDrafts, missing, content, conflict };
+    return { messageId, emailId, queued, request, writer, replaced, isOutsideDrafts, missing, content, conflict };
   }
 
   private knownIds(): string[] {
@@ -213,7 +229,7 @@ export class Draft {
   /** Continues as a new message if another client has changed, sent or deleted the draft. */
   private async resolveConflict(): Promise<void> {
     const { own, hasForeign, isGone } = await findVersions(this.snapshot());
-    if (!hasForeign && !isGone) return;
+    if (!hasForeign && !isGone && !(this.wasQueued && (await isInSent(this.messageId)))) return;
     this.conflict.value = hasForeign ? "changed" : "gone";
     forget(this.messageId);
     this.messageId = newMessageId(identityOf(this.content.value.identityId).email);

@@ -34,6 +34,8 @@ export interface Content extends Recipients {
   original?: Attachment | undefined;
 }
 
+export type Timing = { at: number } | { undoSeconds: number };
+
 /** A request to send. It is repeated unchanged until the server answers, so that the server can recognise it. */
 export interface SendRequest {
   startedAt: number;
@@ -64,6 +66,8 @@ export interface Snapshot {
   content: Content;
   /** The names of files that were chosen but are not attached. */
   missing: string[];
+  /** Set from the Send button until there is a `request`: the draft is in the outbox. */
+  queued?: Timing | null;
   request: SendRequest | null;
 }
 

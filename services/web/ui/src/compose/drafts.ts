@@ -5,17 +5,16 @@ import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
 import { hasEnded, onNews } from "../shared/session";
 import { isPhone } from "../shared/theme";
-import type { Snapshot } from "./content";
-import { Draft } from "./Draft";
+import type { Snapshot, Timing } from "./content";
+import { Draft, RETRY_MS } from "./Draft";
 import { knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
-import { claim, localCopies, readCopy } from "./local";
+import { claim, localCopies, readCopy, unsentCopies } from "./local";
 import { confirmLoss, LOGOUT_WAIT_MS } from "./logout";
 import { t } from "./messages";
 import { earlierReply, prepare } from "./prepare";
 import { slots } from "./ReplySlot";
 import { deliver, send } from "./send";
-import type { Timing } from "./submit";
 
 interface Entry {
   draft: Draft;
@@ -65,7 +64,11 @@ async function add(messageId: string, fromServer?: Snapshot): Promise<Draft | nu
     entry.release = (await claim(draft.messageId)) ?? entry.release;
   };
   entries.value = [...entries.value, entry];
+  draft.sending.subscribe((state) => {
+    if (state === "waiting" && expanded.value === draft) expanded.value = null;
+  });
   if (draft.request) void deliver(draft, () => remove(draft));
+  else if (draft.queued) void sendDraft(draft, draft.queued);
   return draft;
 }
 
@@ -116,15 +119,21 @@ export async function open(request: ComposeRequest, below?: string): Promise<voi
 }
 
 /** Opens the drafts that a closed tab has left in the browser. */
-export async function recover(): Promise<void> {
+export async function recover(messageIds = localCopies()): Promise<void> {
   await knownIdentities();
-  for (const messageId of localCopies().filter((id) => !entryOf(id))) {
+  for (const messageId of messageIds.filter((id) => !entryOf(id))) {
     const draft = await add(messageId);
-    if (!draft || draft.request) continue;
+    if (!draft || draft.request || draft.queued) continue;
     expanded.value ??= draft;
     toast({ text: t.recovered });
   }
 }
+
+// Takes over the outbox of a tab that has closed.
+setInterval(() => {
+  const unsent = navigator.locks && !hasEnded.value ? unsentCopies() : [];
+  if (unsent.length) recover(unsent).catch(() => undefined);
+}, RETRY_MS);
 
 /** Saves and closes. A draft that the server does not have yet stays, minimised. */
 export async function close(draft: Draft): Promise<void> {
@@ -182,7 +191,9 @@ export async function closeAll(): Promise<void> {
   const timeout = new Promise((resolve) => setTimeout(resolve, LOGOUT_WAIT_MS));
   await Promise.race([Promise.allSettled(drafts.map((draft) => draft.save())), timeout]);
   const isUnsaved = (draft: Draft): boolean => !["idle", "saved"].includes(draft.saving.value) || draft.isAtRisk;
-  if (drafts.some(isUnsaved)) confirmLoss();
+  // A message may have been sent meanwhile.
+  const left = drafts.filter(({ messageId }) => entryOf(messageId));
+  if (left.some(isUnsaved)) confirmLoss(left.some((draft) => draft.sending.value !== "no"));
   drafts.forEach(remove);
 }
 

@@ -17,6 +17,18 @@ export function localCopies(): string[] {
   return ownKeys().map((key) => key.slice(prefix().length));
 }
 
+/** Those of them that are in the outbox. */
+export function unsentCopies(): string[] {
+  return localCopies().filter((messageId) => {
+    try {
+      const { queued, request }: Snapshot = JSON.parse(localStorage.getItem(prefix() + messageId) ?? "");
+      return queued || request;
+    } catch {
+      return false;
+    }
+  });
+}
+
 /** `owner` is the account's id. A copy of an earlier account with the same address is removed. */
 export function readCopy(messageId: string, owner: string): Snapshot | null {
   try {

@@ -108,6 +108,12 @@ export const t = messages("compose", {
   noRecipients: "Add at least one recipient.",
   invalidAddress: (text: string) => `“${text}” is not an email address.`,
   unsure: "The server has not confirmed the message yet. Postino keeps trying, and sends it only once.",
+  outbox: "Outbox",
+  queued: "The message is in the outbox. It is sent when the server can be reached and Postino is open.",
+  unqueue: "Cancel sending",
+  leftOutbox: "A message in the outbox could not be sent. It is a draft again.",
+  notResumed: "This message was in the outbox. Send it again, unless another tab has sent it.",
+  filesOffline: "The message was not sent: attaching files needs a connection. Remove them, or send it later.",
   notSent: (reason: string) => `The message was not sent. ${reason}`,
   notSentInTime: "The server could not be reached in time.",
   reasons: {

@@ -6,12 +6,14 @@ import { dateTime } from "../shared/format";
 import { errorText, isExpired } from "../shared/http";
 import { common } from "../shared/messages";
 import { ask, toast } from "../shared/overlays";
+import { hasEnded, refreshMe } from "../shared/session";
 import { isValid } from "./addresses";
-import type { Content, SendRequest } from "./content";
+import type { Content, SendRequest, Timing } from "./content";
 import { type Draft, type Problem, RETRY_MS } from "./Draft";
+import { identityOf } from "./identities";
 import { compose } from "./index";
 import { reasonFor, t } from "./messages";
-import { type Outcome, sendRequest, submit, type Timing } from "./submit";
+import { type Outcome, sendRequest, submit } from "./submit";
 
 /** Why the draft cannot be sent as it is. */
 export function obstacle({ to, cc, bcc }: Content): string | null {
@@ -77,39 +79,78 @@ export async function deliver(draft: Draft, onSent: () => void): Promise<void> {
   if (!outcome.isFiled) toast({ text: t.notFiled, durationMs: 15_000 });
 }
 
-/** Saves the version that will be sent. Returns its id, or null if the draft shows a problem. */
-async function saveFinal(draft: Draft, timing: Timing): Promise<string | null> {
-  await draft.uploads.settled();
-  try {
-    await draft.save("at" in timing ? timing.at : Date.now());
-  } catch (error) {
-    if (isTemporary(error)) draft.problem.value = { text: t.notSent(errorText(error)) };
-    draft.problem.value ??= { text: t.filesMissing };
-    return null;
+/** Takes the draft out of the outbox. That is possible until its request exists. */
+export function unqueue(draft: Draft): void {
+  if (!draft.queued) return;
+  draft.queued = null;
+  draft.sending.value = "no";
+  draft.remember();
+}
+
+/** Why the draft's files are not all attached, after another attempt to upload them. */
+async function uploadProblem({ uploads }: Draft): Promise<Problem | null> {
+  for (const upload of uploads.list.value) if (upload.file && upload.error) uploads.retry(upload);
+  await uploads.settled();
+  const failed = uploads.list.value;
+  if (!failed.length) return null;
+  return { text: failed.some(({ error }) => error === common.offline) ? t.filesOffline : t.filesMissing };
+}
+
+/** Saves the version that will be sent, and waits in the outbox while that cannot work. Returns what prevents it. */
+async function saveFinal(draft: Draft, timing: Timing): Promise<Problem | null> {
+  while (draft.queued === timing) {
+    const hasWaited = draft.sending.value === "waiting";
+    try {
+      // The cookie may be another user's by now.
+      if (hasWaited && !isExpired.value) await refreshMe();
+      if (!isExpired.value && !hasEnded.value) {
+        await draft.save("at" in timing ? Math.max(timing.at, Date.now()) : Date.now());
+        const { identityId } = draft.content.value;
+        const isRemoved = hasWaited && identityOf(identityId).id !== identityId;
+        if (isRemoved) return { text: t.notSent(t.reasons.forbiddenFrom) };
+        return draft.uploads.list.value.length ? { text: t.filesMissing } : null;
+      }
+    } catch (error) {
+      if (!isTemporary(error) && !isExpired.value) {
+        return draft.problem.value ?? { text: draft.uploads.list.value.length ? t.filesMissing : errorText(error) };
+      }
+    }
+    if (draft.queued !== timing) break;
+    if (!hasWaited) toast({ text: t.queued });
+    draft.sending.value = "waiting";
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
-  if (!draft.uploads.list.value.length) return draft.emailId;
-  draft.problem.value = { text: t.filesMissing };
   return null;
 }
 
+/** Puts the draft into the outbox, or continues with one that was restored there. */
 export async function send(draft: Draft, timing: Timing, onSent: () => void): Promise<void> {
   if (draft.sending.value !== "no") return;
   draft.problem.value = null;
-  draft.sending.value = "sending";
-  const emailId = await saveFinal(draft, timing);
+  draft.sending.value = draft.queued ? "waiting" : "sending";
+  draft.queued = timing;
+  draft.remember();
+  const problem = (await uploadProblem(draft)) ?? (await saveFinal(draft, timing));
+  // The user has taken it back, or has logged out.
+  if (draft.queued !== timing) return;
+  const { emailId } = draft;
   const conflict = draft.conflict.value;
-  if (!emailId || conflict) {
-    draft.sending.value = "no";
+  if (problem || conflict || !emailId) {
+    if (problem && draft.sending.value === "waiting") toast({ text: t.leftOutbox, durationMs: 15_000 });
+    unqueue(draft);
+    draft.problem.value = problem;
     const onSubmit = async (): Promise<void> => {
       draft.conflict.value = null;
       void send(draft, timing, onSent);
     };
-    if (emailId && conflict) {
+    if (!problem && conflict) {
       ask({ title: t.conflictQuestion, body: t.conflicts[conflict], submit: t.sendAnyway, onSubmit });
     }
     return;
   }
-  draft.request = sendRequest(emailId, draft.content.value, timing);
+  const isOverdue = "at" in timing && timing.at <= Date.now();
+  draft.request = sendRequest(emailId, draft.content.value, isOverdue ? { undoSeconds: 0 } : timing);
+  draft.queued = null;
   draft.remember();
   await deliver(draft, onSent);
 }

@@ -4,12 +4,10 @@ import type { Failure, SetResponse } from "../jmap/types";
 import { ownMailboxId } from "../mail/mailboxes";
 import { findSubmission, type Submission } from "../sent/submission";
 import { distinct } from "./addresses";
-import type { Content, SendRequest } from "./content";
+import type { Content, SendRequest, Timing } from "./content";
 import { identityOf } from "./identities";
 import { utcDate } from "./localTime";
 import { t } from "./messages";
-
-export type Timing = { at: number } | { undoSeconds: number };
 
 export function sendRequest(emailId: string, content: Content, timing: Timing): SendRequest {
   const identity = identityOf(content.identityId);

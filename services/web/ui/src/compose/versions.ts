@@ -126,6 +126,11 @@ export async function findVersions(snapshot: Snapshot): Promise<Versions> {
   };
 }
 
+export async function isInSent(messageId: string): Promise<boolean> {
+  const filter = { inMailbox: await ownMailboxId("sent"), header: ["Message-ID", messageId] };
+  return (await call<{ ids: string[] }>("Email/query", inOwn({ filter, limit: 1 }))).ids.length > 0;
+}
+
 /** Destroys this composer's versions, except `keep`. */
 export async function destroyVersions(snapshot: Snapshot, keep: string | null): Promise<void> {
   const destroy = (await findVersions(snapshot)).own.filter((id) => id !== keep);

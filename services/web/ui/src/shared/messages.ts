@@ -16,6 +16,7 @@ export const common = messages("common", {
   logIn: "Log in",
   logOut: "Log out",
   logOutUnsaved: "A draft could not be saved. Log out and lose its changes?",
+  logOutUnsent: "A message is still in the outbox. Log out and erase it from this device?",
   notLoggedOut: "You are still logged in.",
   address: "Email address",
   password: "Password",

@@ -16,6 +16,7 @@ export const common: Texts["common"] = {
   logIn: "Anmelden",
   logOut: "Abmelden",
   logOutUnsaved: "Ein Entwurf konnte nicht gespeichert werden. Abmelden und die Änderungen verwerfen?",
+  logOutUnsent: "Eine Nachricht liegt noch im Postausgang. Abmelden und sie von diesem Gerät löschen?",
   notLoggedOut: "Sie sind noch angemeldet.",
   address: "E-Mail-Adresse",
   password: "Passwort",

@@ -109,6 +109,12 @@ export const compose: Texts["compose"] = {
   noRecipients: "Añade al menos un destinatario.",
   invalidAddress: (text) => `«${text}» no es una dirección de correo.`,
   unsure: "El servidor aún no confirma el mensaje. Postino sigue intentándolo y lo enviará una sola vez.",
+  outbox: "Por enviar",
+  queued: "El mensaje está en la bandeja de salida. Se enviará cuando haya conexión y Postino esté abierto.",
+  unqueue: "Cancelar el envío",
+  leftOutbox: "No se pudo enviar un mensaje de la bandeja de salida. Vuelve a ser un borrador.",
+  notResumed: "Este mensaje estaba en la bandeja de salida. Envíalo de nuevo, salvo que otra pestaña lo haya enviado.",
+  filesOffline: "El mensaje no se envió: para adjuntar archivos hace falta conexión. Quítalos o envíalo más tarde.",
   notSent: (reason) => `No se envió el mensaje. ${reason}`,
   notSentInTime: "No se pudo conectar a tiempo con el servidor.",
   reasons: {

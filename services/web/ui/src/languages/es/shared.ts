@@ -16,6 +16,7 @@ export const common: Texts["common"] = {
   logIn: "Iniciar sesión",
   logOut: "Cerrar sesión",
   logOutUnsaved: "No se pudo guardar un borrador. ¿Cerrar sesión y perder los cambios?",
+  logOutUnsent: "Aún hay un mensaje en la bandeja de salida. ¿Cerrar sesión y borrarlo de este dispositivo?",
   notLoggedOut: "Tu sesión sigue abierta.",
   address: "Dirección de correo",
   password: "Contraseña",

@@ -110,6 +110,13 @@ export const compose: Texts["compose"] = {
   noRecipients: "Ajoutez au moins un destinataire.",
   invalidAddress: (text) => `« ${text} » n’est pas une adresse e-mail.`,
   unsure: "Le serveur n’a pas encore confirmé l’envoi. Postino réessaie et n’enverra le message qu’une fois.",
+  outbox: "Boîte d’envoi",
+  queued: "Le message est dans la boîte d’envoi. Il partira dès que le serveur sera joignable et Postino ouvert.",
+  unqueue: "Annuler l’envoi",
+  leftOutbox: "Un message de la boîte d’envoi n’a pas pu partir. Il est redevenu un brouillon.",
+  notResumed: "Ce message était dans la boîte d’envoi. Renvoyez-le, sauf si un autre onglet l’a envoyé.",
+  filesOffline:
+    "Le message n’a pas été envoyé : joindre des fichiers exige une connexion. Retirez-les, ou envoyez-le plus tard.",
   notSent: (reason) => `Le message n’a pas été envoyé. ${reason}`,
   notSentInTime: "Le serveur n’a pas pu être joint à temps.",
   reasons: {

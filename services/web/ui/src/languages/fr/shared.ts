@@ -16,6 +16,7 @@ export const common: Texts["common"] = {
   logIn: "Se connecter",
   logOut: "Se déconnecter",
   logOutUnsaved: "Un brouillon n’a pas pu être enregistré. Se déconnecter et perdre ses modifications ?",
+  logOutUnsent: "Un message est encore dans la boîte d’envoi. Se déconnecter et l’effacer de cet appareil ?",
   notLoggedOut: "Votre session est toujours ouverte.",
   address: "Adresse e-mail",
   password: "Mot de passe",

@@ -108,6 +108,13 @@ export const compose: Texts["compose"] = {
   noRecipients: "Aggiungi almeno un destinatario.",
   invalidAddress: (text) => `«${text}» non è un indirizzo email.`,
   unsure: "Il server non ha ancora confermato l’invio. Postino continua a provare e invia il messaggio una sola volta.",
+  outbox: "In uscita",
+  queued: "Il messaggio è nella posta in uscita. Partirà quando il server sarà raggiungibile e Postino sarà aperto.",
+  unqueue: "Annulla l’invio",
+  leftOutbox: "Un messaggio in uscita non è stato inviato. È di nuovo una bozza.",
+  notResumed: "Questo messaggio era nella posta in uscita. Invialo di nuovo, se non lo ha già inviato un’altra scheda.",
+  filesOffline:
+    "Il messaggio non è stato inviato: per allegare file serve una connessione. Rimuovili, o invialo più tardi.",
   notSent: (reason) => `Il messaggio non è stato inviato. ${reason}`,
   notSentInTime: "Il server non è stato raggiunto in tempo.",
   reasons: {

@@ -30,6 +30,7 @@ export const common: Texts["common"] = {
   logIn: "Accedi",
   logOut: "Esci",
   logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
+  logOutUnsent: "Un messaggio è ancora nella posta in uscita. Uscire e cancellarlo da questo dispositivo?",
   notLoggedOut: "La sessione è ancora attiva.",
   address: "Indirizzo email",
   password: "Password",
