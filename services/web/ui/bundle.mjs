@@ -109,6 +109,9 @@ for (const [name, title] of Object.entries(TITLES)) {
   const [script] = outputs.find(([path, { inputs }]) => path.endsWith(".js") && inputs[mainOf(name)]?.bytesInOutput);
   // Chromium then compiles all functions while the script loads, off the main thread.
   await writeFile(script, `//# allFunctionsCalledOnLoad\n${await readFile(script, "utf8")}`);
+  // What web mail stores to start without a connection.
+  const files = [...Object.keys(metafiles[0].outputs).map(url), manifest, ...icons.map(({ src }) => src)];
+  const list = name === "mail" && (await asset("files.json", JSON.stringify([...new Set(files)])));
   const page = (language, preload = "") => `<!doctype html>
 <html lang="${language}">
 <meta charset="utf-8">
@@ -116,7 +119,7 @@ for (const [name, title] of Object.entries(TITLES)) {
 <meta name="color-scheme" content="light dark">
 <title>${title}</title>
 <link rel="icon" href="${url(icon)}">
-${name === "mail" ? installable : ""}
+${name === "mail" ? `${installable}\n<meta name="files" content="${list}">` : ""}
 <link rel="stylesheet" href="${url(entry.cssBundle)}">
 ${name === "mail" ? preloads.join("\n") : ""}
 <script type="module" src="${url(script)}"></script>${preload}

@@ -19,10 +19,11 @@ import { identityFor, namedIdentities, prefixed, referencesOf, replyRecipients }
 import { ownBlob, ownFiles } from "./sharedFiles";
 import { WRITER } from "./versions";
 
-const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
+export const PROPERTIES =
+  `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
   textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER} ${LIST_POST}`.split(
-  /\s+/,
-);
+    /\s+/,
+  );
 
 const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "cid", "header:Content-Type"];
 

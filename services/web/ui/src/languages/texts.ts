@@ -23,6 +23,7 @@ export interface Texts extends SharedTexts {
   labels: typeof import("../labels/messages").t;
   mail: typeof import("../mail/messages").t;
   notifications: typeof import("../notifications/Notifications").t;
+  offline: typeof import("../offline/OwnDevice").t;
   push: typeof import("../notifications/messages").t;
   recovery: typeof import("../recovery/messages").t;
   security: typeof import("../settings/security/messages").t;

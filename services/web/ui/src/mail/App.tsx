@@ -6,6 +6,7 @@ import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect } from "../jmap/client";
 import { noteLabels } from "../labels/state";
 import { resumeNotifications } from "../notifications/subscription";
+import { resumeOffline } from "../offline";
 import { loadPreferences } from "../settings/preferences";
 import { refreshPatterns } from "../shared/format";
 import { useLoad } from "../shared/hooks";
@@ -32,6 +33,7 @@ void painted.then(() => {
   startSync();
   if (!sharedId) followSnoozes();
   void resumeNotifications();
+  void resumeOffline();
   loadPreferences().catch(() => undefined);
   effect(() => noteLabels(listing.value?.data.value?.rows.flatMap(({ emails }) => emails) ?? []));
   // The first paint does without Intl.

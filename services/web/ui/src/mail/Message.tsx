@@ -28,6 +28,7 @@ import { Delivery } from "../sent/Delivery";
 import { Button, IconButton } from "../shared/Button";
 import { dateTime, shortTime } from "../shared/format";
 import { useLoad } from "../shared/hooks";
+import { isOffline } from "../shared/http";
 import { Menu } from "../shared/Menu";
 import { toastError } from "../shared/overlays";
 import { Await } from "../shared/Status";
@@ -66,6 +67,9 @@ function download({ blobId }: Content): void {
 export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Element {
   const [isSourceOpen, setSourceOpen] = useState(false);
   const loaded = useLoad(async () => (isExpanded ? loadContent(email.id) : undefined), String(isExpanded));
+  useEffect(() => {
+    if (loaded.error && !isOffline.value) loaded.reload();
+  }, [isOffline.value, Boolean(loaded.error)]);
   const content = loaded.data;
   const isFromList = Boolean(content && listAddress(content));
   useEffect(() => {

@@ -1,17 +1,19 @@
 // Writes changes of emails: shown at once, sent in order, and undoable.
 import { batch, call, ifUnknown, JmapError, ref, session, set } from "../jmap/client";
 import type { GetResponse, Mailbox, QueryResponse, SetResponse } from "../jmap/types";
+import { resumeOffline } from "../offline";
+import { isOffline } from "../shared/http";
 import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
 import { type Change, chunks, FILED, type Filed, pending, shownIn } from "./emails";
 import { findRole, withRole } from "./mailboxes";
 import { t } from "./messages";
 import { NEWEST_FIRST } from "./order";
-import { cancelSending } from "./scheduled";
+import { cancelSending, scheduled } from "./scheduled";
 import type { Filter } from "./search";
 import { refreshAll } from "./sync";
 
-type Changes = Map<string, Change>;
+export type Changes = Map<string, Change>;
 const PROPERTIES = ["mailboxIds", "keywords"] as const;
 const UNDO_MS = 10_000;
 
@@ -29,7 +31,7 @@ function patch(change: Change): object {
 }
 
 /** Sends all changes, and then throws the first refusal. */
-async function send(changes: Changes): Promise<void> {
+export async function sendNow(changes: Changes): Promise<void> {
   let refusal: JmapError | undefined;
   for (const chunk of chunks([...changes], session().maxObjectsInSet)) {
     const update = Object.fromEntries(chunk.map(([id, change]) => [id, patch(change)]));
@@ -40,11 +42,24 @@ async function send(changes: Changes): Promise<void> {
   if (refusal) throw refusal;
 }
 
+/** On the user's own device, the changes wait there while the server cannot be reached. */
+async function send(changes: Changes): Promise<void> {
+  const offline = await resumeOffline();
+  return offline ? offline.sendOrKeep(changes) : sendNow(changes);
+}
+
 /** Cancels the sending of the emails that go to Trash. The undo then moves them to Drafts. */
 async function cancelTrashed(forward: Changes, backward: Changes): Promise<void> {
   const trash = findRole("trash")?.id ?? "";
   const trashed = [...forward].flatMap(([id, { mailboxIds }]) => (mailboxIds?.[trash] ? id : []));
-  for (const id of await cancelSending(trashed)) {
+  const sent = findRole("sent")?.id ?? "";
+  const mayBeScheduled = (id: string): boolean =>
+    scheduled.value.has(id) || forward.get(id)?.mailboxIds?.[sent] === false;
+  const canceled = await cancelSending(trashed).catch(async (error) => {
+    if (isOffline.value && !trashed.some(mayBeScheduled) && (await resumeOffline())) return [];
+    throw error;
+  });
+  for (const id of canceled) {
     backward.set(id, { mailboxIds: { [trash]: false, [(await withRole("drafts")).id]: true } });
   }
 }

@@ -45,9 +45,11 @@ function changed(members: IdSet, change: Record<string, boolean> = {}): IdSet {
   return Object.fromEntries(Object.entries({ ...members, ...change }).filter(([, is]) => is)) as IdSet;
 }
 
-export function withPending<T extends Filed>(email: T): T {
+export const withPending = <T extends Filed>(email: T): T => withChanges(email, pending.value);
+
+export function withChanges<T extends Filed>(email: T, all: Map<string, Change>[]): T {
   let { mailboxIds, keywords } = email;
-  for (const change of pending.value.flatMap((changes) => changes.get(email.id) ?? [])) {
+  for (const change of all.flatMap((changes) => changes.get(email.id) ?? [])) {
     mailboxIds = changed(mailboxIds, change.mailboxIds);
     keywords = changed(keywords, change.keywords);
   }

@@ -5,6 +5,7 @@ import { userZone } from "../calendar/time";
 import { sharedId } from "../jmap/accounts";
 import { call, session, set } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
+import { workerUrl } from "../offline/device";
 import { locale } from "../shared/i18n";
 import { beforeLogout, me } from "../shared/session";
 import { t } from "./messages";
@@ -26,7 +27,7 @@ export const isSupported = (): boolean =>
 const leaveTexts = (): Promise<void> => storeTexts({ ...t, locale: locale() }).catch(() => undefined);
 
 async function registration(): Promise<ServiceWorkerRegistration> {
-  await navigator.serviceWorker.register("/service-worker.js");
+  await navigator.serviceWorker.register(workerUrl());
   return navigator.serviceWorker.ready;
 }
 

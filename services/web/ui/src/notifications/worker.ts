@@ -1,8 +1,9 @@
-// The service worker. It turns push messages into notifications, and handles no other requests.
+// The service worker. It turns push messages into notifications, and serves stored files on the user's own device.
 // A push has no text, so the worker reads a subject or an event's title with the login's cookie.
 import type { Details } from "../calendar/api";
 import type { Email } from "../jmap/types";
 import { withoutOverrides } from "../mail/text";
+import { MAIL_CACHE, withFallback } from "../offline/caches";
 import { PUSH_TEXTS, type PushTexts, storedTexts } from "./pushTexts";
 import { isFirst, reminderTag } from "./reminders";
 
@@ -20,10 +21,16 @@ declare const self: {
   registration: ServiceWorkerRegistration;
   skipWaiting(): void;
   clients: {
+    claim(): Promise<void>;
     matchAll(options: object): Promise<Page[]>;
     openWindow(url: string): Promise<unknown>;
   };
   addEventListener(type: "install", listener: () => void): void;
+  addEventListener(type: "activate", listener: (event: Extendable) => void): void;
+  addEventListener(
+    type: "fetch",
+    listener: (event: { request: Request; respondWith(response: Promise<Response>): void }) => void,
+  ): void;
   addEventListener(type: "push", listener: (event: Extendable & { data: { json(): Push } | null }) => void): void;
   addEventListener(
     type: "notificationclick",
@@ -57,6 +64,7 @@ async function request<T>(path: string, body?: object): Promise<T> {
   const headers = { "X-Requested-With": "postino", "Content-Type": "application/json" };
   const post = body && { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(path, { headers, signal: AbortSignal.timeout(8000), ...post });
+  if (response.status === 401) await caches.delete(MAIL_CACHE);
   if (!response.ok) throw new Error(`${path}: ${response.status}`);
   return response.json();
 }
@@ -179,6 +187,14 @@ async function open(hash: string): Promise<unknown> {
 let queue: Promise<unknown> = Promise.resolve();
 
 self.addEventListener("install", () => self.skipWaiting());
+// Any fetch listener makes each load wait for the worker.
+if (location.search === "?offline") {
+  self.addEventListener("activate", (event) => event.waitUntil(self.clients.claim()));
+  self.addEventListener("fetch", (event) => {
+    const response = withFallback(event.request);
+    if (response) event.respondWith(response);
+  });
+}
 self.addEventListener("push", (event) => {
   queue = queue.catch(() => undefined).then(() => onPush(event.data?.json()));
   event.waitUntil(queue);

@@ -6,6 +6,7 @@ import { SavedLabels } from "../labels/SavedLabels";
 import { densityChoice } from "../mail/density";
 import { groupingChoice } from "../mail/grouping";
 import { Notifications } from "../notifications/Notifications";
+import { OwnDevice } from "../offline/OwnDevice";
 import { Button, IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
 import { type Language, languageChoice } from "../shared/i18n";
@@ -75,6 +76,7 @@ export function General(): JSX.Element {
       </Section>
       <SavedLabels />
       <Notifications />
+      <OwnDevice />
       <Section title={t.writing}>
         <div class="settings-pair">
           <Field label={t.undoSend} hint={t.undoSendHint}>

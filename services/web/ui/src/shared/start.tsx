@@ -2,6 +2,7 @@ import "./theme";
 import { effect } from "@preact/signals";
 import { type ComponentType, type JSX, render } from "preact";
 import { removeCopies } from "../compose/logout";
+import { guardDevice } from "../offline/device";
 import { Button } from "./Button";
 import { Dialog } from "./Dialog";
 import { useLoad } from "./hooks";
@@ -71,6 +72,7 @@ function hideWhileExpired(): (() => void) | undefined {
 /** Shows the application once a user is logged in. */
 export function start(application: ComponentType, catalogues: Catalogues, explain?: Explain): void {
   beforeLogout.add(removeCopies);
+  guardDevice();
   effect(hideWhileExpired);
   const show = (): void =>
     render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);

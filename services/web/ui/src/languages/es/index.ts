@@ -3,6 +3,7 @@ export * from "./calendar";
 export * from "./compose";
 export * from "./contacts";
 export * from "./mail";
+export * from "./offline";
 export * from "./reading";
 export * from "./settings";
 export * from "./shared";

@@ -1,0 +1,122 @@
+import type { Page } from "@playwright/test";
+import { emailsIn, field, setUndo } from "./composer";
+import { type Account, deliver, expect, logIn, screenshots, test, until } from "./harness";
+import { button, folder, item, row, rows } from "./mailbox";
+
+const SETTINGS = "/#/settings/general";
+
+async function markAsOwn(page: Page, account: Account): Promise<void> {
+  await logIn(page, account, SETTINGS);
+  await page.getByLabel("This is my own device").check();
+  await expect(page.getByText("Recent mail is available offline.")).toBeVisible();
+}
+
+/** All that a cache has, as one text. */
+const cached = (page: Page, name: string): Promise<string> =>
+  page.evaluate(async (name) => {
+    const responses = (await caches.has(name)) ? await (await caches.open(name)).matchAll() : [];
+    return (await Promise.all(responses.map((response) => response.text()))).join("");
+  }, name);
+
+test("recent mail is read, answered and filed offline, after a reload", async ({
+  page,
+  context,
+  server,
+  alice,
+  bob,
+}) => {
+  await setUndo(server, alice, 0);
+  await server.jmap(alice, "Mailbox/get").then(async ({ list }) => {
+    const missing = ["archive", "trash"].filter((role) => !list.some((it: { role: string }) => it.role === role));
+    const create = Object.fromEntries(missing.map((role) => [role, { name: role, role }]));
+    await server.jmap(alice, "Mailbox/set", { create });
+  });
+  await deliver(server, alice, { from: bob.address, subject: "Offer", text: "Cheap" });
+  await deliver(server, alice, { from: bob.address, subject: "Question", html: "<p>Lunch at <b>noon</b>?</p>" });
+  await markAsOwn(page, alice);
+  await screenshots(page, "own-device");
+  await context.setOffline(true);
+  await page.goto("about:blank");
+  await page.goto("/");
+  // The service worker has no connection either.
+  await expect(page.evaluate(() => fetch("/assets/licences.txt").then(({ ok }) => ok))).rejects.toThrow();
+  await row(page, "Question").click();
+  await expect(page.frameLocator("iframe").getByText("Lunch at noon?")).toBeVisible();
+  await button(page.locator(".answers"), "Reply").click();
+  await expect(field(page, "Message")).toBeFocused();
+  await page.keyboard.type("Gladly");
+  await button(page, "Send").click();
+  await expect(page.locator(".composer.minimised")).toContainText("Outbox");
+  await screenshots(page, "offline");
+  const toolbar = page.locator(".conversation .toolbar");
+  await button(toolbar, "Archive").click();
+  await expect(page.getByRole("article")).toContainText("Cheap");
+  await button(toolbar, "Delete").click();
+  await page.waitForFunction(() => Object.values(localStorage).filter((it) => it.includes("mailboxIds")).length === 2);
+  await page.reload();
+  await expect(page.getByText("No messages here.")).toBeVisible();
+  await folder(page, "Archive").click();
+  await expect(rows(page)).toHaveText([/Question/]);
+
+  await deliver(server, alice, { from: bob.address, subject: "Meanwhile" });
+  await context.setOffline(false);
+  const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
+  expect(reply.text).toMatch(/^Gladly.*Lunch at/s);
+  await until("the last change", async () => (await emailsIn(server, alice, "trash"))[0]);
+  expect(await emailsIn(server, alice, "archive")).toMatchObject([{ subject: "Question", keywords: { $seen: true } }]);
+  await expect(rows(page).getByRole("img", { name: "2 messages" })).toBeVisible();
+  await folder(page, "Inbox").click();
+  await expect(rows(page)).toHaveText([/Meanwhile/]);
+});
+
+test("a release replaces the stored pages, and the end of a login erases the mail", async ({
+  page,
+  context,
+  server,
+  alice,
+  bob,
+}) => {
+  await deliver(server, alice, { from: bob.address, subject: "Salary", text: "Secret" });
+  await markAsOwn(page, alice);
+  expect(await cached(page, "mail")).toContain("Secret");
+  await page.evaluate(async () => {
+    const cache = await caches.open("pages");
+    for (const path of ["/", "/assets/mail-OLD.js"]) await cache.put(path, new Response("An older release"));
+  });
+  await page.reload();
+  await expect(page.getByText("Recent mail is available offline.")).toBeVisible();
+  expect((await cached(page, "pages")).includes("An older release")).toBe(false);
+
+  await context.clearCookies();
+  await page.reload();
+  await expect(page.getByLabel("Email address")).toHaveValue("");
+  await expect.poll(() => cached(page, "mail")).toBe("");
+  await logIn(page, alice);
+  await expect.poll(() => cached(page, "mail")).toContain("Secret");
+
+  await page.goto("about:blank");
+  await logIn(page, bob, SETTINGS);
+  await expect(page.getByLabel("This is my own device")).not.toBeChecked();
+  await expect.poll(() => cached(page, "mail")).toBe("");
+
+  await markAsOwn(page, alice);
+  await button(page, "Account").click();
+  await item(page, "Log out").click();
+  await expect(page.getByLabel("Email address")).toHaveValue("");
+  expect(await cached(page, "mail")).toBe("");
+  expect(await page.evaluate(() => Object.keys(localStorage).join())).not.toContain("offline");
+});
+
+test("the open message loads when the network returns", async ({ page, context, server, alice, bob }) => {
+  await deliver(server, alice, { from: bob.address, subject: "First", text: "One" });
+  await deliver(server, alice, { from: bob.address, subject: "Second", text: "Two" });
+  await logIn(page, alice);
+  await row(page, "First").click();
+  await expect(page.locator(".text-body")).toHaveText("One");
+  await context.setOffline(true);
+  await row(page, "Second").click();
+  await expect(page.getByRole("article")).toContainText("cannot be reached");
+  await context.setOffline(false);
+  await expect(page.locator(".text-body")).toHaveText("Two");
+  expect(await cached(page, "mail")).toBe("");
+});

@@ -1,0 +1,144 @@
+// The copy of recent mail: one index, and for each message its content and its frame's document.
+import { PROPERTIES as FOR_REPLIES } from "../compose/prepare";
+import { batch, call, isTemporary, ref, session } from "../jmap/client";
+import type { GetResponse, Identity, Thread } from "../jmap/types";
+import { CONTENT_ARGUMENTS, type Content, plainText } from "../mail/content";
+import { chunks, SUMMARY, type Summary } from "../mail/emails";
+import { viewUrl } from "../mail/HtmlBody";
+import { findRole, type Role } from "../mail/mailboxes";
+import { NEWEST_FIRST } from "../mail/order";
+import { HttpError, requestText } from "../shared/http";
+import { hasEnded, type Me, me, refreshMe } from "../shared/session";
+import { MAIL_CACHE } from "./caches";
+import { owner } from "./device";
+
+/** The number of conversations that are kept of each mailbox. */
+const CONVERSATIONS: [Role, number][] = [
+  ["inbox", 50],
+  ["archive", 20],
+  ["sent", 20],
+];
+/** The most emails of one conversation, and the most whose content is kept. */
+const SAMPLE_SIZE = 20;
+const MAX_CONTENTS = 200;
+
+const LISTED = [...SUMMARY, "cc", "bcc", "size", "sentBy", "inReplyTo"];
+const CONTENT = {
+  ...CONTENT_ARGUMENTS,
+  properties: [...new Set([...CONTENT_ARGUMENTS.properties, ...FOR_REPLIES, "safeHtmlWithImages"])],
+  fetchTextBodyValues: true,
+};
+
+export interface Index {
+  me: Me;
+  session: unknown;
+  /** The responses to the methods that return all objects of a type. */
+  lists: Record<string, object>;
+  /** The result of Address/shared for all identities. */
+  shared: string[];
+  mailboxIds: string[];
+  threads: Thread[];
+  emails: Summary[];
+  /** The arguments that loaded the contents. Another release may need other ones. */
+  shape: string;
+}
+
+const INDEX = "/offline/index.1";
+const contentUrl = (id: string): string => `/offline/email/${encodeURIComponent(id)}`;
+
+async function read<T>(url: string): Promise<T | undefined> {
+  return (await caches.match(url, { cacheName: MAIL_CACHE }))?.json();
+}
+
+export const readIndex = (): Promise<Index | undefined> => read(INDEX);
+export const readContent = (id: string): Promise<Content | undefined> => read(contentUrl(id));
+
+async function recentThreads(inMailbox: string, limit: number): Promise<Thread[]> {
+  const ids = ref(0, "Email/query", "/ids");
+  const sample = { sampleSize: SAMPLE_SIZE, "#sampleIncludes": ids };
+  const [, , { list }] = await batch<[unknown, unknown, GetResponse<Thread>]>(
+    ["Email/query", { filter: { inMailbox }, sort: NEWEST_FIRST, collapseThreads: true, limit }],
+    ["Email/get", { "#ids": ids, properties: ["threadId"] }],
+    ["Thread/get", { "#ids": ref(1, "Email/get", "/list/*/threadId"), ...sample }],
+  );
+  return list;
+}
+
+/** Throws without a connection: the copy answers neither the session nor these queries. */
+async function loadIndex(user: Me): Promise<Index> {
+  const sessionObject = JSON.parse(await requestText("GET", "/jmap/session"));
+  const [mailboxes, identities, preferences] = await batch<[object, GetResponse<Identity>, object]>(
+    ["Mailbox/get", {}],
+    ["Identity/get", {}],
+    ["Preferences/get", {}],
+  );
+  const shared: string[] = [];
+  for (const some of chunks(identities.list, 100)) {
+    const addresses = some.map(({ email }) => email);
+    shared.push(...(await call<{ shared: string[] }>("Address/shared", { addresses })).shared);
+  }
+  const [mailboxIds, threads, emails] = [[] as string[], new Map<string, Thread>(), [] as Summary[]];
+  for (const [role, limit] of CONVERSATIONS) {
+    const id = findRole(role)?.id;
+    if (!id) continue;
+    mailboxIds.push(id);
+    for (const thread of await recentThreads(id, limit)) if (!threads.has(thread.id)) threads.set(thread.id, thread);
+  }
+  const all = [...threads.values()].flatMap(({ emailIds }) => emailIds);
+  for (const ids of chunks(all, session().maxObjectsInGet)) {
+    emails.push(...(await call<GetResponse<Summary>>("Email/get", { ids, properties: LISTED })).list);
+  }
+  return {
+    me: user,
+    session: sessionObject,
+    lists: { "Mailbox/get": mailboxes, "Identity/get": identities, "Preferences/get": preferences },
+    shared,
+    mailboxIds,
+    threads: [...threads.values()],
+    emails,
+    shape: JSON.stringify(CONTENT),
+  };
+}
+
+async function storeContent(cache: Cache, id: string): Promise<void> {
+  const [content] = (await call<GetResponse<Content>>("Email/get", { ...CONTENT, ids: [id] })).list;
+  if (!content) return;
+  if (plainText(content) === undefined) {
+    const view = await fetch(viewUrl(id)).catch(() => Promise.reject(new HttpError(0, "")));
+    if (!view.ok) return;
+    await cache.put(viewUrl(id), view);
+  }
+  await cache.put(contentUrl(id), new Response(JSON.stringify(content)));
+}
+
+/** The newest email of each conversation comes first, then the one before it, and so on. */
+function wantedContents({ threads }: Index): string[] {
+  const rounds = Array.from({ length: SAMPLE_SIZE }, (_, age) => threads.map(({ emailIds }) => emailIds.at(-1 - age)));
+  return rounds.flatMap((ids) => ids.flatMap((id) => id ?? [])).slice(0, MAX_CONTENTS);
+}
+
+export async function updateCopy(): Promise<void> {
+  // If the mail is erased after this, the writes go to the deleted cache.
+  const cache = await caches.open(MAIL_CACHE);
+  await refreshMe();
+  const user = me.value;
+  if (!user || user.address !== owner() || hasEnded.value) return;
+  const [old, index] = [await readIndex(), await loadIndex(user)];
+  const ids = wantedContents(index);
+  const wanted = new Set(
+    old?.shape === index.shape ? [INDEX, ...ids.map(contentUrl), ...ids.map((id) => viewUrl(id))] : [],
+  );
+  const kept = new Set<string>();
+  for (const key of await cache.keys()) {
+    const path = new URL(key.url).pathname;
+    if (wanted.has(path)) kept.add(path);
+    else await cache.delete(key);
+  }
+  await cache.put(INDEX, new Response(JSON.stringify(index)));
+  for (const id of ids.filter((id) => !kept.has(contentUrl(id)))) {
+    // A message that the server refuses must not hold up the others.
+    await storeContent(cache, id).catch((error) => {
+      if (isTemporary(error) || error instanceof DOMException) throw error;
+    });
+  }
+}

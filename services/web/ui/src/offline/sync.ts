@@ -1,0 +1,76 @@
+// Offline mail on the user's own device: keeps the copy up to date, and answers from it. It starts when it is loaded.
+import { effect, signal, untracked } from "@preact/signals";
+import { onChange } from "../jmap/push";
+import { withChanges } from "../mail/emails";
+import { painted } from "../mail/paint";
+import { refreshAll } from "../mail/sync";
+import { errorText, isExpired, isOffline } from "../shared/http";
+import { me } from "../shared/session";
+import { readIndex, updateCopy } from "./copy";
+import { OWNER, owner } from "./device";
+import { type Invocation, respond } from "./methods";
+import { storePages } from "./pages";
+import { sendWaiting, waitingChanges } from "./waiting";
+
+export { sendOrKeep } from "./waiting";
+
+/** Changes within this time share one update. */
+const DELAY_MS = 2000;
+const RETRY_MS = 30_000;
+
+/** The outcome of this tab's last update. */
+export const outcome = signal<"stored" | { error: string } | undefined>(undefined);
+let hasPages = false;
+let timer: ReturnType<typeof setTimeout> | undefined;
+let retry: typeof timer;
+
+/** Registers the worker again after the setting was off. */
+export function restart(): Promise<void> {
+  hasPages = false;
+  outcome.value = undefined;
+  return update();
+}
+
+async function update(): Promise<void> {
+  clearTimeout(timer);
+  clearTimeout(retry);
+  timer = undefined;
+  if (owner() !== me.value?.address || isExpired.value) return;
+  try {
+    if (waitingChanges().length) await sendWaiting().then(refreshAll);
+    await navigator.locks.request(OWNER, async () => {
+      await updateCopy();
+      if (!hasPages) await storePages();
+      hasPages = true;
+    });
+    outcome.value = "stored";
+  } catch (error) {
+    outcome.value = { error: errorText(error) };
+    retry = setTimeout(update, RETRY_MS);
+  }
+}
+
+function updateSoon(): void {
+  timer ??= setTimeout(update, DELAY_MS);
+}
+
+void painted.then(() => {
+  for (const type of ["Email", "Identity", "Preferences"]) onChange(type, updateSoon);
+  effect(() => {
+    if (!isOffline.value && !isExpired.value) void untracked(update);
+  });
+});
+
+/** The response to a request that did not reach the server. */
+export async function answer(path: string, body: unknown): Promise<string | undefined> {
+  const index = await readIndex();
+  if (!index || isExpired.value || index.me.address !== (me.value?.address ?? owner())) return undefined;
+  if (path === "/jmap/start") return JSON.stringify({ session: index.session, exchanges: [] });
+  // Only for the start: later checks must learn who is logged in now.
+  if (path === "/api/session" && !body && me.value === undefined) return JSON.stringify(index.me);
+  if (path !== "/jmap/api") return undefined;
+  const changes = waitingChanges();
+  const emails = index.emails.map((email) => withChanges(email, changes));
+  const { methodCalls } = body as { methodCalls: Invocation[] };
+  return JSON.stringify({ methodResponses: await respond({ ...index, emails }, methodCalls) });
+}

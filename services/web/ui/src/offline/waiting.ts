@@ -1,0 +1,45 @@
+// Moves and keywords that wait for the server. Each change has its own key, so tabs do not overwrite each other.
+import { randomId } from "../compose/content";
+import { isTemporary, session } from "../jmap/client";
+import { type Changes, sendNow } from "../mail/changes";
+import { HttpError, isExpired } from "../shared/http";
+import { toastError } from "../shared/overlays";
+import { OWNER } from "./device";
+
+const prefix = (): string => `${OWNER} ${session().ownId} `;
+const keys = (): string[] =>
+  Object.keys(localStorage)
+    .filter((key) => key.startsWith(prefix()))
+    .sort();
+const read = (key: string): Changes => new Map(JSON.parse(localStorage.getItem(key) ?? "[]"));
+
+/** Oldest first. */
+export const waitingChanges = (): Changes[] => keys().map(read);
+
+function keep(changes: Changes): void {
+  const last = Number.parseInt(keys().at(-1)?.slice(prefix().length) ?? "0", 10);
+  localStorage.setItem(`${prefix()}${String(last + 1).padStart(9, "0")} ${randomId()}`, JSON.stringify([...changes]));
+}
+
+/** Throws if some still wait. One that the server refuses is reported and dropped. */
+export async function sendWaiting(): Promise<void> {
+  await navigator.locks.request(prefix(), async () => {
+    for (const key of keys()) {
+      await sendNow(read(key)).catch((error) => {
+        if (isTemporary(error) || isExpired.value) throw error;
+        toastError(error);
+      });
+      localStorage.removeItem(key);
+    }
+  });
+}
+
+export async function sendOrKeep(changes: Changes): Promise<void> {
+  try {
+    await sendWaiting();
+    await sendNow(changes);
+  } catch (error) {
+    if (!(error instanceof HttpError && error.status === 0)) throw error;
+    keep(changes);
+  }
+}
