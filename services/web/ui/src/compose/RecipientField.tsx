@@ -70,6 +70,11 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
     input.current?.focus();
   }
 
+  function edit(address: Address): void {
+    commit();
+    remove(address, formatAddress(address));
+  }
+
   function onKeyDown(event: KeyboardEvent): void {
     if (event.isComposing) return;
     const { key } = event;
@@ -83,7 +88,7 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
     else if (key === "Escape" && options.length) setChosen("closed");
     else if ((key === "Enter" || (key === "Tab" && !event.shiftKey)) && option) add(addressesOf(option));
     else if (key === "Enter" || (isSeparator && !isInQuotes)) commit();
-    else if (key === "Backspace" && !typed && last) remove(last, formatAddress(last));
+    else if (key === "Backspace" && !typed && last) edit(last);
     else return;
     event.preventDefault();
   }
@@ -93,7 +98,13 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
       {value.map((address) => {
         const isWrong = !isValid(address) || refused.some((email) => keyOf({ email }) === keyOf(address));
         return (
-          <span key={address.email} class={isWrong ? "recipient wrong" : "recipient"} title={formatAddress(address)}>
+          // biome-ignore lint/a11y/noStaticElementInteractions: Backspace in the input does the same
+          <span
+            key={address.email}
+            onDblClick={() => edit(address)}
+            class={isWrong ? "recipient wrong" : "recipient"}
+            title={formatAddress(address)}
+          >
             {isWrong && <CircleAlert size={14} role="img" aria-label={t.wrongAddress} />}
             {/* The address is always shown: a name alone could hide where a reply goes. */}
             <span class="truncate">

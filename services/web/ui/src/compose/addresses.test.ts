@@ -14,6 +14,10 @@ test("pasted lists are split, and no text is dropped", () => {
   assert.deepEqual(parseList("Bob <>"), [{ name: "Bob", email: "Bob <>" }]);
 });
 
+test("quotes around an address are dropped", () => {
+  assert.deepEqual(parseList(`'a@x.test'; "b@x.test", 'o'b@x.test'`), ["a@x.test", "b@x.test", "o'b@x.test"].map(bare));
+});
+
 test("an unquoted comma in a name does not split it", () => {
   assert.deepEqual(parseList("Name, Other <a@x.test>, b@x.test, Last, First <c@x.test>"), [
     { name: "Name, Other", email: "a@x.test" },

@@ -26,7 +26,12 @@ export function formatAddress({ name, email }: Address): string {
 export const formatList = (list: Address[]): string => list.map(formatAddress).join(", ");
 
 function parseOne(text: string): Address[] {
-  const bare = (email: string): string => email.trim().replace(/^mailto:/i, "");
+  // Outlook puts quotes around an address.
+  const bare = (email: string): string =>
+    email
+      .trim()
+      .replace(/^(['"])(.+@.+)\1$/, "$2")
+      .replace(/^mailto:/i, "");
   const named = /^(.*)<([^<>]*)>$/.exec(text);
   if (named) {
     const phrase = (named[1] ?? "").trim();
