@@ -4,7 +4,7 @@ import { sharedId } from "../jmap/accounts";
 import { isDark } from "../shared/theme";
 import { darken } from "./dark";
 import { draggedHtml } from "./dragged";
-import { fit, onAnchorClick } from "./frame";
+import { fit, linkAddresses, onAnchorClick } from "./frame";
 import { history } from "./history";
 import { onLinkClick } from "./mailto";
 import { t } from "./messages";
@@ -41,7 +41,10 @@ export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): J
       const page = frame.current?.contentDocument ?? null;
       if (page && (page.URL === "about:blank" || page.readyState === "loading" || !page.body)) {
         request = requestAnimationFrame(attach);
-      } else setLoaded({ page, quote: page ? history(page.body, purpose) : [] });
+        return;
+      }
+      if (page) linkAddresses(page.body);
+      setLoaded({ page, quote: page ? history(page.body, purpose) : [] });
     }
     attach();
     return () => cancelAnimationFrame(request);

@@ -9,6 +9,9 @@ test("only web and mail addresses become links, and no text is lost", () => {
     ["<https://a.test/A_(b)>", ["https://a.test/A_(b)"]],
     ["详见https://a.test/a，谢谢。（www.b.test/wiki/北京）", ["https://a.test/a", "https://www.b.test/wiki/北京"]],
     ["https://a.test/a1をご覧ください “https://a.test/é”x", ["https://a.test/a1", "https://a.test/é"]],
+    ["(see https://a.test/a_(b)). [https://a.test/?a[]]", ["https://a.test/a_(b)", "https://a.test/?a[]"]],
+    ["sean.o'brien@a.test 'kim@a.test'", ["mailto:sean.o'brien@a.test", "mailto:kim@a.test"]],
+    ["müller@caffè.test 请联系r&d@a.test", ["mailto:müller@caffè.test", "mailto:r&d@a.test"]],
     ["Ask bob+x@remote.test.", ["mailto:bob+x@remote.test"]],
     ["javascript:alert(1) data:text/html,x www... https://.", []],
   ];

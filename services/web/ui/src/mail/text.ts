@@ -7,16 +7,23 @@ export interface Piece {
 }
 
 // The bounds keep the search linear in long lines.
-const ADDRESS = /\b[\w.+-]{1,64}@[a-z\d-]{1,63}(?:\.[a-z\d-]{1,63}){1,8}/u;
+const LETTER = String.raw`\p{sc=Latin}\d`;
+const ADDRESS = `(?<![${LETTER}_])[${LETTER}_][${LETTER}_.+&'-]{0,63}@[${LETTER}-]{1,63}(?:\\.[${LETTER}-]{1,63}){1,8}`;
 /** Chinese and Japanese have no spaces: a URL ends at their punctuation, and where their text follows an ASCII word. */
 const URL_END = /[\s<>"“”«»…]|(?![\p{L}\p{N}])[\u3000-\u303f\uff00-\uff65]|(?<=[a-z\d])[\u3040-\u9fff\uac00-\ud7af]/u;
-const LINK = new RegExp(`\\b(?:https?://|www\\.)[\\p{L}\\d](?:(?!${URL_END.source}).)*|${ADDRESS.source}`, "giu");
+const LINK = new RegExp(`\\b(?:https?://|www\\.)[\\p{L}\\d](?:(?!${URL_END.source}).)*|${ADDRESS}`, "giu");
 
 /** Removes the punctuation of the surrounding sentence. */
 function trimLink(link: string): string {
   let end = link.length;
-  const closers = `.,;:!?'’${link.includes("(") ? "" : ")"}${link.includes("[") ? "" : "]"}`;
-  while (closers.includes(link.charAt(end - 1)) && end > 0) end--;
+  const excess = (open: string, close: string): number => link.split(close).length - link.split(open).length;
+  const unmatched: Record<string, number> = { ")": excess("(", ")"), "]": excess("[", "]") };
+  for (; end > 0; end--) {
+    const last = link.charAt(end - 1);
+    const count = unmatched[last] ?? 0;
+    if (count > 0) unmatched[last] = count - 1;
+    else if (!".,;:!?'’".includes(last)) break;
+  }
   return link.slice(0, end);
 }
 
