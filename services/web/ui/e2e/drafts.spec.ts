@@ -94,7 +94,9 @@ test("a forward stays readable, and can carry the original", async ({ page, serv
   await expect(page.locator(".composer")).toHaveCount(0);
   const inline = await until("the forward", async () => (await emailsIn(server, bob, "inbox"))[0]);
   expect(inline.html).toMatch(/Sale.*rgb\(255, 255, 0\).*Today/s);
-  expect(inline.html).not.toMatch(/Preheader|255, 255, 255/);
+  // The white text has the background of its class.
+  expect(inline.html).toMatch(/<p style="color: rgb\(255, 255, 255\); background-color: rgb\(0, 0, 0\);">Sale/);
+  expect(inline.html).not.toMatch(/Preheader|track\.test/);
   const [{ size }] = await emailsIn(server, alice, "inbox");
   const attachments = [{ name: "Offers.eml", type: "message/rfc822", size }];
   expect(inline).toMatchObject({ attachments });

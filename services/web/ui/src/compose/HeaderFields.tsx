@@ -26,18 +26,22 @@ export function HeaderFields({ draft }: { draft: Draft }): JSX.Element {
   useLayoutEffect(() => document.getElementById(`${id}-${added}`)?.focus(), [added]);
   const hidden = RECIPIENT_FIELDS.filter((field) => !shown.has(field));
   const replyTo = identities.value.length ? formatList(identityOf(content.identityId).replyTo ?? []) : "";
+  // A reply may start with an address that has no identity of its own.
+  const first = useRef(content.identityId).current;
+  const further = identities.value.length && first.includes(" ") ? [{ ...identityOf(first), id: first }] : [];
+  const senders = [...further, ...identities.value];
 
   return (
     <div class="header-fields">
-      {identities.value.length > 1 && (
+      {senders.length > 1 && (
         <div class="header-field">
           <label for={`${id}-from`}>{t.from}</label>
           <select
             id={`${id}-from`}
-            value={identityOf(content.identityId).id}
+            value={content.identityId === further[0]?.id ? first : identityOf(content.identityId).id}
             onChange={(event) => changeIdentity(draft, event.currentTarget.value)}
           >
-            {identities.value.map((identity) => (
+            {senders.map((identity) => (
               <option key={identity.id} value={identity.id}>
                 {formatAddress(identity)}
               </option>

@@ -1,10 +1,12 @@
 // The first body of a message, and changes to a whole body.
 import type { Address, Email, Identity } from "../jmap/types";
+import { unflow } from "../mail/text";
 import { dateTime } from "../shared/format";
 import type { Content, Format } from "./content";
 import { htmlToText, parse } from "./html";
 import type { LIST_POST } from "./list";
 import { t } from "./messages";
+import type { ORIGINAL_TO } from "./senders";
 import { escapeHtml, quoteText, signatureText, swapSignatureText, textToHtml } from "./text";
 import type { WRITER } from "./versions";
 
@@ -13,6 +15,7 @@ export type Original = Email & {
   hasRemoteImages: boolean;
   [WRITER]: string | null;
   [LIST_POST]: string[] | null;
+  [ORIGINAL_TO]?: Address[][];
 };
 
 const BLANK = '<div dir="auto"><br></div>';
@@ -28,8 +31,13 @@ function signature(identity: Identity, format: Format): string {
 export const hasHtml = (email: Original): boolean => email.htmlBody.some(({ type }) => type === "text/html");
 
 export function plainText(email: Original): string {
-  if (email.textBody.some(({ type }) => type === "text/html")) return htmlToText(email.safeHtml);
-  return email.textBody.flatMap(({ partId }) => email.bodyValues[partId ?? ""]?.value ?? []).join("\n");
+  // The reader saw the HTML. Its plain alternative may say something else.
+  if (hasHtml(email)) return htmlToText(email.safeHtml);
+  const texts = email.textBody.flatMap((part) => {
+    const value = email.bodyValues[part.partId ?? ""]?.value;
+    return value === undefined ? [] : unflow(value, part["header:Content-Type"] ?? "");
+  });
+  return texts.join("\n");
 }
 
 /** A remote image of at most 2 pixels shows nothing, and would tell its host when the next recipient reads. */

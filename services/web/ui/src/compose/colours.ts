@@ -3,8 +3,8 @@ import { isThemeColour } from "./themeColours";
 
 let canvas: CanvasRenderingContext2D | null | undefined;
 
-/** From 0 for black to 255 for white. Undefined if the colour is invalid or mostly transparent. */
-function brightness(colour: string | null): number | undefined {
+/** Red, green and blue up to 255, and alpha up to 1 unless it is opaque. An invalid colour is transparent. */
+export function channels(colour: string | null | undefined): number[] | undefined {
   if (!colour) return undefined;
   canvas ??= document.createElement("canvas").getContext("2d");
   if (!canvas) return undefined;
@@ -13,8 +13,12 @@ function brightness(colour: string | null): number | undefined {
   canvas.fillStyle = colour.replace(/^(?=(?:[\da-f]{3}){1,2}$)/i, "#");
   const style = String(canvas.fillStyle);
   const hex = /^#(..)(..)(..)$/.exec(style)?.slice(1);
-  const parts =
-    hex?.map((pair) => Number.parseInt(pair, 16)) ?? /^rgba\((.*)\)/.exec(style)?.[1]?.split(",").map(Number);
+  return hex?.map((pair) => Number.parseInt(pair, 16)) ?? /^rgba\((.*)\)/.exec(style)?.[1]?.split(",").map(Number);
+}
+
+/** From 0 for black to 255 for white. Undefined if the colour is invalid or mostly transparent. */
+function brightness(colour: string | null): number | undefined {
+  const parts = channels(colour);
   const [red = 0, green = 0, blue = 0, alpha = 1] = parts ?? [];
   return parts && alpha >= 0.5 ? 0.299 * red + 0.587 * green + 0.114 * blue : undefined;
 }

@@ -1,14 +1,18 @@
 // HTML bodies: what may enter the editor, and what leaves it.
 import DOMPurify from "dompurify";
+import { addLinks } from "../mail/links";
 import { dropThemeColours, dropUnreadableColours } from "./colours";
 import { isOwnUrl } from "./copiedImages";
+import { markerText, ordinals } from "./markers";
 import { isRemote, placeholder } from "./remote";
 import { quoteText } from "./text";
 
-const TAGS = `a b blockquote br caption code col colgroup dd div dl dt em font h1 h2 h3 h4 h5 h6 hr i img li ol p pre s
-  small span strike strong sub sup table tbody td tfoot th thead tr u ul`;
+const TAGS = `a b bdi bdo blockquote br caption code col colgroup dd del div dl dt em font h1 h2 h3 h4 h5 h6 hr i img
+  ins li ol p pre q s small span strike strong sub sup table tbody td tfoot th thead tr u ul`;
+/** These become `div`. Without an element, their text would run together. */
+const OTHER_BLOCKS = "address article aside center details figcaption figure footer header main nav section summary";
 const ATTRIBUTES = `align alt bgcolor border cellpadding cellspacing color colspan data-cid data-part data-remote dir face
-  height href rowspan size src start style title valign width`;
+  height href reversed rowspan size src start style title type valign value width`;
 /** Nothing that positions, hides or loads. */
 const STYLES =
   /^(?:color|background-color|(?:font|text|padding|margin|border|list-style)(?:-.*)?|line-height|vertical-align|white-space.*|(?:max-)?width|height|direction)$/;
@@ -36,7 +40,7 @@ export function sanitise(
   onLost?: () => void,
 ): DocumentFragment {
   const clean = DOMPurify.sanitize(html, {
-    ALLOWED_TAGS: TAGS.split(/\s+/),
+    ALLOWED_TAGS: `${TAGS} ${OTHER_BLOCKS}`.split(/\s+/),
     ALLOWED_ATTR: ATTRIBUTES.split(/\s+/),
     ALLOW_DATA_ATTR: false,
     ALLOW_ARIA_ATTR: false,
@@ -49,6 +53,13 @@ export function sanitise(
     restrictStyle(element);
     // Drops the declarations that this browser could not parse.
     element.setAttribute("style", element.style.cssText);
+  }
+  for (const block of fragment.querySelectorAll(OTHER_BLOCKS.replaceAll(" ", ","))) {
+    const div = fragment.ownerDocument.createElement("div");
+    for (const { name, value } of block.attributes) div.setAttribute(name, value);
+    if (block.tagName === "CENTER") div.setAttribute("align", "center");
+    div.append(...block.childNodes);
+    block.replaceWith(div);
   }
   dropThemeColours(fragment);
   dropUnreadableColours(fragment);
@@ -112,13 +123,15 @@ export function exportHtml(html: string, attached?: Set<string | null>): { html:
     quote.setAttribute("type", "cite");
     quote.setAttribute("style", "margin:0 0 0 .8ex;border-left:2px solid #ccc;padding-left:1ex");
   }
+  // The editor makes a link only when a space follows it.
+  addLinks(root, /^http/i);
   return { html: root.innerHTML, cids };
 }
 
 const BLOCK = /^(?:BLOCKQUOTE|CAPTION|D[DLT]|DIV|H[1-6R]|LI|[OU]L|P|PRE|TABLE|TR)$/;
 
 /** The text that an element adds around the text of its children. */
-function decorate(element: Element, text: string): string {
+function decorate(element: Element, text: string, ordinal = 1): string {
   switch (element.tagName) {
     case "BLOCKQUOTE":
       return quoteText(text);
@@ -131,9 +144,15 @@ function decorate(element: Element, text: string): string {
       return element.nextElementSibling ? `${text.trimEnd()}\t` : text;
     case "LI": {
       const list = element.parentElement;
-      const items = Array.from(list?.children ?? []).filter(({ tagName }) => tagName === "LI");
-      return `${list?.tagName === "OL" ? `${items.indexOf(element) + 1}.` : "-"} ${text.trimEnd()}`;
+      const types = [element as HTMLElement, list].map((it) => it?.style.listStyleType || it?.getAttribute("type"));
+      return markerText(types.find(Boolean) ?? (list?.tagName === "OL" ? "decimal" : "disc"), ordinal) + text.trimEnd();
     }
+    case "DEL":
+    case "S":
+    case "STRIKE":
+      return text.replace(/\S(?:.*\S)?/g, "~~$&~~");
+    case "SUP":
+      return text.replace(/^(?=[\d+−-])/, "^");
     case "OL":
     case "UL":
       return element.parentElement?.closest("ol, ul") ? text.replace(/^(?=.)/gm, "  ") : text;
@@ -152,6 +171,10 @@ function textOf(parent: Element): string {
   const isLineStart = (): boolean => parts.at(-1)?.endsWith("\n") ?? true;
   const add = (text: string): unknown => text && parts.push(text);
   const isPreformatted = parent.closest("pre, [style*='white-space: pre']");
+  const numbers = ordinals(
+    parent,
+    Array.from(parent.children).filter(({ tagName }) => tagName === "LI"),
+  );
   for (const node of parent.childNodes) {
     if (!(node instanceof Element)) {
       const text = node.textContent ?? "";
@@ -161,7 +184,7 @@ function textOf(parent: Element): string {
     } else if (node.tagName === "BR") add("\n");
     else if (BLOCK.test(node.tagName)) {
       if (!isLineStart()) add("\n");
-      add(decorate(node, textOf(node)));
+      add(decorate(node, textOf(node), numbers.get(node)));
       if (!isLineStart()) add("\n");
     } else add(decorate(node, textOf(node)));
   }

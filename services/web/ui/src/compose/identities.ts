@@ -16,11 +16,15 @@ export async function knownIdentities(): Promise<Identity[]> {
   return identities.value.length ? identities.value : loadIdentities();
 }
 
+/** The identity with another address. Its id is only for `identityOf`, which returns the server's id. */
+export const withAddress = (base: Identity, email: string): Identity => ({ ...base, id: `${base.id} ${email}`, email });
+
 /** The first identity stands in for one that was removed. */
-export function identityOf(id: string): Identity {
+export function identityOf(choice: string): Identity {
+  const [, id, email] = /^(\S*) ?(.*)/.exec(choice) ?? [];
   const found = identities.value.find((identity) => identity.id === id) ?? identities.value[0];
   if (!found) throw new Error("The identities are not loaded");
-  return found;
+  return email ? { ...found, email } : found;
 }
 
 // The next connection of the event stream repeats a load that fails.

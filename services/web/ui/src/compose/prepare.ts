@@ -16,14 +16,14 @@ import { LIST_POST, listAddress } from "./list";
 import { t } from "./messages";
 import { withoutPrivateFields } from "./privateFields";
 import { identityFor, namedIdentities, prefixed, referencesOf, replyRecipients } from "./reply";
+import { seenHtml } from "./seen";
+import { furtherIdentities, ORIGINAL_TO } from "./senders";
 import { ownBlob, ownFiles } from "./sharedFiles";
 import { WRITER } from "./versions";
 
-export const PROPERTIES =
-  `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
-  textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER} ${LIST_POST}`.split(
-    /\s+/,
-  );
+export const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
+  textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER} ${LIST_POST}
+  ${ORIGINAL_TO}`.split(/\s+/);
 
 const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "cid", "header:Content-Type"];
 
@@ -142,19 +142,27 @@ async function reopened(email: Original): Promise<Partial<Content>> {
 }
 
 export async function prepare(request: ComposeRequest): Promise<Snapshot> {
-  const [all, email] = await Promise.all([
+  const [listed, email] = await Promise.all([
     knownIdentities(),
     request.kind === "new" ? undefined : fetchOriginal(request),
   ]);
+  const usual = identityOf(preferences.value.identityId);
+  // The default wins among the identities of one address.
+  const all = [...listed.filter(({ id }) => id === usual.id), ...listed.filter(({ id }) => id !== usual.id)];
+  // The addresses by which the message arrived count like blind recipients.
+  const arrivedAt = (!sharedId && email?.[ORIGINAL_TO]?.flat()) || [];
+  const addressed = email && { ...email, bcc: [...(email.bcc ?? []), ...arrivedAt] };
   // In a shared account, the user writes under its address if a grant allows that.
   const delegated = all.filter(
     ({ email: address }) => request.kind !== "draft" && address === openShared.value?.address,
   );
-  const own = email && request.kind !== "draft" ? [...delegated, ...(await personal(all, email))] : all;
+  const own = addressed && request.kind !== "draft" ? [...delegated, ...(await personal(all, addressed))] : all;
   // A follow-up to a message that went out under a shared alias keeps that sender.
   const isSent = Boolean(email?.mailboxIds[findRole("sent")?.id ?? ""]);
-  const known = isSent ? [...own, ...all.filter(({ email: address }) => address === email?.from?.[0]?.email)] : own;
-  const identity = delegated[0] ?? (email && identityFor(email, known)) ?? identityOf("");
+  const sentAs = isSent ? all.filter(({ email: address }) => address === email?.from?.[0]?.email) : [];
+  const used = request.kind === "draft" || (isSent && !sharedId) ? (email?.from ?? []) : arrivedAt;
+  const known = [...own, ...sentAs, ...(await furtherIdentities(used, listed, own))];
+  const identity = delegated[0] ?? (addressed && identityFor(addressed, known)) ?? usual;
   const { format } = preferences.value;
   const content: Content = {
     identityId: identity.id,
@@ -186,10 +194,11 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
   }
   const forward = { subject: prefixed("Fwd", email.subject), origin: originOf(email, "$forwarded", sharedId) };
   if (request.kind === "forwardAttached") return start({ ...forward, attachments: [await asAttachment(email)] });
+  const seen = hasHtml(email) ? { ...email, safeHtml: await seenHtml(email) } : email;
   if (request.kind === "forward") {
     return start({
       ...forward,
-      body: firstBody(identity, format, forwarded(email, format)),
+      body: firstBody(identity, format, forwarded(seen, format)),
       attachments: await ownFiles(attachmentsOf(email, format)),
       original: losesImages(email, format) ? await asAttachment(email) : undefined,
     });
@@ -200,7 +209,7 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
     ...(list ? { to: [list] } : replyRecipients({ ...email, isSent }, known, kind)),
     bcc: content.bcc,
     subject: prefixed("Re", email.subject),
-    body: firstBody(identity, format, quoted(email, format)),
+    body: firstBody(identity, format, quoted(seen, format)),
     attachments: await ownFiles(attachmentsOf(email, format).filter(({ cid }) => cid)),
     inReplyTo: email.messageId,
     origin: originOf(email, "$answered", sharedId),

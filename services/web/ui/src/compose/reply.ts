@@ -7,7 +7,7 @@ type Addressed = Pick<Email, "from" | "replyTo" | "to" | "cc" | "bcc">;
 type Own = Pick<Identity, "email">;
 
 /** The identity for this address, also if the address has a "+detail". */
-function owner<T extends Own>(identities: T[], address: Own): T | undefined {
+export function owner<T extends Own>(identities: T[], address: Own): T | undefined {
   const find = (key: string): T | undefined => identities.find((identity) => keyOf(identity) === key);
   return find(keyOf(address)) ?? find(keyOf(address).replace(/\+[^@]*@/, "@"));
 }

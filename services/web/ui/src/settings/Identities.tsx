@@ -2,16 +2,19 @@ import { Pencil, Plus, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatAddress } from "../compose/addresses";
-import { identities, loadIdentities } from "../compose/identities";
+import { identities, identityOf, loadIdentities } from "../compose/identities";
 import { set } from "../jmap/client";
 import type { Identity } from "../jmap/types";
 import { Button, IconButton } from "../shared/Button";
+import { Field } from "../shared/Field";
 import { useLoad } from "../shared/hooks";
-import { ask } from "../shared/overlays";
+import { ask, toastError } from "../shared/overlays";
 import { Await } from "../shared/Status";
+import { Choice } from "./Choice";
 import { IdentityDialog } from "./IdentityDialog";
 import { Item } from "./Item";
 import { t } from "./messages";
+import { preferences, updatePreferences } from "./preferences";
 import { Section } from "./Section";
 
 function askRemove(identity: Identity): void {
@@ -34,6 +37,20 @@ export function Identities(): JSX.Element {
   const all = identities.value;
   return (
     <Section title={t.pages.identities} about={t.identitiesAbout} action={add}>
+      {all.length > 1 && (
+        <div class="settings-pair">
+          <Field label={t.defaultIdentity} hint={t.defaultIdentityHint}>
+            {(field) => (
+              <Choice
+                {...field}
+                value={identityOf(preferences.value.identityId).id}
+                options={all.map((identity) => [identity.id, formatAddress(identity)] as const)}
+                onChange={(identityId) => updatePreferences({ identityId }).catch(toastError)}
+              />
+            )}
+          </Field>
+        </div>
+      )}
       <Await value={loaded}>
         {() => (
           <ul class="settings-list">

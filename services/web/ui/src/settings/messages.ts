@@ -46,6 +46,8 @@ export const t = messages("settings", {
   imagesAbout: "Remote images from these senders load without asking.",
   imagesNone: "Remote images load only when you ask. Senders that you always allow appear here.",
   identitiesAbout: "The names, addresses and signatures that you send with.",
+  defaultIdentity: "Default sender",
+  defaultIdentityHint: "For new messages. A reply comes from the address that received the message.",
   addIdentity: "Add identity",
   yourName: "Your name",
   replyTo: "Reply to",

@@ -21,6 +21,8 @@ export interface Preferences {
   /** How long the server holds a sent message, so that it can be undone. */
   undoSeconds: number;
   format: "html" | "text";
+  /** The sender of a new message. Empty for the account's own address. */
+  identityId: string;
   /** The addresses, in lower case, whose remote images load without asking. */
   imageSenders: string[];
 }
@@ -42,6 +44,7 @@ function parse(given: Record<string, unknown>): Preferences {
     ),
     undoSeconds: UNDO_SECONDS.find((value) => value === given.undoSeconds) ?? 10,
     format: given.format === "text" ? "text" : "html",
+    identityId: typeof given.identityId === "string" && /^[\w-]+$/.test(given.identityId) ? given.identityId : "",
     imageSenders: senders.filter((sender) => typeof sender === "string"),
   };
 }

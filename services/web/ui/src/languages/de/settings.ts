@@ -43,6 +43,8 @@ export const settings: Texts["settings"] = {
   imagesAbout: "Externe Bilder dieser Absender werden ohne Nachfrage geladen.",
   imagesNone: "Externe Bilder werden nur auf Wunsch geladen. Absender, die Sie immer zulassen, erscheinen hier.",
   identitiesAbout: "Die Namen, Adressen und Signaturen, mit denen Sie senden.",
+  defaultIdentity: "Standardabsender",
+  defaultIdentityHint: "Für neue Nachrichten. Eine Antwort kommt von der Adresse, die die Nachricht erhalten hat.",
   addIdentity: "Identität hinzufügen",
   yourName: "Ihr Name",
   replyTo: "Antwort an",

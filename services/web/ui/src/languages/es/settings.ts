@@ -43,6 +43,8 @@ export const settings: Texts["settings"] = {
   imagesAbout: "Las imágenes remotas de estos remitentes se cargan sin preguntar.",
   imagesNone: "Las imágenes remotas solo se cargan si lo pides. Los remitentes que permitas siempre aparecen aquí.",
   identitiesAbout: "Los nombres, las direcciones y las firmas con que envías.",
+  defaultIdentity: "Remitente predeterminado",
+  defaultIdentityHint: "Para los mensajes nuevos. Una respuesta sale de la dirección que recibió el mensaje.",
   addIdentity: "Añadir identidad",
   yourName: "Tu nombre",
   replyTo: "Responder a",

@@ -44,6 +44,8 @@ export const settings: Texts["settings"] = {
   imagesNone:
     "Les images distantes ne s’affichent qu’à votre demande. Les expéditeurs toujours autorisés apparaissent ici.",
   identitiesAbout: "Les noms, adresses et signatures avec lesquels vous écrivez.",
+  defaultIdentity: "Expéditeur par défaut",
+  defaultIdentityHint: "Pour les nouveaux messages. Une réponse part de l’adresse qui a reçu le message.",
   addIdentity: "Ajouter une identité",
   yourName: "Votre nom",
   replyTo: "Répondre à",

@@ -134,6 +134,8 @@ export const settings: Texts["settings"] = {
   imagesAbout: "Le immagini remote di questi mittenti si caricano senza conferma.",
   imagesNone: "Le immagini remote si caricano solo su richiesta. I mittenti sempre consentiti compaiono qui.",
   identitiesAbout: "I nomi, gli indirizzi e le firme con cui invii.",
+  defaultIdentity: "Mittente predefinito",
+  defaultIdentityHint: "Per i nuovi messaggi. Una risposta parte dall’indirizzo che ha ricevuto il messaggio.",
   addIdentity: "Aggiungi identità",
   yourName: "Il tuo nome",
   replyTo: "Rispondi a",
