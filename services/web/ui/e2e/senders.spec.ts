@@ -81,6 +81,7 @@ test("a filter from a message also files existing mail, and forwards none", asyn
   await dialog.getByLabel("Move to").selectOption("Kim");
   await dialog.getByLabel("Forward a copy to").fill(bob.address);
   await dialog.getByLabel("Star").check();
+  await dialog.getByLabel("Add label").fill("A/B");
   await dialog.getByLabel("Also apply to existing mail").check();
   await button(dialog, "Save").click();
   await expect(dialog.getByRole("status")).toHaveText("Matching messages: 2 of 202.");
@@ -88,7 +89,7 @@ test("a filter from a message also files existing mail, and forwards none", asyn
   expect(await subjects(server, alice, "Kim")).toEqual([]);
   await button(dialog, "Apply").click();
   await expect(dialog).toHaveCount(0);
-  const filed = { mailboxIds: { [created.m.id]: true }, keywords: { $flagged: true } };
+  const filed = { mailboxIds: { [created.m.id]: true }, keywords: { $flagged: true, "a/b": true } };
   expect(await emailsIn(server, alice, "Kim")).toMatchObject([filed, filed]);
 
   await deliver(server, alice, { from: KIM, subject: "New" });

@@ -70,7 +70,11 @@ async function apply(rule: Rule, { mailboxId, found }: Scan): Promise<void> {
   const target = targetOf(rule);
   if (rule.moveTo && !target) throw new Error(t.folderMissing);
   const wanted: Change = {
-    keywords: { ...(rule.markRead && { $seen: true }), ...(rule.star && { $flagged: true }) },
+    keywords: {
+      ...(rule.markRead && { $seen: true }),
+      ...(rule.star && { $flagged: true }),
+      ...(rule.label && { [rule.label.keyword]: true }),
+    },
     mailboxIds: target && { [mailboxId]: false, [target.id]: true },
   };
   // An email that has left the mailbox since the count stays where it is.
