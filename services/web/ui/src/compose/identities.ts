@@ -27,5 +27,8 @@ export function identityOf(choice: string): Identity {
   return email ? { ...found, email } : found;
 }
 
+/** Whether the identity behind a choice still exists. */
+export const hasIdentity = (choice: string): boolean => identityOf(choice).id === choice.split(" ")[0];
+
 // The next connection of the event stream repeats a load that fails.
 onChange("Identity", () => loadIdentities().catch(() => undefined));

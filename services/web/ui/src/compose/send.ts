@@ -10,7 +10,7 @@ import { hasEnded, refreshMe } from "../shared/session";
 import { isValid } from "./addresses";
 import type { Content, SendRequest, Timing } from "./content";
 import { type Draft, type Problem, RETRY_MS } from "./Draft";
-import { identityOf } from "./identities";
+import { hasIdentity } from "./identities";
 import { compose } from "./index";
 import { reasonFor, t } from "./messages";
 import { type Outcome, sendRequest, submit } from "./submit";
@@ -105,8 +105,7 @@ async function saveFinal(draft: Draft, timing: Timing): Promise<Problem | null> 
       if (hasWaited && !isExpired.value) await refreshMe();
       if (!isExpired.value && !hasEnded.value) {
         await draft.save("at" in timing ? Math.max(timing.at, Date.now()) : Date.now());
-        const { identityId } = draft.content.value;
-        const isRemoved = hasWaited && identityOf(identityId).id !== identityId;
+        const isRemoved = hasWaited && !hasIdentity(draft.content.value.identityId);
         if (isRemoved) return { text: t.notSent(t.reasons.forbiddenFrom) };
         return draft.uploads.list.value.length ? { text: t.filesMissing } : null;
       }
