@@ -27,6 +27,12 @@ const CASES: [html: string, ...lines: string[]][] = [
   ['<p style="position:absolute;clip:rect(0,0,0,0)">secret<p style="clip-path:inset(50%)">secret'],
   ['<p style="transform:scale(0)">secret</p><div style="height:20px;overflow:hidden">top<br><br>secret</div>', "top"],
   ['<div style="height:20px;overflow:auto">near<br><br>far</div>', "near", "far"],
+  [
+    "<details><summary>shut</summary>secret<p>secret</details><details open><summary>ajar</summary>in</details>",
+    "shut",
+    "ajar",
+    "in",
+  ],
   ["<table width=2000><tr><td align=right>wide</table>", "wide"],
   ["<div dir=rtl><table width=2000><tr><td align=left>mirrored</table></div>", "mirrored"],
   ["It is <span class=no>free</span>, <q>he said</q>", "It is not free, “he said”"],
@@ -95,6 +101,10 @@ test("a forward and a reply say what the reader saw", async ({ page, context, se
     expect(sent.text).not.toContain("secret");
     expect(sent.text).toMatch(/Is ~~not~~ refundable in ~~3~~10 days.*c\. cat.*i\. eel.*II\. two.*3 +10 m\^2/s);
   }
+
+  await page.route("/jmap/view/*", (route) => route.abort());
+  await button(page.locator(".answers"), "Forward").click();
+  await expect(composer(page)).toContainText("The quote may show hidden text");
 });
 
 test("a message that is sized by the viewport shows all its text and links", async ({ page, server, alice }) => {

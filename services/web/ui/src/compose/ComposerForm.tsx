@@ -51,7 +51,7 @@ function forgottenAttachment({ content, uploads, previews }: Draft): string | un
 export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
   const picker = useRef<HTMLInputElement>(null);
   const sendButton = useRef<HTMLButtonElement>(null);
-  const { format, body, attachments, original } = draft.content.value;
+  const { format, body, attachments, original, isQuoteUnchecked } = draft.content.value;
   const conflict = draft.conflict.value;
   const [sending, problem] = [draft.sending.value, draft.problem.value];
   const isLocked = sending !== "no";
@@ -128,6 +128,7 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
           </Button>
         </Notice>
       )}
+      {isQuoteUnchecked && <Notice tone="warning">{t.quoteUnchecked}</Notice>}
       <div class="conflict" aria-live="polite">
         {conflict && <Notice tone="warning">{t.conflicts[conflict]}</Notice>}
       </div>

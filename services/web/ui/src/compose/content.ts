@@ -32,6 +32,8 @@ export interface Content extends Recipients {
   origin: { emailId: string; keyword: "$answered" | "$forwarded"; accountId?: string } | null;
   /** The forwarded message, if the body lacks its remote images. The user can attach it. */
   original?: Attachment | undefined;
+  /** Whether the quote was made without the message's style sheets, so that it may have hidden text. */
+  isQuoteUnchecked?: boolean;
 }
 
 export type Timing = { at: number } | { undoSeconds: number };

@@ -115,6 +115,8 @@ function copyInherited(style: CSSStyleDeclaration, copy: HTMLElement, { inherite
 
 /** The child nodes in the order in which they are shown. */
 function ordered(element: Element, { display, flexDirection }: CSSStyleDeclaration): Node[] {
+  if (element.matches("details:not([open])"))
+    return Array.from(element.querySelectorAll(":scope > summary")).slice(0, 1);
   const nodes = Array.from(element.childNodes);
   if (!/flex|grid/.test(display)) return nodes;
   const order = (node: Node): number => (isElement(node) ? Number(getComputedStyle(node).order) : 0);

@@ -36,6 +36,8 @@ export const t = messages("compose", {
   conflictQuestion: "Send this version?",
   sendAnyway: "Send anyway",
   notFiled: "The message was sent, but is still in Drafts. Do not send it again.",
+  quoteUnchecked:
+    "The original’s styles did not load. The quote may show hidden text or lose formatting. Check it before you send.",
   withoutImages: "This forward omits some of the original’s remote images and styles.",
   attachOriginal: "Attach the original",
   staysOpen: "The draft stays open until the server can be reached.",

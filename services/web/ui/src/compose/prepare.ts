@@ -21,7 +21,8 @@ import { furtherIdentities, ORIGINAL_TO } from "./senders";
 import { ownBlob, ownFiles } from "./sharedFiles";
 import { WRITER } from "./versions";
 
-export const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
+export const PROPERTIES =
+  `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
   textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER} ${LIST_POST}
   ${ORIGINAL_TO}`.split(/\s+/);
 
@@ -194,7 +195,9 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
   }
   const forward = { subject: prefixed("Fwd", email.subject), origin: originOf(email, "$forwarded", sharedId) };
   if (request.kind === "forwardAttached") return start({ ...forward, attachments: [await asAttachment(email)] });
-  const seen = hasHtml(email) ? { ...email, safeHtml: await seenHtml(email) } : email;
+  const html = hasHtml(email) ? await seenHtml(email) : email.safeHtml;
+  const seen = { ...email, safeHtml: html ?? email.safeHtml };
+  content.isQuoteUnchecked = hasHtml(email) && html === undefined;
   if (request.kind === "forward") {
     return start({
       ...forward,

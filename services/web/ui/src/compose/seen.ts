@@ -52,8 +52,8 @@ function nameImages(page: Document, { safeHtml, attachments, htmlBody }: Origina
   }
 }
 
-/** The message as HTML that needs no style sheet. The result is not sanitised. */
-export async function seenHtml(email: Original): Promise<string> {
+/** The message as HTML that needs no style sheet, and is not sanitised. Undefined if its document does not load. */
+export async function seenHtml(email: Original): Promise<string | undefined> {
   const url = viewUrl(email.id);
   const frames = Array.from(document.querySelectorAll<HTMLIFrameElement>(".html-body iframe"));
   const shown = frames.find(({ src }) => new URL(src).pathname === url.split("?")[0]);
@@ -68,10 +68,13 @@ export async function seenHtml(email: Original): Promise<string> {
   document.body.append(host);
   try {
     const page = await load(frame);
-    if (!page) return email.safeHtml;
+    if (!page) return undefined;
     nameImages(page, email);
-    // The reader can open these.
-    for (const details of page.querySelectorAll("details")) details.open = true;
+    // The reader may have opened or closed these.
+    const toggled = shown?.contentDocument?.querySelectorAll("details");
+    for (const [at, details] of page.querySelectorAll("details").entries()) {
+      details.open = toggled?.[at]?.open ?? details.open;
+    }
     // A box that clips a blocked image would have no height.
     const blocked = Array.from(page.querySelectorAll<HTMLImageElement>("img[data-remote]"));
     for (const image of blocked) image.src = placeholder(image.getAttribute("width"), image.getAttribute("height"));

@@ -38,6 +38,8 @@ export const compose: Texts["compose"] = {
   conflictQuestion: "Diese Version senden?",
   sendAnyway: "Trotzdem senden",
   notFiled: "Die Nachricht wurde gesendet, liegt aber noch in den Entwürfen. Senden Sie sie nicht erneut.",
+  quoteUnchecked:
+    "Die Formatierung des Originals wurde nicht geladen. Das Zitat kann verborgenen Text zeigen oder Formatierungen verlieren. Prüfen Sie es vor dem Senden.",
   withoutImages: "In dieser Weiterleitung fehlen einige externe Bilder und Formatierungen des Originals.",
   attachOriginal: "Original anhängen",
   staysOpen: "Der Entwurf bleibt geöffnet, bis der Server erreichbar ist.",

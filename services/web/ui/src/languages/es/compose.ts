@@ -37,6 +37,8 @@ export const compose: Texts["compose"] = {
   conflictQuestion: "¿Enviar esta versión?",
   sendAnyway: "Enviar de todos modos",
   notFiled: "El mensaje se envió, pero sigue en Borradores. No lo envíes de nuevo.",
+  quoteUnchecked:
+    "No se han cargado los estilos del original. La cita puede mostrar texto oculto o perder formato. Revísala antes de enviar.",
   withoutImages: "Este reenvío omite algunas imágenes remotas y estilos del original.",
   attachOriginal: "Adjuntar el original",
   staysOpen: "El borrador seguirá abierto hasta que haya conexión con el servidor.",

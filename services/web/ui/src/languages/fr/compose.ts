@@ -38,6 +38,8 @@ export const compose: Texts["compose"] = {
   conflictQuestion: "Envoyer cette version ?",
   sendAnyway: "Envoyer quand même",
   notFiled: "Le message a été envoyé, mais il est encore dans les brouillons. Ne le renvoyez pas.",
+  quoteUnchecked:
+    "Les styles de l’original n’ont pas été chargés. La citation peut afficher du texte masqué ou perdre sa mise en forme. Vérifiez-la avant l’envoi.",
   withoutImages: "Ce transfert omet certaines images distantes et certains styles de l’original.",
   attachOriginal: "Joindre l’original",
   staysOpen: "Le brouillon reste ouvert jusqu’à ce que le serveur soit joignable.",

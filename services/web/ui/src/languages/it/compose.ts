@@ -36,6 +36,8 @@ export const compose: Texts["compose"] = {
   conflictQuestion: "Inviare questa versione?",
   sendAnyway: "Invia comunque",
   notFiled: "Il messaggio è stato inviato, ma è ancora nelle bozze. Non inviarlo di nuovo.",
+  quoteUnchecked:
+    "Gli stili dell’originale non sono stati caricati. La citazione può mostrare testo nascosto o perdere la formattazione. Controllala prima di inviare.",
   withoutImages: "Questo inoltro omette alcune immagini remote e alcuni stili dell’originale.",
   attachOriginal: "Allega l’originale",
   staysOpen: "La bozza resta aperta finché il server non è raggiungibile.",
