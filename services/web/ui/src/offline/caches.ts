@@ -2,6 +2,8 @@
 
 export const PAGE_CACHE = "pages";
 export const MAIL_CACHE = "mail";
+/** A request without a response for this long is answered from the caches. */
+export const STALL_MS = 3000;
 
 function cacheOf({ method, mode, url }: Request): string | undefined {
   const { origin, pathname, searchParams } = new URL(url);
@@ -10,10 +12,19 @@ function cacheOf({ method, mode, url }: Request): string | undefined {
   return pathname.startsWith("/assets/") || (pathname === "/" && mode === "navigate") ? PAGE_CACHE : undefined;
 }
 
-/** The server's response, or else the stored one. Undefined for a request that is never stored. */
+/** The server's response, or the stored one if that fails or stalls. Undefined for a request that is never stored. */
 export function withFallback(request: Request): Promise<Response> | undefined {
   const cacheName = cacheOf(request);
   if (!cacheName) return undefined;
   const options = { cacheName, ignoreSearch: true, ignoreVary: true };
-  return fetch(request).catch(async () => (await caches.match(request.url, options)) ?? Response.error());
+  return caches
+    .match(request.url, options)
+    .catch(() => undefined)
+    .then((stored) => {
+      if (!stored) return fetch(request);
+      // An asset never changes under its name.
+      if (new URL(request.url).pathname.startsWith("/assets/")) return stored;
+      const late = new Promise<Response>((resolve) => setTimeout(resolve, STALL_MS, stored));
+      return Promise.race([fetch(request).catch(() => stored), late]);
+    });
 }

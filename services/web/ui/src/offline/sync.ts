@@ -4,7 +4,7 @@ import { onChange } from "../jmap/push";
 import { withChanges } from "../mail/emails";
 import { painted } from "../mail/paint";
 import { refreshAll } from "../mail/sync";
-import { errorText, isExpired, isOffline } from "../shared/http";
+import { errorText, HttpError, isExpired, isOffline } from "../shared/http";
 import { me } from "../shared/session";
 import { readIndex, updateCopy } from "./copy";
 import { OWNER, owner } from "./device";
@@ -21,6 +21,8 @@ const RETRY_MS = 30_000;
 /** The outcome of this tab's last update. */
 export const outcome = signal<"stored" | { error: string } | undefined>(undefined);
 let hasPages = false;
+/** Whether the screen may show what the copy has answered. */
+let isStale = false;
 let timer: ReturnType<typeof setTimeout> | undefined;
 let retry: typeof timer;
 
@@ -37,7 +39,10 @@ async function update(): Promise<void> {
   timer = undefined;
   if (owner() !== me.value?.address || isExpired.value) return;
   try {
-    if (waitingChanges().length) await sendWaiting().then(refreshAll);
+    if (isStale || waitingChanges().length) {
+      isStale = false;
+      await sendWaiting().then(refreshAll);
+    }
     await navigator.locks.request(OWNER, async () => {
       await updateCopy();
       if (!hasPages) await storePages();
@@ -61,8 +66,7 @@ void painted.then(() => {
   });
 });
 
-/** The response to a request that did not reach the server. */
-export async function answer(path: string, body: unknown): Promise<string | undefined> {
+async function fromCopy(path: string, body: unknown): Promise<string | undefined> {
   const index = await readIndex();
   if (!index || isExpired.value || index.me.address !== (me.value?.address ?? owner())) return undefined;
   if (path === "/jmap/start") return JSON.stringify({ session: index.session, exchanges: [] });
@@ -73,4 +77,24 @@ export async function answer(path: string, body: unknown): Promise<string | unde
   const emails = index.emails.map((email) => withChanges(email, changes));
   const { methodCalls } = body as { methodCalls: Invocation[] };
   return JSON.stringify({ methodResponses: await respond({ ...index, emails }, methodCalls) });
+}
+
+function isRead(body: unknown): boolean {
+  const calls = (body as { methodCalls?: Invocation[] } | undefined)?.methodCalls;
+  return Boolean(calls?.every(([method]) => /\/(?:get|query)$/.test(method)));
+}
+
+/** The response to a request that has failed or stalls. A write is never given up early. */
+export async function answer(sent: Promise<string>, path: string, body: unknown): Promise<string> {
+  const stored = fromCopy(path, body).catch(() => undefined);
+  const text = await Promise.race([sent.catch(() => stored), stored]);
+  if (text === undefined) {
+    if (isOffline.value && isRead(body)) throw new HttpError(0, "");
+    return sent;
+  }
+  if (text === (await stored)) {
+    isStale = true;
+    isOffline.value = true;
+  }
+  return text;
 }

@@ -2,9 +2,10 @@
 import { randomId } from "../compose/content";
 import { isTemporary, session } from "../jmap/client";
 import { type Changes, sendNow } from "../mail/changes";
-import { HttpError, isExpired } from "../shared/http";
+import { HttpError, isExpired, isOffline } from "../shared/http";
 import { toastError } from "../shared/overlays";
 import { OWNER } from "./device";
+import { stalls } from "./stall";
 
 const prefix = (): string => `${OWNER} ${session().ownId} `;
 const keys = (): string[] =>
@@ -35,9 +36,12 @@ export async function sendWaiting(): Promise<void> {
 }
 
 export async function sendOrKeep(changes: Changes): Promise<void> {
+  const sent = sendWaiting().then(() => sendNow(changes));
   try {
-    await sendWaiting();
-    await sendNow(changes);
+    if (!(await stalls(sent))) return await sent;
+    // It may yet arrive. To repeat it does no harm.
+    keep(changes);
+    isOffline.value = true;
   } catch (error) {
     if (!(error instanceof HttpError && error.status === 0)) throw error;
     keep(changes);

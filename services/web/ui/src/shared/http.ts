@@ -68,16 +68,13 @@ export async function requestText(method: string, path: string, body?: unknown):
   return text;
 }
 
-/** Answers a request that did not reach the server, or resolves to undefined. */
-export const fallback: { answer?: (path: string, body: unknown) => Promise<string | undefined> } = {};
+/** Can answer in place of the server, if the request that was `sent` fails or stalls. */
+export const fallback: { answer?: (sent: Promise<string>, path: string, body: unknown) => Promise<string> } = {};
 
 /** The same for a JSON response. An empty one is undefined. */
 export async function request<T = void>(method: string, path: string, body?: unknown): Promise<T> {
-  const text = await requestText(method, path, body).catch(async (error: HttpError) => {
-    const stored = error.status === 0 && method !== "DELETE" ? await fallback.answer?.(path, body) : undefined;
-    if (stored === undefined) throw error;
-    return stored;
-  });
+  const sent = requestText(method, path, body);
+  const text = await (fallback.answer && method !== "DELETE" ? fallback.answer(sent, path, body) : sent);
   return (text ? JSON.parse(text) : undefined) as T;
 }
 
