@@ -3,11 +3,19 @@ import { call } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse, Identity } from "../jmap/types";
 
+/** The name of an identity that exists only for a check. An interrupted request can leave one behind. */
+export const TRIAL = "Postino address check";
+/** The time in which a running check removes its own. */
+const TRIAL_MS = 10_000;
+
 /** The account's own address comes first. */
 export const identities = signal<Identity[]>([]);
 
 export async function loadIdentities(): Promise<Identity[]> {
-  identities.value = (await call<GetResponse<Identity>>("Identity/get")).list;
+  const { list } = await call<GetResponse<Identity>>("Identity/get");
+  identities.value = list.filter(({ name }) => name !== TRIAL);
+  const destroy = list.filter(({ name }) => name === TRIAL).map(({ id }) => id);
+  if (destroy.length) setTimeout(() => call("Identity/set", { destroy }).catch(() => undefined), TRIAL_MS);
   return identities.value;
 }
 

@@ -1,8 +1,10 @@
 // Addresses that the user may send from without having an identity for them: subaddresses and those of a catch-all.
 import { batch } from "../jmap/client";
-import type { Address, Identity, SetResponse } from "../jmap/types";
+import type { Address, Identity } from "../jmap/types";
+import { stalls } from "../offline/stall";
+import { isOffline } from "../shared/http";
 import { distinct, isValid } from "./addresses";
-import { withAddress } from "./identities";
+import { TRIAL, withAddress } from "./identities";
 import { owner } from "./reply";
 
 export const ORIGINAL_TO = "header:X-Original-To:asAddresses:all";
@@ -11,12 +13,16 @@ const MAX_ADDRESSES = 4;
 
 /** Whether the user may send from the address, and it reaches nobody else. The server tells only of an identity. */
 async function isPersonal(email: string): Promise<boolean> {
-  const [{ created }, { shared }] = await batch<[SetResponse, { shared: string[] }, unknown]>(
-    ["Identity/set", { create: { trial: { email } } }],
+  if (isOffline.value) return false;
+  const check = batch<[unknown, { shared: string[] }, { destroyed?: string[] | null }]>(
+    ["Identity/set", { create: { trial: { email, name: TRIAL } } }],
     ["Address/shared", { addresses: [email] }],
     ["Identity/set", { destroy: ["#trial"] }],
   );
-  return Boolean(created?.trial) && !shared.length;
+  if (await stalls(check)) return false;
+  const [, { shared }, { destroyed }] = await check;
+  // The identity then existed throughout.
+  return Boolean(destroyed?.length) && !shared.length;
 }
 
 /** An identity for each of the addresses that has none, and is the user's alone. `personal` is a part of `all`. */
