@@ -1,5 +1,8 @@
 // New labels, and the account's list of them.
+import { effect } from "@preact/signals";
 import { loadPreferences, preferences, updatePreferences } from "../settings/preferences";
+import { isOffline } from "../shared/http";
+import { toastError } from "../shared/overlays";
 import { encode, isLabel, type Label, MAX_KEYWORD } from "./keyword";
 import { t } from "./messages";
 import { findLabels } from "./state";
@@ -21,5 +24,12 @@ export async function saveLabels(used: Label[]): Promise<void> {
   await loadPreferences();
   const { labels } = preferences.value;
   const fresh = used.filter(({ keyword }) => !labels.some((label) => label.keyword === keyword));
-  if (fresh.length > 0) await updatePreferences({ labels: [...labels, ...fresh] });
+  if (fresh.length === 0) return;
+  if (!isOffline.value) return updatePreferences({ labels: [...labels, ...fresh] });
+  // The list came from the offline copy, and may be out of date.
+  const stop = effect(() => {
+    if (isOffline.value) return;
+    stop();
+    saveLabels(fresh).catch(toastError);
+  });
 }
