@@ -48,7 +48,12 @@ export function refusal(status: number, body: string): HttpError {
 const TIMEOUT_MS = 60_000;
 
 /** Returns the response's text, or throws an HttpError. `body` is sent as JSON. */
-export async function requestText(method: string, path: string, body?: unknown): Promise<string> {
+export async function requestText(
+  method: string,
+  path: string,
+  body?: unknown,
+  timeoutMs = TIMEOUT_MS,
+): Promise<string> {
   let response: Response;
   let text: string;
   try {
@@ -56,7 +61,7 @@ export async function requestText(method: string, path: string, body?: unknown):
       method,
       headers: { "X-Requested-With": "postino", ...(body !== undefined && { "Content-Type": "application/json" }) },
       body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(TIMEOUT_MS),
+      signal: AbortSignal.timeout(timeoutMs),
     });
     text = await response.text();
   } catch {

@@ -1,5 +1,6 @@
 import { batch, signal } from "@preact/signals";
-import { HttpError, isExpired, request } from "./http";
+import { errorText, HttpError, isExpired, request, requestText } from "./http";
+import { common } from "./messages";
 
 export interface Me {
   address: string;
@@ -79,9 +80,14 @@ export async function logIn(address: string, password: string, code?: string, ne
   adopt(await request<Me>("POST", "/api/session", { address, password, code, newPassword }));
 }
 
+/** The user must learn of a failure before leaving the device. */
+const LOGOUT_MS = 10_000;
+
 export async function logOut(): Promise<void> {
   for (const step of beforeLogout) await step();
-  await request("DELETE", "/api/session");
+  await requestText("DELETE", "/api/session", undefined, LOGOUT_MS).catch((error) => {
+    throw new Error(`${common.notLoggedOut} ${errorText(error)}`);
+  });
   tellTabs({ kind: "loggedOut" });
   end();
 }
