@@ -1,6 +1,6 @@
-import type { Page } from "@playwright/test";
-import { emailsIn, field, setUndo } from "./composer";
-import { type Account, deliver, expect, logIn, screenshots, test, until } from "./harness";
+import type { Page, Route } from "@playwright/test";
+import { composer, emailsIn, field, setUndo } from "./composer";
+import { type Account, compose, deliver, expect, logIn, screenshots, test, until } from "./harness";
 import { button, folder, item, row, rows } from "./mailbox";
 
 const SETTINGS = "/#/settings/general";
@@ -67,6 +67,55 @@ test("recent mail is read, answered and filed offline, after a reload", async ({
   await expect(rows(page).getByRole("img", { name: "2 messages" })).toBeVisible();
   await folder(page, "Inbox").click();
   await expect(rows(page)).toHaveText([/Meanwhile/]);
+});
+
+test("single messages are labelled and answered while the connection hangs", async ({
+  page,
+  context,
+  server,
+  alice,
+  bob,
+}) => {
+  await server.jmap(alice, "Preferences/set", { update: { singleton: { conversations: false, undoSeconds: 0 } } });
+  const shop = alice.address.replace("@", "+shop@");
+  const html = "<style>.gone{display:none}</style><p>Lunch?<p class=gone>secret";
+  const message = { from: bob.address, to: shop, subject: "Question", html, headers: ["Importance: high"] };
+  await server.deliver({ from: bob.address, to: [shop] }, compose(message));
+  await until("the message", async () => (await emailsIn(server, alice, "inbox"))[0]);
+  await markAsOwn(page, alice);
+  await page.goto("about:blank");
+  const held: Route[] = [];
+  let isHanging = true;
+  await context.route(/\/(?:api|jmap)\/|\/$/, (route) => (isHanging ? void held.push(route) : route.fallback()));
+  await page.goto("/");
+  await row(page, "Question").getByRole("link").click();
+  await expect(page.frameLocator("iframe").getByText("Lunch?")).toBeVisible();
+  await button(page, "More actions").click();
+  await item(page, "Labels…").click();
+  await page.getByLabel("New label").fill("A/B~C");
+  await button(page, "Apply").click();
+  await expect(page.locator(".message-marks > *")).toHaveText(["High importance", "a/b~c"]);
+  await button(page.locator(".answers"), "Reply").click();
+  await expect(field(page, "Message")).toContainText("Lunch?");
+  await expect(composer(page)).not.toContainText(/secret|hidden text/);
+  await button(page, "Send").click();
+
+  // The requests fail at last, and then the connection returns.
+  await context.setOffline(true);
+  isHanging = false;
+  for (const route of held) await route.abort().catch(() => undefined);
+  await expect(page.locator(".composer.minimised")).toContainText("Outbox");
+  await context.setOffline(false);
+  const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
+  expect(reply.from).toMatchObject([{ email: shop }]);
+  await expect.poll(() => emailsIn(server, alice, "inbox")).toMatchObject([{ keywords: { "a/b~c": true } }]);
+  await expect(page.locator(".message-marks")).toContainText("A/B~C");
+  await expect(page.locator(".composer")).toHaveCount(0);
+
+  await context.setOffline(true);
+  await button(page, "Account").click();
+  await item(page, "Log out").click();
+  await expect(page.getByText("You are still logged in.")).toBeVisible();
 });
 
 test("a release replaces the stored pages, and the end of a login erases the mail", async ({
