@@ -17,7 +17,7 @@ interface Arguments {
 export type Invocation = [name: string, arguments: object, id: string];
 
 /** The server has no such state, so the next load from there is complete. */
-const STATE = "offline";
+export const STATE = "offline";
 
 function unknown(): never {
   throw new Error("The copy cannot answer this");
