@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { sharedId } from "../jmap/accounts";
 import { Check } from "../settings/Check";
 import { Section } from "../settings/Section";
 import { useLoad } from "../shared/hooks";
@@ -23,7 +24,7 @@ export const t = messages("offline", {
 export function OwnDevice(): JSX.Element | null {
   const [isOwn, setOwn] = useState(owner() !== null);
   const outcome = useLoad(resumeOffline, String(isOwn)).data?.outcome.value;
-  if (!navigator.serviceWorker || !navigator.locks) return null;
+  if (sharedId || !navigator.serviceWorker || !navigator.locks) return null;
   async function toggle(isWanted: boolean): Promise<void> {
     if (isWanted) {
       localStorage.setItem(OWNER, me.value?.address ?? "");
