@@ -23,6 +23,7 @@ test("labels are shown, changed, found and added by a filter", async ({ page, se
   await deliver(server, alice, { from, subject: "Budget", text: "The figures", headers });
   await deliver(server, alice, { from, subject: "Lunch", text: "At noon?", headers: ["X-Priority: 5 (Lowest)"] });
   const keywordsOf = async (subject: string) => (await stored(server, alice))[subject]?.keywords;
+  await expect.poll(() => emailsIn(server, alice, "inbox")).toHaveLength(2);
   const keywords = { $label1: true, ProjectX: true, $answered: true, $forwarded: true, NonJunk: true };
   await server.jmap(alice, "Email/set", { update: { [(await stored(server, alice)).Budget?.id ?? ""]: { keywords } } });
   await logIn(page, alice);

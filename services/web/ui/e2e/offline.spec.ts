@@ -33,6 +33,7 @@ test("recent mail is read, answered and filed offline, after a reload", async ({
   });
   await deliver(server, alice, { from: bob.address, subject: "Offer", text: "Cheap" });
   await deliver(server, alice, { from: bob.address, subject: "Question", html: "<p>Lunch at <b>noon</b>?</p>" });
+  await expect.poll(() => emailsIn(server, alice, "inbox")).toHaveLength(2);
   await markAsOwn(page, alice);
   await screenshots(page, "own-device");
   await context.setOffline(true);
@@ -126,6 +127,7 @@ test("a release replaces the stored pages, and the end of a login erases the mai
   bob,
 }) => {
   await deliver(server, alice, { from: bob.address, subject: "Salary", text: "Secret" });
+  await expect.poll(() => emailsIn(server, alice, "inbox")).toHaveLength(1);
   await markAsOwn(page, alice);
   expect(await cached(page, "mail")).toContain("Secret");
   await page.evaluate(async () => {

@@ -47,11 +47,12 @@ test("the outbox sends once, with two tabs, a lost answer and a crash", async ({
   allowSending();
   await expect(other.getByText("Message sent.")).toBeVisible();
 
-  // A crash has lost the browser's later writes.
+  // A crash has lost the browser's later writes. An open page would take the message over before the next load.
+  await other.goto("/assets/licences.txt");
   await other.evaluate((entries) => {
     for (const [key, value] of entries) localStorage.setItem(key, value);
   }, queued);
-  await other.reload();
+  await other.goto("/");
   await expect(other.locator("dialog")).toContainText("sent or deleted elsewhere");
   await until("the message", async () => (await emailsIn(server, bob, "inbox"))[0]);
   expect((await server.jmap(alice, "EmailSubmission/query")).ids).toHaveLength(1);
