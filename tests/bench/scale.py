@@ -171,12 +171,23 @@ def measure(series: Series, sizes: list[Size], seconds: float) -> Series:
     return series
 
 
+def at_rest(size: Size, seconds: float) -> None:
+    """Prints the fixed costs. The busiest store is the leader of shard 0."""
+    meter = CpuMeter(size.scaled)
+    time.sleep(seconds)
+    *others, busiest = sorted(meter.cores().values())
+    rest = f", the others {statistics.median(others):.3f}" if others else ""
+    print(f"{'stores':9} {len(size.scaled)}: at rest, the busiest takes {busiest:.3f} cores{rest}", flush=True)
+
+
 def stores(options: argparse.Namespace) -> Series:
     with contextlib.ExitStack() as labs:
         sizes = []
         for count in options.stores:
             cluster, accounts = start(labs.enter_context(Lab(options.programs)), count, 1, options.set)
             sizes.append(Size(cluster, accounts, cluster.processes("store")))
+        for size in sizes:
+            at_rest(size, options.seconds)
         return measure(Series("stores", "Stores", options.store_cores, STORES_TARGET, []), sizes, options.seconds)
 
 
