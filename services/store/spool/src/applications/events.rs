@@ -1,7 +1,7 @@
 //! Hands the events of each endpoint to one access process at a time.
 //!
 //! Leases and backoff are in the leader's memory, so a new leader may repeat a batch. Nothing runs while
-//! no stream is open, and access opens none before the first API key.
+//! no stream is open, and access opens none before the first webhook or suppression.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
