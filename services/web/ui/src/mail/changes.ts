@@ -182,7 +182,7 @@ export async function findAgain(emails: Filed[]): Promise<Filed[]> {
   );
 }
 
-async function getAll<T>(all: string[], properties: readonly string[]): Promise<T[]> {
+export async function getAll<T>(all: string[], properties: readonly string[]): Promise<T[]> {
   const found: T[] = [];
   for (const ids of chunks(all, session().maxObjectsInGet)) {
     found.push(...(await call<GetResponse<T>>("Email/get", { ids, properties })).list);

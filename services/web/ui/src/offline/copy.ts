@@ -1,7 +1,8 @@
 // The copy of recent mail: one index, and for each message its content and its frame's document.
 import { PROPERTIES as FOR_REPLIES } from "../compose/prepare";
-import { batch, call, isTemporary, ref, session } from "../jmap/client";
+import { batch, call, isTemporary, ref } from "../jmap/client";
 import type { GetResponse, Identity, Thread } from "../jmap/types";
+import { getAll } from "../mail/changes";
 import { CONTENT_ARGUMENTS, type Content, plainText } from "../mail/content";
 import { chunks, SUMMARY, type Summary } from "../mail/emails";
 import { viewUrl } from "../mail/HtmlBody";
@@ -77,7 +78,7 @@ async function loadIndex(user: Me): Promise<Index> {
     const addresses = some.map(({ email }) => email);
     shared.push(...(await call<{ shared: string[] }>("Address/shared", { addresses })).shared);
   }
-  const [mailboxIds, threads, emails] = [[] as string[], new Map<string, Thread>(), [] as Summary[]];
+  const [mailboxIds, threads] = [[] as string[], new Map<string, Thread>()];
   for (const [role, limit] of CONVERSATIONS) {
     const id = findRole(role)?.id;
     if (!id) continue;
@@ -85,9 +86,7 @@ async function loadIndex(user: Me): Promise<Index> {
     for (const thread of await recentThreads(id, limit)) if (!threads.has(thread.id)) threads.set(thread.id, thread);
   }
   const all = [...threads.values()].flatMap(({ emailIds }) => emailIds);
-  for (const ids of chunks(all, session().maxObjectsInGet)) {
-    emails.push(...(await call<GetResponse<Summary>>("Email/get", { ids, properties: LISTED })).list);
-  }
+  const emails = await getAll<Summary>(all, LISTED);
   return {
     me: user,
     session: sessionObject,

@@ -46,23 +46,19 @@ interface Question {
 
 /** Opens a dialog with a form: a confirmation, or a few fields. */
 export function ask({ body, onSubmit, title, ...form }: Question): void {
-  const close = (): void => {
-    // `onSubmit` may have opened the next one.
-    if (dialog.value === own) dialog.value = null;
-  };
-  const own = (
-    <Dialog key={++lastId} title={title} onClose={close}>
+  present((close) => (
+    <Dialog title={title} onClose={close}>
       <Form {...form} onCancel={close} onSubmit={(value) => onSubmit(value).then(close)}>
         {body}
       </Form>
     </Dialog>
-  );
-  dialog.value = own;
+  ));
 }
 
 /** Opens a component that renders its own `Dialog`, in place of the open one. */
 export function present(render: (close: () => void) => JSX.Element): void {
   const close = (): void => {
+    // The dialog may have opened the next one.
     if (dialog.value === own) dialog.value = null;
   };
   const own = <Fragment key={++lastId}>{render(close)}</Fragment>;
