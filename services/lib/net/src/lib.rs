@@ -44,6 +44,7 @@ pub use grpc::{
     GrpcMetrics, GrpcService, ServeError, bind_grpc, serve_grpc, serve_grpc_in_process,
 };
 pub use http::{HttpService, Readiness, serve_http};
+#[doc(hidden)]
 pub use https_url::HttpsUrl;
 pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_public, is_within};
 pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
