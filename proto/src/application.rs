@@ -10,10 +10,18 @@ pub const IN_USE: &str = "applications";
 pub const REFERENCE_FIELD: &str = "X-Postino-Reference";
 /// The endpoint whose events suppress their recipients.
 pub const SUPPRESSOR: u64 = 0;
+/// Bytes of an idempotency key's hash. Another value needs a feature level.
+pub const KEY_HASH: usize = 16;
 /// Webhooks of one account.
 pub const MAX_WEBHOOKS: usize = 5;
 
 impl SentState {
+    /// Its bit in `SentRecipient::seen`.
+    #[doc(hidden)]
+    pub const fn bit(self) -> u32 {
+        1 << (self as u32)
+    }
+
     /// Whether the queue has ended its work for the recipient.
     #[doc(hidden)]
     pub fn is_final(self) -> bool {

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_clock::now_ms;
+use postino_proto::application::KEY_HASH;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::application_command::Change;
 use postino_proto::store::v1::application_mail_server::ApplicationMail;
@@ -38,8 +39,6 @@ use crate::{SpoolService, letter};
 
 /// Addresses in one request.
 const MAX_ADDRESSES: usize = 5_000;
-/// Bytes of an idempotency key's hash.
-const HASH: usize = 16;
 /// Suppressions in one page.
 const PAGE: usize = 500;
 
@@ -99,7 +98,7 @@ impl ApplicationMail for Applications {
     ) -> Result<Response<PrepareSendResponse>, Status> {
         let request = request.into_inner();
         check_addresses(request.addresses.len())?;
-        if !request.key.is_empty() && request.key.len() != HASH {
+        if !request.key.is_empty() && request.key.len() != KEY_HASH {
             return Err(Status::invalid_argument("the key's hash is not valid"));
         }
         let (group, account) = accounts::of(&self.spool.shards, request.account)?;

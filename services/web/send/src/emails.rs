@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
 use postino_clock::now_ms;
+use postino_proto::application::KEY_HASH;
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{
     GetSentRequest, IdempotencyKey, OutboxMessageRequest, RescheduleSentRequest, SentMessage,
@@ -141,7 +142,7 @@ fn idempotency_key(
             text,
         ));
     }
-    let short = |hash: blake3::Hash| Bytes::copy_from_slice(&hash.as_bytes()[..16]);
+    let short = |hash: blake3::Hash| Bytes::copy_from_slice(&hash.as_bytes()[..KEY_HASH]);
     let mut request = blake3::Hasher::new();
     request.update(shape.name().as_bytes()).update(body);
     Ok(Some(IdempotencyKey {

@@ -74,7 +74,7 @@ impl Updates {
 
 /// Whether a recipient has had one of these states.
 pub(super) fn has_had(recipient: &SentRecipient, states: &[SentState]) -> bool {
-    let is_seen = |state: &SentState| recipient.seen & (1 << *state as u32) != 0;
+    let is_seen = |state: &SentState| recipient.seen & state.bit() != 0;
     states.iter().any(is_seen)
 }
 
@@ -184,7 +184,7 @@ pub(super) mod tests {
         SentRecipient {
             address: address.to_owned(),
             state: had.last().map_or(0, |state| *state as i32),
-            seen: had.iter().map(|state| 1_u32 << *state as u32).sum(),
+            seen: had.iter().map(|state| state.bit()).sum(),
             ..SentRecipient::default()
         }
     }

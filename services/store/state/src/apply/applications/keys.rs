@@ -1,5 +1,6 @@
 //! Idempotency keys. Each new one deletes some of the account's expired ones.
 
+use postino_proto::application::KEY_HASH;
 use postino_proto::store::v1::{IdempotencyKey, RefusalKind, UsedKey};
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
@@ -8,8 +9,6 @@ use crate::apply::commit::{Commit, Outcome, refuse};
 use crate::model::applications::{self, CountRow, KEY_MS};
 use crate::model::{Flow, Range, Rows, decode, fixed, last_u64};
 
-/// Bytes of a key's hash.
-const HASH: usize = 16;
 /// Expired items that one acceptance deletes at most. Another value needs a feature level.
 const SWEEP: usize = 16;
 
@@ -20,7 +19,7 @@ pub(super) fn use_up(
     key: IdempotencyKey,
     id: &QueueId,
 ) -> Outcome<()> {
-    if key.hash.len() != HASH {
+    if key.hash.len() != KEY_HASH {
         let why = "the hash of the idempotency key is not valid";
         return Err(refuse(RefusalKind::Invalid, why));
     }

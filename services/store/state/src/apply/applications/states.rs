@@ -10,18 +10,14 @@ use super::events;
 use crate::apply::commit::Commit;
 use crate::model::applications;
 
-const fn bit(state: SentState) -> u32 {
-    1 << (state as u32)
-}
-
-const NEVER_SENT: u32 = bit(SentState::Canceled) | bit(SentState::Suppressed);
-const FINAL: u32 = NEVER_SENT | bit(SentState::Delivered) | bit(SentState::Bounced);
+const NEVER_SENT: u32 = SentState::Canceled.bit() | SentState::Suppressed.bit();
+const FINAL: u32 = NEVER_SENT | SentState::Delivered.bit() | SentState::Bounced.bit();
 const ATTEMPTED: u32 =
-    bit(SentState::Delayed) | bit(SentState::Delivered) | bit(SentState::Bounced);
-const REPORTS: u32 = bit(SentState::BouncedLate) | bit(SentState::Complained);
+    SentState::Delayed.bit() | SentState::Delivered.bit() | SentState::Bounced.bit();
+const REPORTS: u32 = SentState::BouncedLate.bit() | SentState::Complained.bit();
 /// These do not replace the state of a report.
 const BELOW_REPORTS: u32 =
-    bit(SentState::Sent) | bit(SentState::Delayed) | bit(SentState::Delivered);
+    SentState::Sent.bit() | SentState::Delayed.bit() | SentState::Delivered.bit();
 
 /// Gives the recipients of a new message their first states.
 pub(super) fn start(commit: &mut Commit<'_>, message: &mut SentMessage) -> Result<(), DbError> {
@@ -74,11 +70,11 @@ pub(in crate::apply) fn update(
 fn may_enter(recipient: &SentRecipient, state: SentState) -> bool {
     let excluded = match state {
         SentState::Scheduled => return false,
-        SentState::BouncedLate => NEVER_SENT | bit(SentState::Bounced),
+        SentState::BouncedLate => NEVER_SENT | SentState::Bounced.bit(),
         SentState::Complained => NEVER_SENT,
         _ => FINAL,
     };
-    recipient.seen & (excluded | bit(state)) == 0
+    recipient.seen & (excluded | state.bit()) == 0
 }
 
 /// Moves one recipient, and queues its events. False if nothing changes.
@@ -92,7 +88,7 @@ fn advance(
     if !recipient.is_some_and(|it| may_enter(it, state)) {
         return Ok(false);
     }
-    if bit(state) & ATTEMPTED != 0 {
+    if state.bit() & ATTEMPTED != 0 {
         let sent = SentUpdate {
             recipient: update.recipient,
             state: SentState::Sent.into(),
@@ -100,17 +96,17 @@ fn advance(
         };
         advance(commit, message, &sent)?;
     }
-    let is_sent = |it: &SentRecipient| it.seen & bit(SentState::Sent) != 0;
+    let is_sent = |it: &SentRecipient| it.seen & SentState::Sent.bit() != 0;
     let has_event = match state {
         SentState::Sent => !message.recipients.iter().any(is_sent),
         _ => state != SentState::Canceled,
     };
     let recipient = &mut message.recipients[index];
-    if recipient.seen & REPORTS == 0 || bit(state) & BELOW_REPORTS == 0 {
+    if recipient.seen & REPORTS == 0 || state.bit() & BELOW_REPORTS == 0 {
         recipient.set_state(state);
         recipient.reply.clone_from(&update.reply);
     }
-    recipient.seen |= bit(state);
+    recipient.seen |= state.bit();
     if has_event {
         let suppressor = update.suppress.then_some(SUPPRESSOR);
         for webhook in message.webhooks.iter().copied().chain(suppressor) {
