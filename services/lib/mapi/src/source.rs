@@ -3,6 +3,7 @@
 use std::ops::Deref;
 
 use postino_message::outlook::{rtf, windows_code_page};
+use postino_message::replace_controls;
 
 use crate::{Context, Item, Key, Properties, Value, decode, keys};
 
@@ -110,8 +111,7 @@ impl<'a> View<'a> {
 }
 
 pub(crate) fn one_line(text: &str) -> String {
-    let line = text.replace("\r\n", " ").replace(char::is_control, " ");
-    line.trim().to_owned()
+    replace_controls(text).trim().to_owned()
 }
 
 /// An item and what is known around it.

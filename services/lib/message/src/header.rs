@@ -58,6 +58,12 @@ pub fn fields(block: &[u8]) -> Fields<'_> {
     Fields { block, at: 0 }
 }
 
+/// Replaces each line break or other control character with a space.
+#[doc(hidden)]
+pub fn replace_controls(text: &str) -> String {
+    text.replace("\r\n", " ").replace(char::is_control, " ")
+}
+
 /// Removes comments and quoted strings, which can hold text that the sender chose.
 #[doc(hidden)]
 pub fn without_comments(value: &[u8]) -> Vec<u8> {

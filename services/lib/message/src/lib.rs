@@ -46,7 +46,7 @@ pub use envelope::EnvelopeFields;
 #[doc(hidden)]
 pub use file_type::media_type_of;
 pub use filter::{FieldFilter, FieldSelection, append_fields, filter_fields};
-pub use header::{Field, Fields, fields, first_field, without_comments};
+pub use header::{Field, Fields, fields, first_field, replace_controls, without_comments};
 pub use headline::Headline;
 pub use limits::Limits;
 pub use message_id::message_ids;

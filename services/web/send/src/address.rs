@@ -1,6 +1,7 @@
 //! An address as applications write it: `a@example.com` or `Name <a@example.com>`.
 
 use postino_message::decode::decode_text;
+use postino_message::replace_controls;
 use postino_types::EmailAddress;
 
 use crate::error::ApiError;
@@ -37,7 +38,7 @@ impl Mailbox {
             None => name.to_owned(),
         };
         Some(Self {
-            name: one_line(&decode_text(name.as_bytes())),
+            name: replace_controls(&decode_text(name.as_bytes())),
             address: address.trim().parse().ok()?,
         })
     }
@@ -61,11 +62,6 @@ fn unquoted(quoted: &str) -> Option<String> {
         });
     }
     Some(text)
-}
-
-/// Replaces each line break or other control character with a space.
-pub(crate) fn one_line(text: &str) -> String {
-    text.replace("\r\n", " ").replace(char::is_control, " ")
 }
 
 #[cfg(test)]

@@ -6,14 +6,16 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use postino_jmap::{Object, SetError};
 use postino_jmap_email::{Defaults, Draft};
-use postino_message::{fields, first_field, format_date, media_type_of, parse_date};
+use postino_message::{
+    fields, first_field, format_date, media_type_of, parse_date, replace_controls,
+};
 use postino_proto::application::REFERENCE_FIELD;
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
 use postino_types::EmailAddress;
 use serde_json::{Value, json};
 
-use crate::address::{Mailbox, one_line};
+use crate::address::Mailbox;
 use crate::error::ApiError;
 use crate::request::{Addresses, Attachment, Email, MAX_RECIPIENTS, Tag, items};
 use crate::time;
@@ -64,7 +66,7 @@ impl Message {
         if to.is_empty() {
             return Err(ApiError::missing("to"));
         }
-        let subject = one_line(&email.subject.ok_or_else(|| ApiError::missing("subject"))?);
+        let subject = replace_controls(&email.subject.ok_or_else(|| ApiError::missing("subject"))?);
         let scheduled_at = filled(email.scheduled_at.as_deref());
         let scheduled_at = scheduled_at.map(|it| time::release_ms(it, now_ms));
         let release_ms = scheduled_at.transpose()?.flatten();
@@ -98,7 +100,7 @@ impl Message {
         let message_id = first_field(&content, "Message-ID");
         let message_id = message_id.map(|it| String::from_utf8_lossy(&it.unfolded()).into_owned());
         let row = SentMessage {
-            from: one_line(&from_text),
+            from: replace_controls(&from_text),
             subject: subject[..subject.floor_char_boundary(STORED_SUBJECT)].to_owned(),
             reply_to: reply_to.iter().map(|it| it.address.to_string()).collect(),
             recipients: recipients([(Field::To, to), (Field::Cc, cc), (Field::Bcc, bcc)])?,
@@ -214,7 +216,7 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
         let cid = cid.map(|it| it.trim_matches(['<', '>']));
         parts.push(json!({
             "blobId": id,
-            "name": name.map(one_line),
+            "name": name.map(replace_controls),
             "type": media_type,
             "charset": charset,
             "cid": cid,
