@@ -12,6 +12,8 @@ pub const REFERENCE_FIELD: &str = "X-Postino-Reference";
 pub const SUPPRESSOR: u64 = 0;
 /// Bytes of an idempotency key's hash. Another value needs a feature level.
 pub const KEY_HASH: usize = 16;
+/// Recipients of one message, and so of one report about it.
+pub const MAX_RECIPIENTS: usize = 50;
 /// Webhooks of one account.
 pub const MAX_WEBHOOKS: usize = 5;
 

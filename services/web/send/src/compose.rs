@@ -9,7 +9,7 @@ use postino_jmap_email::{Defaults, Draft};
 use postino_message::{
     fields, first_field, format_date, media_type_of, parse_date, replace_controls,
 };
-use postino_proto::application::REFERENCE_FIELD;
+use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
 use postino_types::EmailAddress;
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::address::Mailbox;
 use crate::error::ApiError;
-use crate::request::{Addresses, Attachment, Email, MAX_RECIPIENTS, Tag, items};
+use crate::request::{Addresses, Attachment, Email, Tag, items};
 use crate::time;
 
 /// Bytes of a tag's name or value.

@@ -6,14 +6,13 @@ use std::marker::PhantomData;
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use postino_proto::application::MAX_RECIPIENTS;
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeOwned, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use crate::error::ApiError;
 
-/// Recipients of one message.
-pub(crate) const MAX_RECIPIENTS: usize = 50;
 const MAX_HEADERS: usize = 100;
 /// Bytes of a parser's error, which may quote the request.
 const MAX_ERROR: usize = 300;

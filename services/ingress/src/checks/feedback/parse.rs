@@ -3,12 +3,10 @@
 use bytes::Bytes;
 use postino_message::decode::TransferDecoder;
 use postino_message::{Limits, ScannedPart, Scanner, fields, first_field};
-use postino_proto::application::REFERENCE_FIELD;
+use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::ReportSentRequest;
 use postino_types::{EnhancedStatus, QueueId, hex_escape};
 
-/// Recipients that are read from one report. A message of an application has no more.
-const MAX_RECIPIENTS: usize = 50;
 /// Bytes that are read of a field's value.
 const MAX_VALUE: usize = 1000;
 /// Hexadecimal digits of a reference.
