@@ -1,6 +1,6 @@
 //! Names and limits of the mail that applications send by HTTP.
 
-use crate::store::v1::{SentEvent, SentState};
+use crate::store::v1::{SentEvent, SentState, SuppressedAddress};
 
 /// The id of the only document of the kind `Application`.
 pub const SETTINGS: &str = "settings";
@@ -46,5 +46,16 @@ impl SentEvent {
             | SentState::Suppressed => "final",
         };
         format!("msg_{}_{}_{name}", self.queue_id, self.recipient)
+    }
+}
+
+impl SuppressedAddress {
+    /// Why the address is suppressed, as the commands and the APIs name it.
+    #[doc(hidden)]
+    pub fn reason(&self) -> &'static str {
+        match self.complaint {
+            true => "complaint",
+            false => "bounce",
+        }
     }
 }

@@ -197,13 +197,9 @@ async fn list_suppressed(admin: &AdminClient, address: &str, json: bool) -> Resu
         let application = get(admin, address, after).await?;
         let page = application.suppressed.unwrap_or_default();
         for entry in page.entries {
-            let reason = match entry.complaint {
-                true => "complaint",
-                false => "bounce",
-            };
             rows.push(json!({
                 "address": entry.address,
-                "reason": reason,
+                "reason": entry.reason(),
                 "created": output::time(entry.created_ms),
                 "queue_id": entry.queue_id,
             }));

@@ -106,11 +106,8 @@ impl From<wire::WebhookEntry> for Webhook {
 impl From<SuppressedAddress> for Suppression {
     fn from(entry: SuppressedAddress) -> Self {
         Self {
+            reason: entry.reason(),
             address: entry.address,
-            reason: match entry.complaint {
-                true => "complaint",
-                false => "bounce",
-            },
             created_at: entry.created_ms,
         }
     }

@@ -51,14 +51,10 @@ fn parse_query(query: &str) -> Result<(String, usize), ApiError> {
 }
 
 fn entry(suppressed: &SuppressedAddress) -> Value {
-    let origin = match suppressed.complaint {
-        true => "complaint",
-        false => "bounce",
-    };
     json!({
         "id": suppressed.address,
         "email": suppressed.address,
-        "origin": origin,
+        "origin": suppressed.reason(),
         "source_id": suppressed.queue_id,
         "created_at": rfc3339(suppressed.created_ms),
     })
