@@ -17,7 +17,7 @@ use postino_proto::ingress::v1::submit_request::Step;
 use postino_proto::ingress::v1::{Path, SubmitBegin, SubmitEnd, SubmitRequest};
 use postino_proto::store::v1::{
     GetSentRequest, IdempotencyKey, OutboxMessageRequest, PrepareSendRequest, PrepareSendResponse,
-    SentState, SuppressedAddress,
+    SentRecipient, SentState, SuppressedAddress,
 };
 use postino_types::ShardId;
 use postino_web_login::SendCaller;
@@ -75,7 +75,8 @@ impl Sending<'_> {
         // a message without recipients does not reach ingress.
         let mut checked = HashSet::from([self.caller.address.clone()]);
         for (_, message) in &waiting {
-            if (is_batch || paths(message).is_empty()) && checked.insert(message.sender.clone()) {
+            let is_unsent = message.row.recipients.iter().all(is_suppressed);
+            if (is_batch || is_unsent) && checked.insert(message.sender.clone()) {
                 self.check_sender(message.sender.to_string()).await?;
             }
         }
@@ -325,10 +326,14 @@ fn suppress(messages: &mut [Message], suppressed: &[SuppressedAddress]) {
     }
 }
 
+fn is_suppressed(recipient: &SentRecipient) -> bool {
+    recipient.state() == SentState::Suppressed
+}
+
 /// The recipients of the envelope.
 fn paths(message: &Message) -> Vec<Path> {
     let recipients = message.row.recipients.iter();
-    let sent = recipients.filter(|it| it.state() != SentState::Suppressed);
+    let sent = recipients.filter(|it| !is_suppressed(it));
     sent.map(|it| Path {
         address: it.address.clone(),
         parameters: Vec::new(),
