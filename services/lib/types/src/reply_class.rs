@@ -134,6 +134,13 @@ impl ReplyClass {
         found.map_or(Other, |rule| rule.class)
     }
 
+    /// Whether a reply, or an enhanced status alone, says that the message has expired: X.4.7 of
+    /// RFC 3463 section 3.5. Its text may quote an earlier reply of any class.
+    pub fn is_expiry(reply: &str) -> bool {
+        let mut start = reply.split_whitespace().take(2);
+        start.any(|word| matches!(word, "4.4.7" | "5.4.7"))
+    }
+
     /// The name in events and in the manual.
     pub fn name(self) -> &'static str {
         match self {

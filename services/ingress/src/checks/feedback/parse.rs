@@ -5,7 +5,7 @@ use postino_message::decode::TransferDecoder;
 use postino_message::{Limits, ScannedPart, Scanner, fields, first_field};
 use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::ReportSentRequest;
-use postino_types::{EnhancedStatus, QueueId, hex_escape};
+use postino_types::{EnhancedStatus, QueueId, ReplyClass, hex_escape};
 
 /// Bytes that are read of a field's value.
 const MAX_VALUE: usize = 1000;
@@ -122,7 +122,8 @@ fn reply(stated: Option<&str>, diagnostic: &str) -> String {
     let (told, rest) = take_word(rest, is_status);
     let stated = stated.filter(|it| is_status(it));
     // The remote server's status is the more exact one, but must not hide an expiry or a policy.
-    let is_decisive = |it: &&str| it.starts_with('4') || it.starts_with("5.7.") || *it == "5.4.7";
+    let is_decisive =
+        |it: &&str| it.starts_with('4') || it.starts_with("5.7.") || ReplyClass::is_expiry(it);
     let status = stated.filter(is_decisive).or(told).or(stated);
     let status = status.unwrap_or("5.0.0");
     let code = match (code, status.starts_with('4')) {

@@ -91,9 +91,9 @@ pub(super) fn is_bad_mailbox(message: &SentMessage, reply: &str) -> bool {
     let sender = message.from.rsplit('<').next().unwrap_or_default();
     let sender = sender.trim_matches(['>', ' ']).to_ascii_lowercase();
     let names_sender = !sender.is_empty() && reply.to_ascii_lowercase().contains(&sender);
-    // RFC 3463 section 3.5: X.4.7 is an expiry, whatever the text says.
-    let is_expiry = reply.split_whitespace().nth(1) == Some("5.4.7");
-    ReplyClass::of(reply) == ReplyClass::BadMailbox && !names_sender && !is_expiry
+    ReplyClass::of(reply) == ReplyClass::BadMailbox
+        && !names_sender
+        && !ReplyClass::is_expiry(reply)
 }
 
 /// Whether a rule discards the message for an address.

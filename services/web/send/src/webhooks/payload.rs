@@ -75,9 +75,8 @@ impl Payload {
 }
 
 fn bounce(reply: &str) -> Value {
-    // RFC 3463 section 3.5: with X.4.7 the message has expired, so a later one may arrive.
-    let is_transient = reply.starts_with('4')
-        || matches!(reply.split_whitespace().nth(1), Some("4.4.7" | "5.4.7"));
+    // After an expiry, a later message may arrive.
+    let is_transient = reply.starts_with('4') || ReplyClass::is_expiry(reply);
     let kind = match is_transient {
         true => "Transient",
         false => "Permanent",
