@@ -58,7 +58,9 @@ impl ContentType {
         Some(text.trim().to_ascii_lowercase())
     }
 
-    fn parse(value: &[u8]) -> Option<Self> {
+    /// Reads an unfolded field value. `None` unless it starts with `type/subtype`.
+    #[doc(hidden)]
+    pub fn parse(value: &[u8]) -> Option<Self> {
         let mut cursor = Cursor::new(value);
         let media = cursor.token()?;
         cursor.take(b'/').then_some(())?;

@@ -7,7 +7,7 @@ use data_encoding::HEXLOWER;
 use postino_jmap::{Object, SetError};
 use postino_jmap_email::{Defaults, Draft};
 use postino_message::{
-    fields, first_field, format_date, media_type_of, parse_date, replace_controls,
+    ContentType, fields, first_field, format_date, media_type_of, parse_date, replace_controls,
 };
 use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::sent_recipient::Field;
@@ -228,14 +228,12 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
 }
 
 /// The charset that an attachment's type names, or else UTF-8 for a text that is valid in it.
-fn charset_of<'a>(media_type: &'a str, content: &[u8]) -> Option<&'a str> {
-    let mut parameters = media_type.split(';').filter_map(|it| it.split_once('='));
-    let given = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
-    if let Some((_, value)) = given {
-        return Some(value.trim().trim_matches('"'));
-    }
-    let is_text = media_type.to_ascii_lowercase().starts_with("text/");
-    (is_text && std::str::from_utf8(content).is_ok()).then_some("utf-8")
+fn charset_of(media_type: &str, content: &[u8]) -> Option<String> {
+    let parsed = ContentType::parse(replace_controls(media_type).as_bytes())?;
+    parsed.charset().or_else(|| {
+        let is_utf8 = parsed.media == "text" && std::str::from_utf8(content).is_ok();
+        is_utf8.then(|| "utf-8".to_owned())
+    })
 }
 
 /// The JMAP property and value of a custom header field. A value that is not ASCII is encoded (RFC 2047).
@@ -441,6 +439,8 @@ mod tests {
             ("text/csv; charset=iso-8859-1", 0xe9, "iso-8859-1"),
             ("text/csv; Charset=\"iso-2022-jp\"", 0x1b, "iso-2022-jp"),
             ("Text/CSV", 0x61, "utf-8"),
+            ("text/csv; a=\"b;charset=koi8-r\"", 0x61, "utf-8"),
+            ("text/csv; a=\";charset=c\"; charset=koi8-r", 0xe9, "koi8-r"),
         ] {
             let file = json!({"content": [byte], "content_type": content_type});
             let message = compose(json!({"attachments": [file]})).expect("a message");
