@@ -110,7 +110,7 @@ pub fn events(space: Space, account: u64, webhook: u64) -> Key {
 }
 
 /// The prefix of the endpoints that have events.
-pub fn endpoints(space: Space) -> Key {
+fn endpoints(space: Space) -> Key {
     of_shard(space, 4)
 }
 
