@@ -11,6 +11,7 @@ use tokio::task::unconstrained;
 use super::beat::{Beater, Load};
 use super::election::{self, Step, Timer};
 use super::group::Group;
+use super::health::Monitor;
 use super::lease::Lease;
 use super::network::Beat;
 use super::node::RaftNode;
@@ -87,11 +88,7 @@ pub(crate) async fn run(node: RaftNode) {
                 wake = wake.min(now + wait);
             }
         }
-        if is_second
-            && beats.len() >= MANY_PEERS
-            && interval * 2 <= LONGEST_PAUSE
-            && node.wellbeing().monitor.is_calm()
-        {
+        if is_second && halves_beats(beats.len(), interval, &node.wellbeing().monitor) {
             beats.retain(|_, beat| beat.is_needed());
         }
         for beat in beats.into_values() {
@@ -103,6 +100,11 @@ pub(crate) async fn run(node: RaftNode) {
             () = node.network().peer_lost() => {}
         }
     }
+}
+
+/// Whether the peers that follow no shard of this node get only every second beat.
+fn halves_beats(peers: usize, interval: Duration, monitor: &Monitor) -> bool {
+    peers >= MANY_PEERS && interval * 2 <= LONGEST_PAUSE && monitor.is_calm()
 }
 
 /// Adds a shard that this node leads to the beats for its members.
@@ -174,6 +176,96 @@ fn elect(group: &Group, timers: &mut Timers) -> Option<Duration> {
                 runtime::spawn(election::campaign(raft.clone(), vote));
             }
             Some(wait)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use postino_proto::cluster::v1::NodeHealth;
+    use postino_proto::raft::v1::Vitals;
+
+    use super::*;
+    use crate::health::{Observation, judge};
+
+    const INTERVAL: Duration = Duration::from_millis(400);
+    /// The last of six nodes, which dies.
+    const VICTIM: u64 = 6;
+
+    fn peers(me: u64) -> impl Iterator<Item = u64> {
+        (1..=VICTIM).filter(move |id| *id != me)
+    }
+
+    fn observe(me: u64, monitor: &Monitor, is_victim_linked: bool) {
+        let link = |id: u64| (id, (format!("n{id}"), id != VICTIM || is_victim_linked));
+        monitor.observe(Observation {
+            own: Vitals {
+                host: format!("store-{me}"),
+                ..Vitals::default()
+            },
+            peers: peers(me).map(link).collect(),
+            marks: Vec::new(),
+        });
+    }
+
+    /// Runs the sparsest schedule: no node leads a shard, and all skip the same beats. Returns how long after
+    /// the beat `death` all others take the victim for down.
+    fn time_to_notice(death: u32, closes_links: bool) -> Duration {
+        let time = Arc::new(AtomicU32::new(0));
+        let start = |id: u64| {
+            let time = Arc::clone(&time);
+            let clock = Arc::new(move || INTERVAL * time.load(Ordering::Relaxed));
+            (id, Monitor::new(id, format!("n{id}"), clock))
+        };
+        let mut nodes: BTreeMap<u64, Monitor> = (1..=VICTIM).map(start).collect();
+        for beat in 0..death + 20 {
+            time.store(beat, Ordering::Relaxed);
+            let is_dead = beat >= death;
+            if is_dead {
+                nodes.remove(&VICTIM);
+            }
+            for (me, monitor) in &nodes {
+                observe(*me, monitor, !(is_dead && closes_links));
+            }
+            let mut is_noticed = is_dead;
+            // Before the first beat, no node has heard another.
+            for monitor in nodes.values().filter(|_| beat > 0) {
+                let verdicts = judge(&monitor.sightings());
+                for id in nodes.keys() {
+                    assert_ne!(verdicts[id].health, NodeHealth::Down, "beat {beat}");
+                    assert!(is_dead || verdicts[id].health == NodeHealth::Up);
+                    assert!(!monitor.vitals().unreachable.contains(id), "beat {beat}");
+                    assert!(!monitor.demoted().contains(id), "beat {beat}");
+                }
+                is_noticed &= verdicts[&VICTIM].health == NodeHealth::Down;
+            }
+            if is_noticed {
+                return INTERVAL * (beat - death);
+            }
+            for (me, monitor) in &nodes {
+                let is_halved = halves_beats(peers(*me).count(), INTERVAL, monitor);
+                assert!(is_dead || is_halved, "beat {beat}");
+                if is_halved && beat % 2 == 1 {
+                    continue;
+                }
+                for (id, peer) in nodes.iter().filter(|(id, _)| *id != me) {
+                    peer.hear(*me, monitor.vitals());
+                    monitor.answered(*id, Duration::ZERO);
+                    monitor.hear(*id, peer.vitals());
+                }
+            }
+        }
+        Duration::MAX
+    }
+
+    #[test]
+    fn with_halved_beats_a_dead_node_is_noticed_and_no_live_one_is_suspected() {
+        // After a skipped beat, and after one that was sent.
+        for death in [20, 21] {
+            assert!(time_to_notice(death, true) <= Duration::from_millis(1600));
+            assert!(time_to_notice(death, false) <= Duration::from_millis(2800));
         }
     }
 }
