@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { pointer } from "../jmap/client";
 import { Button } from "../shared/Button";
 import { Dialog } from "../shared/Dialog";
 import { Field } from "../shared/Field";
@@ -9,7 +10,7 @@ import { common } from "../shared/messages";
 import { ask, toastError } from "../shared/overlays";
 import { Notice } from "../shared/Status";
 import { type Account, change, writable } from "./api";
-import { bookOf, type Card, type Draft, type Entry, nameOf, part, patchOf, pointer, withPart } from "./card";
+import { bookOf, type Card, type Draft, type Entry, nameOf, part, patchOf, withPart } from "./card";
 import { Birthday, Entries, first, type Model, Text } from "./fields";
 import { t } from "./messages";
 import { Photo, uploadPhoto } from "./Photo";

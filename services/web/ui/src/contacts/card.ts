@@ -1,5 +1,7 @@
 // The parts of JSContact (RFC 9553) that web mail shows, and edits that leave the rest alone.
 
+import { pointer } from "../jmap/client";
+
 type Flags = Record<string, boolean>;
 
 export interface Component {
@@ -90,9 +92,6 @@ const bare = (uid: string): string => uid.replace(/^urn:uuid:/, "");
 /** The key under which a group lists the card. */
 export const memberKey = (group: Card, card: Card): string | undefined =>
   Object.keys(group.members ?? {}).find((uid) => bare(uid) === bare(card.uid));
-
-export const pointer = (...path: string[]): string =>
-  path.map((key) => key.replaceAll("~", "~0").replaceAll("/", "~1")).join("/");
 
 /** An id that sorts after the others, as a new entry should. */
 export function newId(map: Record<string, Entry> = {}): string {

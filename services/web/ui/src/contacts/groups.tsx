@@ -1,11 +1,12 @@
 import { Mail, Pencil, Trash2 } from "lucide-preact";
 import { compose } from "../compose";
+import { pointer } from "../jmap/client";
 import type { Address } from "../jmap/types";
 import type { MenuItem } from "../shared/Menu";
 import { common } from "../shared/messages";
 import { ask, toast, toastError } from "../shared/overlays";
 import { type Account, change, mayEdit, queryCards } from "./api";
-import { type Card, emailOf, memberKey, nameOf, pointer } from "./card";
+import { type Card, emailOf, memberKey, nameOf } from "./card";
 import { t } from "./messages";
 import { askName, askToDelete } from "./questions";
 

@@ -180,6 +180,10 @@ export function ref(index: number, name: string, path: string): object {
   return { resultOf: String(index), name, path };
 }
 
+/** The key of a patch, escaped by RFC 6901. */
+export const pointer = (...path: string[]): string =>
+  path.map((key) => key.replaceAll("~", "~0").replaceAll("/", "~1")).join("/");
+
 /** Throws the first error, also that of an implicit call. */
 async function responsesTo(calls: Call[]): Promise<Invocation[]> {
   const using = capabilitiesFor(calls);

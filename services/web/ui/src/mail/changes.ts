@@ -1,5 +1,5 @@
 // Writes changes of emails: shown at once, sent in order, and undoable.
-import { batch, call, ifUnknown, JmapError, ref, session, set } from "../jmap/client";
+import { batch, call, ifUnknown, JmapError, pointer, ref, session, set } from "../jmap/client";
 import type { GetResponse, Mailbox, QueryResponse, SetResponse } from "../jmap/types";
 import { resumeOffline } from "../offline";
 import { isOffline } from "../shared/http";
@@ -20,12 +20,9 @@ const UNDO_MS = 10_000;
 let queue: Promise<unknown> = Promise.resolve();
 let last: { undo: () => void; dismiss: () => void } | undefined;
 
-/** RFC 6901: a keyword may contain these characters. */
-const escaped = (member: string): string => member.replaceAll("~", "~0").replaceAll("/", "~1");
-
 function patch(change: Change): object {
   const entries = PROPERTIES.flatMap((property) =>
-    Object.entries(change[property] ?? {}).map(([member, is]) => [`${property}/${escaped(member)}`, is || null]),
+    Object.entries(change[property] ?? {}).map(([member, is]) => [pointer(property, member), is || null]),
   );
   return Object.fromEntries(entries);
 }
