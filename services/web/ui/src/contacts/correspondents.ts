@@ -6,6 +6,7 @@ import { findRole } from "../mail/mailboxes";
 import { NEWEST_FIRST } from "../mail/order";
 import { type Filter, phrase } from "../mail/search";
 import { withoutOverrides } from "../mail/text";
+import { folded } from "../shared/folded";
 import { LIMIT, type Suggestion } from "./completion";
 
 /** Shorter text matches most mail. */
@@ -16,8 +17,7 @@ const UNATTENDED = /^(?:(?:do[._-]?not|no)[._-]?reply|mailer-daemon)\b/i;
 
 type Found = GetResponse<Partial<Record<"from" | "to" | "cc", Address[] | null>>>;
 
-const words = (text: string): string =>
-  ` ${text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase()}`.replace(/[^\p{L}\p{N}]+/gu, " ");
+const words = (text: string): string => ` ${folded(text)}`.replace(/[^\p{L}\p{N}]+/gu, " ");
 
 /** Recipients and then senders, each by the number of messages. */
 async function search(text: string): Promise<Address[]> {

@@ -5,6 +5,7 @@ import { call, JmapError, session } from "../jmap/client";
 import type { Address, Failure } from "../jmap/types";
 import { chunks } from "../mail/emails";
 import { labelOf, mailboxes, pathOf } from "../mail/mailboxes";
+import { folded } from "../shared/folded";
 
 export interface Deleted {
   id: string;
@@ -33,8 +34,6 @@ const labels = computed(() => new Map(mailboxes.value.map((mailbox) => [pathOf(m
 
 /** The former folder, which may no longer exist. */
 export const folderOf = ({ mailboxName }: Deleted): string => labels.value.get(mailboxName) ?? mailboxName;
-
-const folded = (text: string): string => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 
 function matches(email: Deleted, words: string[]): boolean {
   const [sender] = email.from ?? [];

@@ -1,5 +1,7 @@
 // Finds time zones by city.
 
+import { folded } from "../../shared/folded";
+
 /** Large cities that name no zone, or have another name in a language or in the browser's list. */
 const CITIES: Record<string, string> = {
   "Africa/Johannesburg": "Cape Town,Pretoria",
@@ -44,10 +46,7 @@ export interface Place {
 }
 
 const fold = (text: string): string =>
-  text
-    .normalize("NFD")
-    .replace(/\p{M}/gu, "")
-    .toLowerCase()
+  folded(text)
     .split(/[\s/_-]+/)
     .join(" ")
     .trim();
