@@ -151,8 +151,17 @@ impl Reaper {
         if !due.await? {
             return Ok(false);
         }
+        let limit = command.limit as usize;
+        let expired = shards.look(group.shard(), move |snapshot, space| {
+            applications::expired_events(snapshot, space, now_ms(), limit).map_err(broken)
+        });
+        let expired = expired.await.unwrap_or_default();
         let reaped = Kind::Reap(command);
         let committed = shards.propose(group, reaped, None).await?;
+        for (account, webhook, events) in expired {
+            let webhook = format!("{webhook:016x}");
+            tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
+        }
         Ok(matches!(
             committed.answer,
             Answer::Reaped(ReapAnswer { more: true })

@@ -150,13 +150,32 @@ pub fn is_expired(event: &SentEvent, now_ms: u64) -> bool {
     event.at_ms.saturating_add(EVENT_MS) < now_ms
 }
 
+/// The events that a `Reap` with this limit would delete: the account, the webhook and their number.
+pub fn expired_events(
+    rows: &impl Rows,
+    space: Space,
+    now_ms: u64,
+    limit: usize,
+) -> Result<Vec<(u64, u64, usize)>, DbError> {
+    let (mut found, mut left) = (Vec::new(), limit);
+    for (account, webhook, row) in queues(rows, space)? {
+        let count = |limit: usize| -> Result<usize, DbError> {
+            let oldest = waiting(rows, space, account, webhook, &row, limit)?.into_iter();
+            Ok(oldest.take_while(|it| is_expired(it, now_ms)).count())
+        };
+        if left > 0 && count(1)? > 0 {
+            let events = count(left)?;
+            found.push((account, webhook, events));
+            left -= events;
+        }
+    }
+    Ok(found)
+}
+
 /// Whether `Reap` would delete a message or an event.
 pub fn has_expired(rows: &impl Rows, space: Space, now_ms: u64) -> Result<bool, DbError> {
-    for (account, webhook, row) in queues(rows, space)? {
-        let head = waiting(rows, space, account, webhook, &row, 1)?;
-        if head.iter().any(|event| is_expired(event, now_ms)) {
-            return Ok(true);
-        }
+    if !expired_events(rows, space, now_ms, 1)?.is_empty() {
+        return Ok(true);
     }
     let messages = expired_messages(space, now_ms);
     Ok(rows.head(Family::Spool, &messages)?.is_some())

@@ -7,8 +7,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use postino_clock::now_ms;
 use postino_proto::store::v1::application_command::Change;
-use postino_proto::store::v1::{ApplicationDone, FinishSentEventsRequest, SentEventBatch};
+use postino_proto::store::v1::{
+    ApplicationDone, FinishSentEventsRequest, SentEvent, SentEventBatch,
+};
 use postino_store_cluster::shards::{Shards, broken, elsewhere};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
@@ -203,10 +206,22 @@ impl Applications {
     pub(super) async fn finish(&self, request: FinishSentEventsRequest) -> Done {
         let group = self.spool.shards.mail(request.shard)?;
         let (endpoint, done) = ((request.account, request.webhook), request.done.len());
+        let failed = request.failed.clone();
+        let expired = self
+            .spool
+            .shards
+            .look_small(group.shard(), move |rows, space| {
+                count_expired(rows, space, endpoint, &failed, now_ms()).map_err(broken)
+            });
+        let events = expired.await.unwrap_or_default();
         let outcome = match done + request.failed.len() {
             0 => Ok(Response::new(ApplicationDone {})),
             _ => self.commit(&group, Change::Finish(request)).await,
         };
+        if events > 0 && outcome.is_ok() {
+            let (account, webhook) = (endpoint.0, format!("{:016x}", endpoint.1));
+            tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
+        }
         let endpoints = self.endpoints.of(group.shard());
         if done == 0 || outcome.is_err() {
             endpoints.lock().back_off(endpoint, Instant::now());
@@ -226,6 +241,23 @@ fn list(rows: &impl Rows, space: Space) -> Result<Vec<Endpoint>, DbError> {
     Ok(queues
         .map(|(account, webhook, _)| (account, webhook))
         .collect())
+}
+
+/// How many of these failed events apply drops instead of queuing them again.
+fn count_expired(
+    rows: &impl Rows,
+    space: Space,
+    (account, webhook): Endpoint,
+    failed: &[u64],
+    now_ms: u64,
+) -> Result<usize, DbError> {
+    let mut count = 0;
+    for number in failed {
+        let key = applications::events(space, account, webhook).u64(*number);
+        let event: Option<SentEvent> = rows.row(Family::Spool, key)?;
+        count += usize::from(event.is_some_and(|it| applications::is_expired(&it, now_ms)));
+    }
+    Ok(count)
 }
 
 /// The oldest events of an endpoint, with their messages.
@@ -264,7 +296,7 @@ fn batch(
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::store::v1::{SentEvent, SentMessage};
+    use postino_proto::store::v1::SentMessage;
     use postino_store_db::{Db, DbSettings};
     use postino_store_state::model::encode;
 
@@ -340,5 +372,9 @@ mod tests {
         let numbers = Vec::from_iter(found.events.iter().map(|it| it.number));
         assert_eq!((numbers, found.messages), (vec![0, 1, 2], vec![message]));
         assert!(batch(&db, space, DEAD, BATCH).unwrap().events.is_empty());
+
+        let expired = |now_ms| count_expired(&db, space, LIVE, &[1, 3, 9], now_ms).unwrap();
+        assert_eq!(expired(applications::EVENT_MS), 0);
+        assert_eq!(expired(applications::EVENT_MS + 1), 2);
     }
 }

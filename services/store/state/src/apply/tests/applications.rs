@@ -366,6 +366,11 @@ fn events_and_messages_expire() {
         assert_eq!(send(&mut bench, &sent(number)), None);
     }
     let all = bench.space.key().u8(applications::OF_SHARD);
+    for (limit, events) in [(2, 2), (9, 3)] {
+        let now_ms = START_MS + EVENT_MS + 1;
+        let expired = applications::expired_events(&bench.db, bench.space, now_ms, limit);
+        assert_eq!(expired.unwrap(), [(1, HOOK, events)]);
+    }
     // Each message has two rows and an event, and the queue has one row.
     for (age_ms, is_due, left) in [
         (EVENT_MS, false, 10),
