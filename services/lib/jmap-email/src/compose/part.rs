@@ -157,9 +157,11 @@ impl Described {
 }
 
 fn calendar_method(content_type: &str) -> Option<String> {
-    let mut parameters = content_type.split(';').filter_map(|it| it.split_once('='));
-    let (_, value) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("method"))?;
-    token(value.trim().trim_matches('"').to_owned()).ok()
+    // The value may be folded between its parameters.
+    let unfolded = Vec::from_iter(content_type.split(';').map(str::trim)).join(";");
+    let parsed = postino_message::ContentType::parse(unfolded.as_bytes())?;
+    let method = std::str::from_utf8(parsed.parameter("method")?).ok()?;
+    token(method.to_owned()).ok()
 }
 
 /// The `header:` properties. Refuses unknown properties.

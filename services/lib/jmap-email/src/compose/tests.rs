@@ -22,6 +22,13 @@ fn an_invitation_keeps_its_method() {
     assert!(written("text/calendar; x=y; Method=\"REQUEST\"").contains("method=\"REQUEST\""));
     assert!(!written("text/calendar; method=a\r\nB: c").contains("method"));
     assert!(!written("text/plain; method=REQUEST").contains("method"));
+    assert!(!written("text/calendar; x=\"y;method=CANCEL\"").contains("method"));
+    for media_type in [
+        "text/calendar; x=\";method=CANCEL;\"; method=REPLY",
+        "text/calendar;\r\n method=REPLY\r\n",
+    ] {
+        assert!(written(media_type).contains("method=\"REPLY\""));
+    }
 }
 
 #[test]
