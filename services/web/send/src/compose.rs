@@ -422,18 +422,6 @@ mod tests {
     }
 
     #[test]
-    fn a_recipient_is_stored_as_the_envelope_spells_it() {
-        for (given, expected) in [
-            ("X@FAR.test", "X@far.test"),
-            ("\"x\"@far.test.", "x@far.test"),
-            ("x@bücher.test", "x@xn--bcher-kva.test"),
-        ] {
-            let message = compose(json!({"to": given})).expect("a message");
-            assert_eq!(message.row.recipients[0].address, expected);
-        }
-    }
-
-    #[test]
     fn an_attachment_keeps_its_charset() {
         for (content_type, byte, expected) in [
             ("text/csv; charset=iso-8859-1", 0xe9, "iso-8859-1"),

@@ -13,7 +13,7 @@ use postino_store_state::model::{Rows, applications};
 use postino_types::{EmailAddress, QueueId};
 use tonic::Response;
 
-use super::states::{has_had, is_bad_mailbox};
+use super::states::{has_had, is_bad_mailbox, spelled};
 use super::{Applications, Done};
 use crate::{letter, trace};
 
@@ -90,9 +90,9 @@ fn is_remote(recipient: &SentRecipient, envelope: Option<&Envelope>) -> bool {
         // The history has expired. Only a remote recipient shows a reply.
         return !recipient.reply.is_empty();
     };
+    let named = spelled(recipient);
     let mut targets = envelope.recipients.iter();
-    targets
-        .any(|to| to.local.is_none() && to.address == recipient.address && !envelope.is_journal(to))
+    targets.any(|to| to.local.is_none() && to.address == named && !envelope.is_journal(to))
 }
 
 /// The update without its reply. `None` if the report is forged, repeated, or about another address.
@@ -215,7 +215,7 @@ mod tests {
             ..Envelope::default()
         };
         for (address, expected) in [
-            ("a@far.test", true),
+            ("a@FAR.test", true),
             ("team@here.test", false),
             ("forwards@here.test", false),
         ] {

@@ -8,7 +8,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::{Range, Rows, applications};
-use postino_types::{QueueId, ReplyClass};
+use postino_types::{EmailAddress, QueueId, ReplyClass};
 use prost::Message as _;
 
 use crate::outbox::progress::Known;
@@ -96,6 +96,14 @@ pub(super) fn is_bad_mailbox(message: &SentMessage, reply: &str) -> bool {
         && !ReplyClass::is_expiry(reply)
 }
 
+/// A recipient's address as ingress writes it in the envelope.
+pub(super) fn spelled(recipient: &SentRecipient) -> String {
+    match recipient.address.parse::<EmailAddress>() {
+        Ok(address) => address.to_string(),
+        Err(_) => recipient.address.clone(),
+    }
+}
+
 /// Whether a rule discards the message for an address.
 fn is_dropped(envelope: &Envelope, named: &str) -> bool {
     envelope.recipients.iter().any(|to| {
@@ -114,7 +122,7 @@ pub(super) fn updates(
     if !message.recipients.iter().any(is_open) {
         return Ok(Vec::new());
     }
-    let addresses = Vec::from_iter(message.recipients.iter().map(|it| it.address.clone()));
+    let addresses: Vec<String> = message.recipients.iter().map(spelled).collect();
     let known = Known::read(rows, space, id)?;
     let mut shown = known.progress(message.account, &addresses).recipients;
     for (progress, named) in shown.iter_mut().zip(&addresses) {

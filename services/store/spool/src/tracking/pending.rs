@@ -297,7 +297,7 @@ mod tests {
                 queue_id: id.to_string(),
                 account: 7,
                 recipients: vec![SentRecipient {
-                    address: "x@far.test".to_owned(),
+                    address: "x@FAR.test".to_owned(),
                     ..SentRecipient::default()
                 }],
                 ..SentMessage::default()
