@@ -227,6 +227,11 @@ impl<'a> Node<'a> {
         })
     }
 
+    pub(crate) fn location(&self) -> Option<String> {
+        let folded = header::raw(self.fields.location.as_deref()?);
+        Some(folded.split_whitespace().collect())
+    }
+
     fn charset(&self) -> Option<String> {
         let is_text = self.media_type.starts_with("text/");
         let named = self.fields.content_type.parameter("charset");
@@ -252,12 +257,7 @@ impl<'a> Node<'a> {
                 "disposition" => self.disposition().into(),
                 "cid" => self.cid().into(),
                 "language" => header::list_or_null(self.fields.languages.clone()),
-                "location" => {
-                    let location = self.fields.location.as_deref().map(header::raw);
-                    location
-                        .map(|url| url.split_whitespace().collect::<String>())
-                        .into()
-                }
+                "location" => self.location().into(),
                 "subParts" => Value::Null,
                 _ => HeaderProperty::parse(name)
                     .map(|property| property.read(&fields(self.header).collect::<Vec<_>>()))

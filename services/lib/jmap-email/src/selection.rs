@@ -372,7 +372,13 @@ impl Selection {
         if self.needs_tree() {
             let root = Node::root(record, octets);
             let body = Body::of(&root);
-            let part = |node: &Node<'_>| node.to_json(&self.body_properties, blob, octets);
+            let part = |node: &Node<'_>| {
+                let mut part = node.to_json(&self.body_properties, blob, octets);
+                if let Some(cid) = part.get_mut("cid").filter(|_| self.needs_display()) {
+                    *cid = display::content_id(node).into();
+                }
+                part
+            };
             let list = |nodes: &[&Node<'_>]| nodes.iter().map(|node| part(node)).collect::<Value>();
             put("bodyStructure", &|| part(&root));
             put("textBody", &|| list(&body.text));

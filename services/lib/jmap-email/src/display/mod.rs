@@ -2,6 +2,7 @@
 
 mod balance;
 mod css;
+mod location;
 mod plain;
 mod policy;
 #[cfg(test)]
@@ -14,6 +15,8 @@ use std::sync::atomic::Ordering;
 use postino_message::{ByteRange, Part};
 
 use self::balance::Balanced;
+use self::location::Locations;
+pub(crate) use self::location::content_id;
 pub use self::policy::RemoteImages;
 use self::policy::{Policy, Purpose};
 use crate::body::Body;
@@ -99,7 +102,7 @@ fn render(
             "{downloads}/{}/image?type={media_type}",
             part_blob(&message.blob, id)
         );
-        inline_images.extend(node.cid().map(|cid| (cid, url.clone())));
+        inline_images.extend(content_id(node).map(|cid| (cid, url.clone())));
         inline_images.insert(format!("postino-part-{id}"), url);
     }
     let (mut balanced, mut is_cut) = (Balanced::default(), false);
@@ -121,6 +124,7 @@ fn render(
         purpose,
         remote_images,
         inline_images,
+        locations: Locations::of(&root),
         has_remote_images: false.into(),
     });
     let sheets = balanced

@@ -9,6 +9,7 @@ use ammonia::{Builder, Url};
 use percent_encoding::percent_decode_str;
 
 use super::css;
+use super::location::Locations;
 use crate::is_raster_image;
 
 pub(super) const ELEMENTS: &str = "a abbr address article aside b bdi bdo big blockquote br caption center cite \
@@ -43,6 +44,7 @@ pub(super) struct Policy {
     pub(super) remote_images: RemoteImages,
     /// The URL for each Content-ID of an image.
     pub(super) inline_images: HashMap<String, String>,
+    pub(super) locations: Option<Locations>,
     /// Set when a remote image is met.
     pub(super) has_remote_images: AtomicBool,
 }
@@ -51,6 +53,8 @@ impl Policy {
     /// The URL to load an image from. A relative URL would be a request to our server, so it is refused.
     pub(super) fn image(&self, url: &str) -> Option<String> {
         let url = url.trim();
+        let located = self.locations.as_ref().and_then(|all| all.find(url));
+        let url = located.unwrap_or(url);
         let url = match url.starts_with("//") {
             true => Url::parse(&format!("https:{url}")).ok()?,
             false => Url::parse(url).ok()?,

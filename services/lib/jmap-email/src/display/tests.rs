@@ -1,6 +1,6 @@
 use super::*;
 use crate::Selection;
-use crate::tests::load;
+use crate::tests::{get, load};
 
 fn message(subtype: &str, text: &str) -> Message {
     let message = format!(
@@ -79,6 +79,50 @@ fn remote_images_load_only_on_request() {
         "html",
         "<a href=https://x.test><img src=cid:i@x></a>"
     )));
+}
+
+#[test]
+fn an_image_is_found_by_its_location() {
+    for (base, source, location, is_found) in [
+        ("", "logo.gif", "logo.gif", true),
+        ("https://x.test/", "logo.gif", "logo.gif", true),
+        (
+            "",
+            "https://x.test/a.gif",
+            "https://x.test/\r\n a.gif",
+            true,
+        ),
+        (
+            "https://x.test/b/",
+            "../a.gif",
+            "https://x.test/a.gif",
+            true,
+        ),
+        ("", "/jmap/other.gif", "logo.gif", false),
+        ("", "https://x.test/a.gif?1", "https://x.test/a.gif", false),
+        ("https://x.test/", "b.gif", "https://x.test/a.gif", false),
+    ] {
+        let bytes = format!(
+            "Content-Type: multipart/related; boundary=b\r\n\r\n\
+             --b\r\nContent-Type: text/html\r\nContent-Location: {base}\r\n\r\n<img src='{source}'>\r\n\
+             --b\r\nContent-Type: image/gif\r\nContent-Location: {location}\r\n\r\nGIF\r\n--b--"
+        );
+        let message = load(bytes.as_bytes(), &Selection::for_display());
+        let rendered = render(&message, "/d", Purpose::Frame, RemoteImages::Block);
+        if !is_found {
+            assert_eq!(rendered.html, "<img>", "{source}");
+            assert_eq!(rendered.has_remote_images, source.starts_with("https:"));
+            continue;
+        }
+        assert_eq!(rendered.html, "<img src=\"/d/B-2/image?type=image/gif\">");
+        assert!(!rendered.has_remote_images, "{source}");
+        let none = || serde_json::json!({});
+        let quoted = get(bytes.as_bytes(), &["safeHtml", "attachments"], none());
+        let cid = quoted["attachments"][0]["cid"].as_str().unwrap();
+        assert_eq!(quoted["safeHtml"], format!("<img src=\"cid:{cid}\">"));
+        let standard = get(bytes.as_bytes(), &["attachments"], none());
+        assert!(standard["attachments"][0]["cid"].is_null());
+    }
 }
 
 #[test]

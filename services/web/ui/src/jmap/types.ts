@@ -49,6 +49,7 @@ export interface BodyPart {
   type: string;
   disposition: string | null;
   cid: string | null;
+  location?: string | null;
   "header:Content-Type"?: string | null;
 }
 

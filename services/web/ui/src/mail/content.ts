@@ -20,7 +20,17 @@ export const RECEIPT_TO = "header:Disposition-Notification-To";
 /** The fields in which a sender asks for attention. */
 const REQUESTS = ["header:Importance", "header:X-Priority", RECEIPT_TO] as const;
 type Requests = Record<(typeof REQUESTS)[number], string | null>;
-const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "disposition", "cid", "header:Content-Type"];
+const PART_PROPERTIES = [
+  "partId",
+  "blobId",
+  "size",
+  "name",
+  "type",
+  "disposition",
+  "cid",
+  "location",
+  "header:Content-Type",
+];
 /** Longer plain text is shown in the frame, like HTML. */
 const MAX_TEXT_BYTES = 256 * 1024;
 

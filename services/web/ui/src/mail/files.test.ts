@@ -8,7 +8,7 @@ function part(id: string, type: string): BodyPart {
 }
 
 function listed(htmlBody: BodyPart[], attachments: BodyPart[]): (string | null)[] {
-  const bodyValues = { body: { value: "cid:png cid:tiff" } };
+  const bodyValues = { body: { value: 'cid:png cid:tiff src="a.png" src="file:///a.png" b.png' } };
   return files({ htmlBody, attachments, bodyValues }).map(({ partId }) => partId);
 }
 
@@ -20,6 +20,8 @@ test("a part outside the HTML is listed as a file", () => {
   assert.deepEqual(listed([part("body", "text/plain")], [png]), ["png"]);
   assert.deepEqual(listed([html, png, video], []), ["png", "video"]);
   assert.deepEqual(listed([html, video], [video]), ["video"]);
+  const located = ["a.png", "b.png", "file:///a.png"].map((location) => ({ ...part(location, "image/png"), location }));
+  assert.deepEqual(listed([html], located), ["b.png", "file:///a.png"]);
 });
 
 test("a file's name decides how it opens only if its type says nothing", () => {

@@ -13,11 +13,15 @@ interface Parts {
 /** Every part that is not text of the body, or an image within its HTML. */
 export function files({ htmlBody, attachments, bodyValues }: Parts): BodyPart[] {
   const pages = htmlBody.filter(({ type }) => type === "text/html");
-  const isShown = ({ cid, type, disposition }: BodyPart): boolean =>
+  const mentions = (text: string): boolean =>
+    pages.some(({ partId }) => bodyValues[partId ?? ""]?.value.includes(text));
+  // The sanitiser removes URLs with other schemes, such as file:.
+  const isSource = (url: string): boolean => /^(?:https?:|[^:]+$)/.test(url) && mentions(`src="${url}"`);
+  const isShown = ({ cid, location, type, disposition }: BodyPart): boolean =>
     Boolean(cid) &&
     IMAGE.test(type) &&
     disposition !== "attachment" &&
-    pages.some(({ partId }) => bodyValues[partId ?? ""]?.value.includes(`cid:${cid}`));
+    (mentions(`cid:${cid}`) || isSource(location ?? ""));
   const listed = attachments.filter((part) => !isShown(part));
   // RFC 8621 section 4.1.4 lists inline video, audio and images as body parts.
   const media = htmlBody.filter(({ type }) => !type.startsWith("text/"));
