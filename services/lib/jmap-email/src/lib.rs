@@ -11,6 +11,7 @@ mod octets;
 mod part;
 mod selection;
 mod sender_check;
+mod signed;
 #[cfg(test)]
 mod tests;
 mod text;

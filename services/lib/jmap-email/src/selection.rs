@@ -1,13 +1,15 @@
 //! The properties that Email/get or Email/parse asks for (RFC 8621 sections 4.2 and 4.9).
 
+use bytes::Bytes;
 use postino_jmap::{Arguments, MethodError, Object};
-use postino_message::{ByteRange, Email, Part, fields};
+use postino_message::smime::opaque_part;
+use postino_message::{ByteRange, Email, Limits, Part, Scanner, fields, keep};
 use serde_json::Value;
 
 use crate::body::Body;
 use crate::header::{self, HeaderProperty};
 use crate::part::{self, Node, own_parts, part_header, top_header};
-use crate::{Octets, display, sender_check, text};
+use crate::{Octets, display, sender_check, signed, text};
 
 /// The properties that the caller supplies.
 pub const METADATA_PROPERTIES: [&str; 7] = [
@@ -44,6 +46,8 @@ pub const CONTENT_PROPERTIES: [&str; 17] = [
 /// - `safeHtml`: the displayable body as a sanitised fragment, without style sheets or remote images.
 /// - `hasRemoteImages`: whether the [document](display::document) has remote images to load.
 /// - `senderCheck`: `{spf, dkim, dmarc}` as RFC 8601 results; null unless our MX checked the message.
+///
+/// With one of the first two, the properties about parts describe the content of signed mail.
 pub const WEBMAIL_PROPERTIES: [&str; 3] = ["safeHtml", "hasRemoteImages", "senderCheck"];
 /// Also under that capability: `safeHtml` with the URLs of its remote images, for a reply or a forward.
 #[doc(hidden)]
@@ -98,6 +102,21 @@ pub struct Message {
     pub is_delivered: bool,
     /// Its bytes.
     pub octets: Octets,
+}
+
+impl Message {
+    /// The message in a blob.
+    #[doc(hidden)]
+    pub fn scanned(blob: String, bytes: Bytes) -> Self {
+        let mut scanner = Scanner::new(Limits::default());
+        scanner.feed(&bytes);
+        Self {
+            blob,
+            record: part::with_fallback_text(keep(scanner.finish()).email),
+            is_delivered: false,
+            octets: bytes.into(),
+        }
+    }
 }
 
 /// What to return for each message.
@@ -200,6 +219,12 @@ impl Selection {
     #[doc(hidden)]
     pub fn footprint(&self, record: &Email, octets: &Octets) -> Footprint {
         let (needs_values, needs_display) = (self.needs_values(), self.needs_display());
+        if needs_display && opaque_part(record).is_some() {
+            let mut whole = self.footprint_of_whole(record.size);
+            // The decoded part, and its content.
+            whole.rendering += 2 * record.size;
+            return whole;
+        }
         let (mut ranges, mut values, mut shown) = (self.outline(record), 0, 0);
         for (_, part) in own_parts(record) {
             let is_text = part.content_type.starts_with("text/");
@@ -279,6 +304,8 @@ impl Selection {
             true => display::ranges(&root),
             false => Vec::new(),
         };
+        let opaque = opaque_part(&message.record).filter(|_| self.needs_display());
+        ranges.extend(opaque.map(|part| part.body));
         let parts = self.valued(&root).into_iter();
         ranges.extend(parts.map(|(_, part)| text::value_range(part, self.max_value)));
         ranges
@@ -335,11 +362,16 @@ impl Selection {
     /// The selected properties that come from the message.
     pub fn render(&self, message: &Message) -> Object {
         let Message {
-            blob,
             record,
             octets,
             is_delivered,
+            ..
         } = message;
+        let content = self.needs_display().then(|| signed::content(message));
+        let content = content
+            .flatten()
+            .filter(|it| self.check_size(&it.record).is_ok());
+        let shown = content.as_ref().unwrap_or(message);
         let header = octets.get(top_header(record));
         let header_fields: Vec<_> = fields(header).collect();
         let mut object = Object::new();
@@ -355,13 +387,13 @@ impl Selection {
         put("hasAttachment", &|| record.has_attachment.into());
         put("preview", &|| text::preview(record, octets).into());
         put("safeHtml", &|| {
-            display::fragment(message, display::RemoteImages::Block).into()
+            display::fragment(shown, display::RemoteImages::Block).into()
         });
         put(SAFE_HTML_WITH_IMAGES, &|| {
-            display::fragment(message, display::RemoteImages::Load).into()
+            display::fragment(shown, display::RemoteImages::Load).into()
         });
         put("hasRemoteImages", &|| {
-            display::has_remote_images(message).into()
+            display::has_remote_images(shown).into()
         });
         put("senderCheck", &|| {
             is_delivered
@@ -370,8 +402,13 @@ impl Selection {
         });
         put("bodyValues", &|| Object::new().into());
         if self.needs_tree() {
-            let root = Node::root(record, octets);
-            let body = Body::of(&root);
+            let (blob, octets) = (&shown.blob, &shown.octets);
+            let root = Node::root(&shown.record, octets);
+            let mut body = Body::of(&root);
+            if let Some(signature) = signed::signature(&root).filter(|_| self.needs_display()) {
+                body.attachments
+                    .retain(|node| node.leaf.is_none_or(|(id, _)| id != signature));
+            }
             let part = |node: &Node<'_>| {
                 let mut part = node.to_json(&self.body_properties, blob, octets);
                 if let Some(cid) = part.get_mut("cid").filter(|_| self.needs_display()) {

@@ -1,12 +1,13 @@
 //! The text of parts: `bodyValues` and `preview` (RFC 8621 section 4.1.4).
 
 use postino_message::decode::{CharsetDecoder, TextDecoder};
+use postino_message::smime::{Signed, opaque_part};
 use postino_message::text::HtmlText;
 use postino_message::{ByteRange, Email, Part};
 use serde_json::{Value, json};
 
-use crate::Octets;
 use crate::part::{content_fields, own_parts, part_header};
+use crate::{Message, Octets};
 
 /// The most characters in a preview.
 const PREVIEW: usize = 256;
@@ -96,8 +97,17 @@ fn is_known_charset(label: &str) -> bool {
     text != "éé "
 }
 
-/// The first text part that has content, and the range that its preview needs.
+/// The part that gives the preview, and the range that it needs.
 pub(crate) fn preview_source(record: &Email) -> Option<(&Part, ByteRange)> {
+    signed_start(record).or_else(|| first_text(record))
+}
+
+fn signed_start(record: &Email) -> Option<(&Part, ByteRange)> {
+    opaque_part(record).map(|part| (part, part.body.partial(0, 48 << 10)))
+}
+
+/// The first text part that has content.
+fn first_text(record: &Email) -> Option<(&Part, ByteRange)> {
     own_parts(record).find_map(|(_, part)| {
         let length = match part.content_type.as_str() {
             "text/plain" => 4 << 10,
@@ -110,7 +120,18 @@ pub(crate) fn preview_source(record: &Email) -> Option<(&Part, ByteRange)> {
 }
 
 pub(crate) fn preview(record: &Email, octets: &Octets) -> String {
-    let Some((part, range)) = preview_source(record) else {
+    let Some((part, range)) = signed_start(record) else {
+        return text_preview(record, octets);
+    };
+    let Some(signed) = Signed::read(part.transfer_encoding(), octets.get(range)) else {
+        return String::new();
+    };
+    let content = Message::scanned(String::new(), signed.entity.into());
+    text_preview(&content.record, &content.octets)
+}
+
+fn text_preview(record: &Email, octets: &Octets) -> String {
+    let Some((part, range)) = first_text(record) else {
         return String::new();
     };
     if content_fields(octets.get(part_header(part))).is_attachment() {

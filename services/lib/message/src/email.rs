@@ -10,6 +10,7 @@ use crate::envelope::{self, EnvelopeFields};
 use crate::header::first_field;
 use crate::message_id::message_ids;
 use crate::scan::{Kind, ScannedPart, Structure};
+use crate::smime::is_signature;
 use crate::subject::base_subject;
 
 /// Ancestors that are kept of a `References` field: the nearest ones.
@@ -153,13 +154,21 @@ pub fn deliver(structure: &Structure, prefix: &[u8], return_path: &[u8]) -> Deli
     email.body = wire(|out| body_structure::write(structure, Form::Body, out));
     email.bodystructure = wire(|out| body_structure::write(structure, Form::BodyStructure, out));
     email.parts = number_parts(structure, &layout, email.header_size);
-    email.has_attachment = structure.parts.iter().any(|part| {
-        part.parent.is_some() && (part.kind == Kind::Message || part.fields.is_attachment())
-    });
+    email.has_attachment = has_attachment(structure);
     Delivery {
         segments: layout.segments,
         email,
     }
+}
+
+fn has_attachment(structure: &Structure) -> bool {
+    let root = structure.root();
+    structure.parts.iter().enumerate().any(|(index, part)| {
+        let signs_message = root.children.get(1) == Some(&index)
+            && is_signature(&root.fields.content_type, &part.fields.content_type);
+        let is_file = part.kind == Kind::Message || part.fields.is_attachment();
+        part.parent.is_some() && is_file && !signs_message
+    })
 }
 
 /// How the delivered message is laid out over the accepted one.

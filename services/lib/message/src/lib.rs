@@ -32,6 +32,8 @@ mod scan;
 mod search;
 mod section;
 pub mod seven_bit;
+#[doc(hidden)]
+pub mod smime;
 mod subject;
 pub mod text;
 mod wire;

@@ -21,7 +21,7 @@ pub use self::policy::RemoteImages;
 use self::policy::{Policy, Purpose};
 use crate::body::Body;
 use crate::part::{Node, part_blob};
-use crate::{Message, is_raster_image, text};
+use crate::{Message, is_raster_image, signed, text};
 
 /// The most bytes of a message's text parts that are shown.
 pub(crate) const MAX_TEXT: u64 = 4 << 20;
@@ -62,6 +62,8 @@ pub(crate) fn ranges<'a>(root: &'a Node<'a>) -> Vec<ByteRange> {
 ///
 /// The message must have been read for [`Selection::for_display`](crate::Selection::for_display).
 pub fn document(message: &Message, downloads: &str, images: RemoteImages) -> String {
+    let content = signed::content(message);
+    let message = content.as_ref().unwrap_or(message);
     let rendered = render(message, downloads, Purpose::Frame, images);
     format!(
         "{HEAD}{}</head><body>{}</body></html>",

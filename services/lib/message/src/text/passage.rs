@@ -7,7 +7,11 @@ use super::tnef::{Shown, TnefText};
 use super::{HtmlText, push_casemap};
 use crate::decode::{Encoding, TextDecoder};
 use crate::outlook::tnef::{TNEF_NAMES, TNEF_TYPES};
-use crate::{ByteRange, Email};
+use crate::smime::{Signed, opaque_part};
+use crate::{ByteRange, Email, Limits, Scanner, keep};
+
+/// Octets of a signed-data part that a search sees. They are in memory together.
+const MAX_SIGNED: u64 = 1 << 20;
 
 /// The search keys that see a passage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +41,7 @@ enum Form<'a> {
         is_html: bool,
     },
     Tnef(Encoding, Shown),
+    Signed(Encoding),
 }
 
 /// The passages of a message in the order of their octets, starting with its header. None is empty.
@@ -81,6 +86,11 @@ pub fn passages(email: &Email) -> Vec<Passage<'_>> {
             }));
         }
     }
+    found.extend(opaque_part(email).map(|part| Passage {
+        range: part.body.partial(0, MAX_SIGNED),
+        scope: Scope::Body,
+        form: Form::Signed(part.transfer_encoding()),
+    }));
     found.retain(|passage| !passage.range.is_empty());
     found
 }
@@ -93,6 +103,22 @@ fn names_winmail(structure: &[u8]) -> bool {
         words.any(|it| it.eq_ignore_ascii_case(quoted.as_bytes()))
     };
     TNEF_NAMES.into_iter().any(is_named)
+}
+
+/// Appends the body text of the entity in signed-data. Signed-data within it is not opened.
+fn push_signed_text(encoding: Encoding, octets: &[u8], out: &mut String) {
+    let Some(Signed { entity, .. }) = Signed::read(encoding, octets) else {
+        return;
+    };
+    let mut scanner = Scanner::new(Limits::default());
+    scanner.feed(&entity);
+    let email = keep(scanner.finish()).email;
+    for passage in passages(&email) {
+        if passage.scope == Scope::Body && !matches!(passage.form, Form::Signed(_)) {
+            passage.push_text(&entity, out);
+            out.push('\n');
+        }
+    }
 }
 
 impl Passage<'_> {
@@ -113,6 +139,7 @@ impl Passage<'_> {
                 },
             ),
             Form::Tnef(encoding, shown) => Reading::Tnef(Box::new(TnefText::new(encoding, shown))),
+            Form::Signed(encoding) => Reading::Signed(encoding, Vec::new()),
         })
     }
 
@@ -148,6 +175,7 @@ enum Reading {
     Header(Vec<u8>),
     Text(Box<TextDecoder>, Display),
     Tnef(Box<TnefText>),
+    Signed(Encoding, Vec<u8>),
 }
 
 /// The steps from decoded text to casemapped text, with their buffers.
@@ -175,7 +203,7 @@ impl PassageReader {
     /// Appends the text of the next octets.
     pub fn feed(&mut self, octets: &[u8], out: &mut String) {
         match &mut self.0 {
-            Reading::Header(block) => block.extend_from_slice(octets),
+            Reading::Header(block) | Reading::Signed(_, block) => block.extend_from_slice(octets),
             Reading::Tnef(tnef) => tnef.feed(octets),
             Reading::Text(decoder, display) => {
                 decoder.feed(octets, &mut display.decoded);
@@ -189,6 +217,7 @@ impl PassageReader {
         match self.0 {
             Reading::Header(block) => push_header_text(&block, out),
             Reading::Tnef(tnef) => tnef.finish(out),
+            Reading::Signed(encoding, block) => push_signed_text(encoding, &block, out),
             Reading::Text(decoder, mut display) => {
                 decoder.finish(&mut display.decoded);
                 display.flush(out);

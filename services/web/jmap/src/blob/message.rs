@@ -1,7 +1,8 @@
 //! Blobs that are a stored email, or a decoded part of any message.
 //!
 //! `B…` is an email, and `{blob}-{partId}` is a part of the message in that blob. Parts are streamed.
-//! `{blob}-T` is the `winmail.dat` in that blob, converted to a message.
+//! `{blob}-T` is the `winmail.dat` in that blob, converted to a message. `{blob}-S` is the content of
+//! the S/MIME signed-data in that blob.
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -9,6 +10,7 @@ use postino_client::CallError;
 use postino_jmap::{MethodError, id};
 use postino_jmap_email::{find_part, tnef, with_fallback_text};
 use postino_message::decode::{Encoding, TransferDecoder};
+use postino_message::smime::Signed;
 use postino_message::{ByteRange, Email, Limits, Part, Scanner, keep};
 
 use super::{Chunks, Content, upload};
@@ -21,9 +23,27 @@ use crate::index::compute;
 pub(crate) const ID: id::Kind = id::Kind('B');
 /// The most messages within each other that an id can name.
 const MAX_DEPTH: usize = 8;
-const TNEF: &str = "T";
-/// Converting TNEF holds the stream, its files, and the message in base64.
-const TNEF_COPIES: u64 = 4;
+/// Converting TNEF holds the stream, its files, and the message in base64. Signed-data needs less.
+const COPIES: u64 = 4;
+
+/// A format that holds a message.
+#[derive(Clone, Copy)]
+enum Wrapper {
+    Tnef,
+    Signed,
+}
+
+impl Wrapper {
+    fn open(self, bytes: &[u8]) -> Option<Vec<u8>> {
+        match self {
+            Self::Tnef => tnef::to_message(bytes),
+            Self::Signed => {
+                let signed = Signed::read(Encoding::Identity, bytes)?;
+                signed.is_whole.then_some(signed.entity)
+            }
+        }
+    }
+}
 
 enum Source {
     Upload(u64),
@@ -44,28 +64,33 @@ pub(super) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, Met
         },
         _ => return Ok(None),
     };
-    let mut paths = ids.split(|id| *id == TNEF);
-    let mut path = paths.next().unwrap_or_default();
-    for next in paths {
-        let Some(message) = converted(call, &source, path).await? else {
+    let mut start = 0;
+    for (at, id) in ids.iter().enumerate() {
+        let wrapper = match *id {
+            "T" => Wrapper::Tnef,
+            "S" => Wrapper::Signed,
+            _ => continue,
+        };
+        let Some(message) = converted(call, &source, &ids[start..at], wrapper).await? else {
             return Ok(None);
         };
-        (source, path) = (message, next);
+        (source, start) = (message, at + 1);
     }
-    source.part(call, path).await
+    source.part(call, &ids[start..]).await
 }
 
-/// The TNEF stream in a part, as a message.
+/// The message that a part holds.
 async fn converted(
     call: &Call,
     source: &Source,
     path: &[&str],
+    wrapper: Wrapper,
 ) -> Result<Option<Source>, MethodError> {
     let Some(mut content) = source.part(call, path).await? else {
         return Ok(None);
     };
     let most = content.most;
-    let held = call.reserve(most.saturating_mul(TNEF_COPIES)).await?;
+    let held = call.reserve(most.saturating_mul(COPIES)).await?;
     let mut stream = Vec::with_capacity(usize::try_from(most).unwrap_or_default());
     while let Some(chunk) = content.chunks.try_next().await.map_err(failed)? {
         stream.extend_from_slice(&chunk);
@@ -73,7 +98,7 @@ async fn converted(
     let turn = call.server.cpu.turn(stream.len()).await;
     let message = compute(stream.len(), move || {
         let _held = (held, turn);
-        tnef::to_message(&stream)
+        wrapper.open(&stream)
     });
     let Some(message) = message.await? else {
         return Ok(None);

@@ -13,7 +13,7 @@ use postino_jmap_email::{
     CONTENT_PROPERTIES, Footprint, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
     WEBMAIL_PROPERTIES, with_fallback_text,
 };
-use postino_message::{ByteRange, Limits, Scanner, keep};
+use postino_message::ByteRange;
 use serde_json::{Value, json};
 
 use super::query::stored::{self, Depth, Stored, is_lost, unless_gone};
@@ -304,20 +304,8 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
     Ok(response)
 }
 
-/// The message in a blob.
-pub(super) fn scanned(blob: String, bytes: Bytes) -> Message {
-    let mut scanner = Scanner::new(Limits::default());
-    scanner.feed(&bytes);
-    Message {
-        blob,
-        record: with_fallback_text(keep(scanner.finish()).email),
-        is_delivered: false,
-        octets: bytes.into(),
-    }
-}
-
 fn parse_blob(blob: String, bytes: Bytes, selection: &Selection) -> Result<Object, MethodError> {
-    let message = scanned(blob, bytes);
+    let message = Message::scanned(blob, bytes);
     selection.check_size(&message.record)?;
     let mut object = selection.render(&message);
     for name in METADATA_PROPERTIES

@@ -11,7 +11,7 @@ use postino_jmap_email::display::{self, RemoteImages};
 use postino_jmap_email::{Message, Selection};
 use postino_web_login::{Caller, Problem};
 
-use super::get::{memory, read, scanned, unread};
+use super::get::{memory, read, unread};
 use super::query::stored::Depth;
 use crate::blob::{self, Cost, message::find};
 use crate::call::Call;
@@ -105,7 +105,7 @@ async fn attached(call: &Call, id: String) -> Result<Option<Message>, Problem> {
     let turn = call.server.cpu.turn(bytes.len()).await;
     let message = compute(bytes.len(), move || {
         let _turn = turn;
-        scanned(id, bytes)
+        Message::scanned(id, bytes)
     });
     message.await.map(Some).map_err(Problem::unavailable)
 }

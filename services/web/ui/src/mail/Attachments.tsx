@@ -42,8 +42,8 @@ export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | nul
           const { blobId, name, type, kind } = file;
           const url = downloadUrl(blobId, name, type);
           const Icon = kind === "message" || kind === "tnef" ? Mail : FileText;
-          // The server converts the whole winmail.dat for each of its files.
-          const hasThumbnail = kind === "image" && file.size <= MAX_THUMBNAIL_BYTES && !blobId.includes("-T-");
+          // The server converts the whole winmail.dat or signed message for each of its files.
+          const hasThumbnail = kind === "image" && file.size <= MAX_THUMBNAIL_BYTES && !/-[ST]-/.test(blobId);
           return (
             <li key={blobId}>
               <a class="row" href={url} title={name} download={name} onClick={(event) => onOpen(event, file)}>

@@ -5,7 +5,7 @@ import { preferences, updatePreferences } from "../settings/preferences";
 import { Button } from "../shared/Button";
 import { toastError } from "../shared/overlays";
 import { Attachments } from "./Attachments";
-import { type Content, plainText, senderProblem } from "./content";
+import { type Content, isSigned, plainText, senderProblem } from "./content";
 import type { Summary } from "./emails";
 import { files } from "./files";
 import { HtmlBody, viewUrl } from "./HtmlBody";
@@ -36,6 +36,7 @@ export function MessageBody({ email, content }: Props): JSX.Element {
           <p>{t[problem]}</p>
         </div>
       )}
+      {isSigned(content) && <p class="muted">{t.signed}</p>}
       {content.hasRemoteImages && !loadsImages && (
         <div class="notice message-notice images-notice">
           <ImageOff size={16} aria-hidden />

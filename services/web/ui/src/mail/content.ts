@@ -37,6 +37,7 @@ const MAX_TEXT_BYTES = 256 * 1024;
 /** What an expanded message shows beyond its summary. */
 export interface Content extends Pick<Email, (typeof PROPERTIES)[number]>, Checked, Requests {
   hasRemoteImages: boolean;
+  "header:Content-Type": string | null;
   [LIST_POST]: string[] | null;
 }
 
@@ -46,6 +47,7 @@ export const CONTENT_ARGUMENTS = {
     ...REQUESTS,
     "hasRemoteImages",
     "senderCheck",
+    "header:Content-Type",
     "header:Authentication-Results:all",
     LIST_POST,
   ],
@@ -71,6 +73,13 @@ export function plainText({ htmlBody, bodyValues }: Content): string | undefined
 export function importance(content: Requests): "high" | "low" | undefined {
   const text = content["header:Importance"] ?? content["header:X-Priority"] ?? "";
   return /^\s*(?:high|[12])\b/i.test(text) ? "high" : /^\s*(?:low|[45])\b/i.test(text) ? "low" : undefined;
+}
+
+/** The server opens signed-data. Encrypted or damaged content remains the message's only file. */
+export function isSigned({ blobId, attachments, "header:Content-Type": type }: Content): boolean {
+  if (/^\s*multipart\/signed\b/i.test(type ?? "")) return true;
+  const isOpened = attachments[0]?.blobId !== `${blobId}-1`;
+  return isOpened && /^\s*application\/(?:x-)?pkcs7-mime\b/i.test(type ?? "");
 }
 
 export function senderProblem({ senderCheck }: Content): "forged" | "unverified" | undefined {

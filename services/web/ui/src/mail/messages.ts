@@ -155,6 +155,7 @@ export const t = messages("mail", {
   external: "External",
   imitates: (sender: string, colleague: string) =>
     `This message comes from ${sender}, outside your organisation, but its sender’s name suggests ${colleague}. Check before you reply, pay or open a link.`,
+  signed: "Signed, not verified",
   unverified: "The sender of this message could not be verified (SPF or DKIM failed).",
 
   shortcuts: "Keyboard shortcuts",

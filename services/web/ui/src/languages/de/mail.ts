@@ -157,6 +157,7 @@ export const mail: Texts["mail"] = {
   external: "Extern",
   imitates: (sender, colleague) =>
     `Diese Nachricht kommt von ${sender}, außerhalb Ihrer Organisation, doch der Absendername erinnert an ${colleague}. Prüfen Sie das, bevor Sie antworten, zahlen oder einen Link öffnen.`,
+  signed: "Signiert, nicht geprüft",
   unverified: "Der Absender dieser Nachricht konnte nicht bestätigt werden (SPF oder DKIM fehlgeschlagen).",
 
   shortcuts: "Tastenkombinationen",

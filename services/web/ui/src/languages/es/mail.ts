@@ -156,6 +156,7 @@ export const mail: Texts["mail"] = {
   external: "Externo",
   imitates: (sender, colleague) =>
     `Este mensaje proviene de ${sender}, fuera de tu organización, pero el nombre del remitente hace pensar en ${colleague}. Verifícalo antes de responder, pagar o abrir un enlace.`,
+  signed: "Firmado, sin verificar",
   unverified: "No se pudo verificar el remitente de este mensaje (falló SPF o DKIM).",
 
   shortcuts: "Atajos de teclado",

@@ -157,6 +157,7 @@ export const mail: Texts["mail"] = {
   external: "Externe",
   imitates: (sender, colleague) =>
     `Ce message provient de ${sender}, hors de votre organisation, mais le nom de son expéditeur évoque ${colleague}. Vérifiez avant de répondre, de payer ou d’ouvrir un lien.`,
+  signed: "Signé, non vérifié",
   unverified: "L’expéditeur de ce message n’a pas pu être vérifié (échec SPF ou DKIM).",
 
   shortcuts: "Raccourcis clavier",

@@ -157,6 +157,7 @@ export const mail: Texts["mail"] = {
   external: "Esterno",
   imitates: (sender, colleague) =>
     `Questo messaggio proviene da ${sender}, fuori dalla tua organizzazione, ma il nome del mittente fa pensare a ${colleague}. Verifica prima di rispondere, pagare o aprire un link.`,
+  signed: "Firmato, non verificato",
   unverified: "Non è stato possibile verificare il mittente di questo messaggio (SPF o DKIM non superato).",
 
   shortcuts: "Scorciatoie da tastiera",
