@@ -92,6 +92,10 @@ RTF = (
     + struct.pack("<2H2I2H2I", 0x9003, 6, 36, 1, 0x102, 0x1009, 1, 20)
     + b"....\0\0\0\0MELA....{ab}..",
 )
+# S/MIME signed-data, up to the end of its content.
+SIGNED_DATA = bytes.fromhex(
+    "3080 06092a864886f70d010702 a080 3080 020101 3100 3080 06092a864886f70d010701 a080 2480 04020d0a 04810161 0000"
+)
 # A midnight in 2025, in minutes since 1601.
 DAY = 155_000 * 1440
 # A zone rule, then a weekly pattern with one changed occurrence.
@@ -131,7 +135,7 @@ def main(corpus: Path) -> None:
         # Single lines too: a short input is mutated in the right place more often.
         "imap_command": imap + [line for transcript in imap for line in transcript.splitlines(keepends=True)],
         "mbox": [(separator + message + b"\n") * 2 for message in messages()],
-        "mime": [crlf(message) for message in messages()],
+        "mime": [crlf(message) for message in messages()] + [SIGNED_DATA],
         "pop3_command": list(transcripts("lib/pop3/tests/transcripts/*.txt", b"C:")),
         "recurrence": [RECURRENCE],
         "rtf": list(RTF),

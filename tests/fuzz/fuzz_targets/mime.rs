@@ -1,9 +1,10 @@
-//! MIME: the scanner, the delivered message, text decoding, and conversion to seven bits.
+//! MIME: the scanner, the delivered message, text decoding, signed-data, and conversion to seven bits.
 #![no_main]
 
 use postino_fuzz::Input;
 use postino_message::decode::{Encoding, TextDecoder, TransferDecoder};
 use postino_message::seven_bit::{Converter, NotConvertible, Survey};
+use postino_message::smime::Signed;
 use postino_message::{ByteRange, Kind, Limits, ScannedPart, Scanner, Segment, Structure, deliver};
 
 const TRACE: &[u8] = b"Received: by mx.example.org\r\n";
@@ -11,6 +12,9 @@ const RETURN_PATH: &[u8] = b"Return-Path: <alice@example.org>\r\n";
 
 libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
     let Some(input) = Input::new(raw) else { return };
+    if let Some(signed) = Signed::read(Encoding::Identity, input.data) {
+        assert!(signed.entity.len() < input.data.len());
+    }
     let limits = match input.small_limit() {
         None => Limits::default(),
         Some(small) => Limits {

@@ -4,6 +4,7 @@
 use crate::decode::{Encoding, TransferDecoder};
 use crate::{ContentType, Email, Part, first_field};
 
+const OCTET_STRING: u8 = 0x04;
 const SEQUENCE: u8 = 0x30;
 /// `[0] EXPLICIT`.
 const CONTENT: u8 = 0xa0;
@@ -49,7 +50,8 @@ pub struct Signed {
 impl Signed {
     /// Reads the body of a part, or its start. `None` unless it is signed-data around a MIME entity.
     pub fn read(encoding: Encoding, body: &[u8]) -> Option<Self> {
-        let (mut decoder, mut cms) = (TransferDecoder::new(encoding), Vec::new());
+        let mut decoder = TransferDecoder::new(encoding);
+        let mut cms = Vec::with_capacity(body.len());
         decoder.feed(body, &mut cms);
         decoder.finish(&mut cms);
         let mut rest = content(&cms)?;
@@ -69,7 +71,10 @@ fn content(cms: &[u8]) -> Option<&[u8]> {
     for _ in 0..2 {
         take_element(&mut rest, MAX_DEPTH, &mut Vec::new())?;
     }
-    enter(enter(rest, SEQUENCE)?.strip_prefix(DATA)?, CONTENT)
+    let rest = enter(enter(rest, SEQUENCE)?.strip_prefix(DATA)?, CONTENT)?;
+    // Without `eContent`, the certificates follow under the same tag.
+    let tag = *rest.first()? & !CONSTRUCTED;
+    (tag == OCTET_STRING).then_some(rest)
 }
 
 /// The input after the header of an element with this tag.
@@ -164,8 +169,9 @@ mod tests {
     #[test]
     fn other_content_is_refused() {
         let deep = [b"\x24\x80".repeat(100_000), b"\x04\x06\r\nText".to_vec()].concat();
-        let contents: [&[u8]; 4] = [
+        let contents: [&[u8]; 5] = [
             &deep,
+            b"\x30\x08\x04\x06\r\nText",
             b"\x04\x89\x01\0\0\0\0\0\0\0\x06\r\nText",
             b"\x04\x80\x04\x06\r\nText\0\0",
             b"\x04\x08%PDF-1.4",
