@@ -220,10 +220,7 @@ impl Selection {
     pub fn footprint(&self, record: &Email, octets: &Octets) -> Footprint {
         let (needs_values, needs_display) = (self.needs_values(), self.needs_display());
         if needs_display && opaque_part(record).is_some() {
-            let mut whole = self.footprint_of_whole(record.size);
-            // The decoded part, and its content.
-            whole.rendering += 2 * record.size;
-            return whole;
+            return self.footprint_of_whole(record.size);
         }
         let (mut ranges, mut values, mut shown) = (self.outline(record), 0, 0);
         for (_, part) in own_parts(record) {
@@ -243,7 +240,7 @@ impl Selection {
         Footprint::new(read, values, shown)
     }
 
-    /// The memory for a message of this size that is read whole, and may be all text.
+    /// The memory for a message of this size that is read whole, and may be all text or signed-data.
     #[doc(hidden)]
     pub fn footprint_of_whole(&self, size: u64) -> Footprint {
         let values = match (self.needs_values(), self.max_value) {
@@ -252,7 +249,11 @@ impl Selection {
             // For a text and an HTML version.
             (true, max) => size.min(max.saturating_mul(2)),
         };
-        Footprint::new(size, values, if self.needs_display() { size } else { 0 })
+        let shown = if self.needs_display() { size } else { 0 };
+        let mut whole = Footprint::new(size, values, shown);
+        // The content of signed-data exists first beside the decoded part, then beside the sanitiser's copies.
+        whole.rendering = shown + whole.rendering.max(shown);
+        whole
     }
 
     /// Checks, before it is rendered, that a message's part headers fit into a response.
