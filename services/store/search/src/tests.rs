@@ -112,6 +112,37 @@ fn random_message(random: &mut fastrand::Rng) -> Vec<u8> {
 }
 
 #[test]
+fn signed_data_in_an_older_segment_is_scanned() {
+    use std::io::{Read as _, Write as _};
+
+    let mut writer = SegmentWriter::default();
+    let types = [
+        "application/pkcs7-mime; smime-type=signed-data; name=smime.p7m",
+        "application/pkcs7-mime; smime-type=enveloped-data; name=smime.p7m",
+        "application/pkcs7-signature; name=smime.p7s",
+    ];
+    for (uid, content_type) in (1..).zip(types) {
+        writer.add(segment::HEADER, &casemap(content_type));
+        writer.end_message(uid);
+    }
+    let (file, mut octets) = (writer.finish().unwrap(), Vec::new());
+    let mut unpacked = flate2::read::GzDecoder::new(&file[..]);
+    unpacked.read_to_end(&mut octets).unwrap();
+    let without_flag = octets.strip_suffix(b"\x20\x01").unwrap();
+    let mut older = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    older.write_all(without_flag).unwrap();
+    let older = older.finish().unwrap();
+
+    let word = Needle::parse(&needle(TextScope::Body, "", "refund"), Accents::Exact).unwrap();
+    let verdicts = |file: &[u8]| word.verdicts(&Segment::read(file).unwrap());
+    assert_eq!(verdicts(&file), [Verdict::No; 3]);
+    assert_eq!(
+        verdicts(&older),
+        [Verdict::Possibly, Verdict::No, Verdict::No]
+    );
+}
+
+#[test]
 fn the_index_agrees_with_a_scan() {
     let mut random = fastrand::Rng::with_seed(23);
     let messages: Vec<Vec<u8>> = (0..150).map(|_| random_message(&mut random)).collect();
