@@ -139,6 +139,17 @@ pub fn worst_state(latest: &[TrackingKind]) -> Option<TrackingKind> {
         .find(|kind| latest.contains(kind))
 }
 
+impl TrackingEvent {
+    /// Whether the event gives its recipients this state: `refused`, or the name of an outcome.
+    #[doc(hidden)]
+    pub fn gives_state(&self, state: &str) -> bool {
+        match Outcome::of(self) {
+            Some(outcome) => outcome.name() == state,
+            None => self.kind() == TrackingKind::Refused && state == "refused",
+        }
+    }
+}
+
 impl Timeline {
     /// Each recipient with its latest outcome, ordered by address. An alias's targets replace the alias.
     #[doc(hidden)]

@@ -31,6 +31,9 @@ pub(crate) struct SearchQuery {
     /// The SMTP client's IP address.
     client: String,
     queue_id: String,
+    /// A recipient got this state in the period: refused, deferred, delivered, bounced, discarded or cancelled.
+    /// A page then covers at most about 100,000 events.
+    state: String,
     since: u64,
     until: u64,
     /// `next` of the previous page.
@@ -265,8 +268,15 @@ async fn find(
         }),
         after: query.after,
         partial: query.partial,
+        state: query.state.clone(),
     };
-    let page = admin.search_messages(request).await?;
+    let mut page = admin.search_messages(request).await?;
+    if !query.state.is_empty() {
+        // A store before 0.4.0 ignores the state.
+        let has_state = |event: &TrackingEvent| event.gives_state(&query.state);
+        page.timelines
+            .retain(|it| it.truncated || it.events.iter().any(has_state));
+    }
     let timelines = page.timelines.into_iter();
     let timelines = timelines.map(|found| timeline(found, &console.jaeger_url));
     Ok(TimelinePage {

@@ -9,6 +9,22 @@ test("the operator watches a message arrive and opens its timeline", async ({ pa
   await server.submit(alice, [bob.address], compose({ from: alice.address, to: bob.address, subject: "Lunch" }));
   await expect(row(page, bob.address)).toContainText("Delivered");
   await inspect(page, "messages");
+
+  const [past = "", future = ""] = await page.evaluate(() =>
+    [-2, 2].map((days) => new Date(Date.now() + days * 86_400_000).toLocaleDateString("sv")),
+  );
+  for (const [state, last, count] of [
+    ["Delivered", past, 0],
+    ["Any", future, 1],
+    ["Bounced", future, 0],
+    ["Delivered", future, 1],
+  ] as const) {
+    await page.getByLabel("State", { exact: true }).selectOption(state);
+    await page.getByLabel("First day").fill(past);
+    await page.getByLabel("Last day").fill(last);
+    await page.getByRole("button", { name: "Search" }).click();
+    await expect(count ? row(page, bob.address) : page.getByText("Nothing found.")).toBeVisible();
+  }
   await page.getByLabel("To (address or part)").fill(bob.address.slice(1, -5).toUpperCase());
   await page.keyboard.press("Enter");
   await expect(page.getByText("These addresses contain your text.")).toBeVisible();

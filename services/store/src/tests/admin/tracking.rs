@@ -246,6 +246,27 @@ async fn the_console_pages_and_counts_over_all_shards() {
     let events: Vec<_> = timelines.into_iter().flat_map(|it| it.events).collect();
     assert!(sorted_numbers(&events).into_iter().eq(0..1_200));
 
+    // The state and the period apply before the limit, so one page has all matches of events 300 to 599.
+    for (state, expected) in [("refused", 100), ("deferred", 50), ("bounced", 0)] {
+        let request = SearchMessagesRequest {
+            search: Some(SearchHistoryRequest {
+                since_ms: 1_300,
+                until_ms: 1_599,
+                limit: 100,
+                ..SearchHistoryRequest::default()
+            }),
+            state: state.to_owned(),
+            ..SearchMessagesRequest::default()
+        };
+        let page = tracking.browse(Default::default(), request, browse::SCANNED);
+        let page = page.await.unwrap();
+        assert_eq!(
+            (page.timelines.len(), page.next.as_str()),
+            (expected, ""),
+            "{state}"
+        );
+    }
+
     let now = postino_clock::now_ms() - 1_000;
     for shard in 0..4 {
         let first = now + u64::from(shard) * 30;
@@ -284,6 +305,7 @@ async fn a_search_for_parts_reads_a_limited_period_per_page_and_misses_nothing()
                 search: Some(search.clone()),
                 after,
                 partial: true,
+                state: String::new(),
             };
             let page = tracking
                 .browse(Default::default(), request, 500)

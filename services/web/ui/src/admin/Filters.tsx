@@ -1,5 +1,5 @@
 import { Search } from "lucide-preact";
-import type { JSX } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 import { Button } from "../shared/Button";
 import { Field } from "../shared/Field";
 import { href, navigate, route } from "../shared/router";
@@ -14,8 +14,14 @@ function change(values: Record<string, string>): void {
   navigate(href(route.value.path, { ...filters(), ...values }), { replace: true });
 }
 
-/** A search form. `fields` maps query parameters to labels. */
-export function Filters({ fields }: { fields: Record<string, string> }): JSX.Element {
+/** A search form. `fields` maps query parameters to labels. `children` are more controls, named after theirs. */
+export function Filters({
+  fields,
+  children,
+}: {
+  fields: Record<string, string>;
+  children?: ComponentChildren;
+}): JSX.Element {
   return (
     <search>
       <form
@@ -31,6 +37,7 @@ export function Filters({ fields }: { fields: Record<string, string> }): JSX.Ele
             {(field) => <input {...field} name={name} type="search" defaultValue={filters()[name] ?? ""} />}
           </Field>
         ))}
+        {children}
         <Button type="submit" icon={Search}>
           {text.search}
         </Button>
@@ -48,6 +55,17 @@ export function period(choices: readonly [number, ...number[]]): number {
 export function since(days: number): number {
   const hour = 3_600_000;
   return Math.ceil(Date.now() / hour) * hour - days * 24 * hour;
+}
+
+/** The first and the last millisecond of these local days, which are written as 2026-01-31. Each may be missing. */
+export function between(first?: string, last?: string): { since?: number; until?: number } {
+  const start = (day: string, later: number): number => {
+    const date = new Date(`${day}T00:00`);
+    date.setDate(date.getDate() + later);
+    // The API takes no time before 1970, and 0 as no bound.
+    return Math.max(date.setHours(0), 2);
+  };
+  return { since: first ? start(first, 0) : undefined, until: last ? start(last, 1) - 1 : undefined };
 }
 
 export function Period({ choices }: { choices: readonly [number, ...number[]] }): JSX.Element {

@@ -25,9 +25,10 @@ export function may(least: Role = "full"): boolean {
   return Math.max(own, 0) >= ROLES.indexOf(least);
 }
 
-/** Loads again `seconds` after each answer, while the page is visible. */
-export function useRefresh<L extends Loaded<unknown>>(loaded: L, seconds: number): L {
+/** Loads again `seconds` after each answer, while the page is visible. Without `seconds`, it does not. */
+export function useRefresh<L extends Loaded<unknown>>(loaded: L, seconds: number | undefined): L {
   useEffect(() => {
+    if (seconds === undefined) return;
     const timer = setInterval(() => {
       if (document.hidden || (loaded.data === undefined && !loaded.error)) return;
       // After an error the value may stay the same, so the timer goes on.
@@ -35,7 +36,7 @@ export function useRefresh<L extends Loaded<unknown>>(loaded: L, seconds: number
       loaded.reload();
     }, seconds * 1000);
     return () => clearInterval(timer);
-  }, [loaded.data, loaded.error]);
+  }, [loaded.data, loaded.error, seconds]);
   return loaded;
 }
 

@@ -41,6 +41,15 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
     );
     let refused = api.column("/messages?to=nobody@example.org", "state");
     assert_eq!(refused.await?, ["refused"]);
+    for (state, count) in [
+        ("deferred", 2),
+        ("delivered", 1),
+        ("refused", 1),
+        ("bounced", 0),
+    ] {
+        let path = format!("/messages?state={state}");
+        assert_eq!(api.column(&path, "state").await?, vec![state; count]);
+    }
     let message = api.get(&format!("/messages/{local}")).await?;
     assert_eq!(message["recipients"], json!([BOB]));
     assert_eq!(message["events"][1]["mailbox"], "INBOX");
@@ -88,6 +97,7 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
         ("GET /messages/x", Value::Null, 404),
         ("GET /messages/%ff", Value::Null, 400),
         ("GET /messages?after=x", Value::Null, 400),
+        ("GET /messages?state=lost", Value::Null, 400),
         ("GET /messages?limit=-1", Value::Null, 400),
         ("GET /flow?step=7", Value::Null, 400),
         (

@@ -468,6 +468,9 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
         ("OOT@oth&partial=true", 1),
         ("bob&partial=true", 0),
         ("secret&partial=true", 0),
+        ("x@remote.test&state=deferred", 1),
+        ("x@remote.test&state=delivered", 0),
+        ("secret@remote.test&state=deferred", 0),
     ] {
         let path = format!("/messages?to={to}");
         assert_eq!(olga.column(&path, "queueId").await?.len(), found, "{to}");

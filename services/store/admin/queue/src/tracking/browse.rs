@@ -15,8 +15,18 @@ use postino_store_state::model::{Flow, Rows};
 use prost::Message as _;
 use tonic::Status;
 
-/// Events that one page of a search for parts of addresses reads.
+/// Events that one page of a search for a state or for parts of addresses reads.
 pub const SCANNED: u64 = 100_000;
+
+/// The states that a search can ask for.
+const STATES: [&str; 6] = [
+    "refused",
+    "deferred",
+    "delivered",
+    "bounced",
+    "discarded",
+    "cancelled",
+];
 
 /// The order of results: an event's time, then its queue id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +57,9 @@ pub(super) struct Browse {
     view: View,
     terms: Vec<u64>,
     parts: Option<Parts>,
-    /// With `parts`, the events that one page reads of a shard.
+    /// Empty: any state.
+    state: String,
+    /// With `parts` or `state`, the events that one page reads of a shard.
     budget: u64,
     /// A batch has visible mail only if it has one of these. `None`: everything is visible.
     domain_terms: Option<Vec<u64>>,
@@ -101,7 +113,8 @@ struct Hits {
 }
 
 impl Browse {
-    /// With `request.partial`, `from` and `to` are parts of addresses, and a shard reads `budget` events.
+    /// With `request.partial`, `from` and `to` are parts of addresses. With that or a state, a shard reads
+    /// `budget` events.
     pub(super) fn new(
         view: View,
         request: SearchMessagesRequest,
@@ -109,6 +122,10 @@ impl Browse {
     ) -> Result<Self, Status> {
         let before = Position::parse(&request.after);
         let before = before.ok_or_else(|| Status::invalid_argument("the cursor is not valid"))?;
+        if !request.state.is_empty() && !STATES.contains(&request.state.as_str()) {
+            let why = format!("the state must be one of {}", STATES.join(", "));
+            return Err(Status::invalid_argument(why));
+        }
         let mut search = request.search.unwrap_or_default();
         let parts = request.partial.then(|| {
             let [from, to] = [&mut search.from, &mut search.to].map(std::mem::take);
@@ -122,6 +139,7 @@ impl Browse {
             view,
             terms: terms::of_search(&search),
             parts,
+            state: request.state,
             budget,
             since_ms: search.since_ms,
             until_ms: match search.until_ms {
@@ -135,7 +153,7 @@ impl Browse {
 
     /// The time before which this page reads nothing; 0 if it has no such limit.
     fn horizon(&self, rows: &impl Rows, space: Space) -> Result<u64, DbError> {
-        if self.parts.is_none() {
+        if self.parts.is_none() && self.state.is_empty() {
             return Ok(0);
         }
         let (head, mut batches) = (tracking::head(rows, space)?, Vec::new());
@@ -248,6 +266,7 @@ impl Browse {
             terms::of_event(event, &mut own);
         }
         (self.since_ms..=self.until_ms).contains(&event.at_ms)
+            && (self.state.is_empty() || event.gives_state(&self.state))
             && self.terms.iter().all(|term| own.contains(term))
             && self.parts.as_ref().is_none_or(|parts| parts.matches(event))
     }

@@ -1,14 +1,16 @@
 import type { JSX } from "preact";
+import { Field } from "../../shared/Field";
 import { formatTime } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
 import { Notice } from "../../shared/Status";
 import { may, type Query, usePaged, useRefresh } from "../api";
-import { Filters, filters, Period, period, since } from "../Filters";
+import { between, Filters, filters, Period, period, since } from "../Filters";
+import { Select } from "../Input";
 import { text } from "../messages";
 import { messageState } from "../outcome";
 import { Page } from "../Page";
-import { State } from "../State";
+import { labels, State } from "../State";
 import { type Column, PagedTable } from "../Table";
 import type { Timeline } from "../types";
 
@@ -17,6 +19,9 @@ export const own = messages("messagesPage", {
   to: "To (address or part)",
   client: "Client IP address",
   queueId: "Queue id",
+  anyState: "Any",
+  first: "First day",
+  last: "Last day",
   partial: "No exact match. These addresses contain your text.",
   unfinished: "Nothing found in the latest messages. “Show more” searches older ones.",
   others: (count: number) => ` and ${count} more`,
@@ -24,6 +29,7 @@ export const own = messages("messagesPage", {
 });
 
 const DAYS = [30, 7, 1] as const;
+const STATES = ["bounced", "deferred", "refused", "delivered", "discarded", "cancelled"] as const;
 
 export function exactTime(at: number): string {
   return formatTime(at, { dateStyle: "medium", timeStyle: "medium" });
@@ -43,7 +49,13 @@ export function MessageState({ timeline }: { timeline: Timeline }): JSX.Element 
 /** The states that the last event's reply explains. */
 const EXPLAINED: string[] = ["refused", "tlsFailed", "deferred", "queued", "bounced", "discarded"];
 
-export function timelineColumns(): Column<Timeline>[] {
+/** The reply of the last event with the state that was searched for, or else the one that explains the message's state. */
+function reply(timeline: Timeline, searched: Query[string]): string | undefined {
+  const found = searched === "delivered" ? undefined : timeline.events.findLast(({ kind }) => kind === searched);
+  return (found ?? (EXPLAINED.includes(messageState(timeline)) ? timeline.events.at(-1) : undefined))?.reason;
+}
+
+export function timelineColumns(searched?: Query[string]): Column<Timeline>[] {
   return [
     {
       title: text.time,
@@ -62,13 +74,17 @@ export function timelineColumns(): Column<Timeline>[] {
     },
     {
       title: text.recipients,
-      cell: ({ recipients, events, ...rest }) => (
-        <>
-          {recipients.slice(0, 3).join(", ")}
-          {recipients.length > 3 && own.others(recipients.length - 3)}
-          {EXPLAINED.includes(messageState(rest)) && <p class="muted">{events.at(-1)?.reason}</p>}
-        </>
-      ),
+      cell: (timeline) => {
+        const { recipients } = timeline;
+        const reason = reply(timeline, searched);
+        return (
+          <>
+            {recipients.slice(0, 3).join(", ")}
+            {recipients.length > 3 && own.others(recipients.length - 3)}
+            {reason && <p class="muted">{reason}</p>}
+          </>
+        );
+      },
     },
     { title: text.state, kind: "short", cell: (timeline) => <MessageState timeline={timeline} /> },
   ];
@@ -86,25 +102,44 @@ function PartialMatches({ query }: { query: Query }): JSX.Element {
   return (
     <>
       {Boolean(list.data?.items.length) && <p class="muted">{own.partial}</p>}
-      <PagedTable label={text.messages} list={list} columns={timelineColumns()} empty={empty} />
+      <PagedTable label={text.messages} list={list} columns={timelineColumns(query.state)} empty={empty} />
     </>
   );
 }
 
 export function Messages(): JSX.Element {
-  const { from, to, messageId, client, queueId } = filters();
-  const query = { from, to, messageId, client, queueId, since: since(period(DAYS)) };
-  const list = useRefresh(usePaged<Timeline>(["messages"], query), 2);
+  const { from, to, messageId, client, queueId, state, first, last } = filters();
+  const hasDays = Boolean(first || last);
+  const times = hasDays ? between(first, last) : { since: since(period(DAYS)) };
+  const query = { from, to, messageId, client, queueId, state, ...times };
+  // No index has the state, so that search does not refresh itself.
+  const list = useRefresh(usePaged<Timeline>(["messages"], query), state ? undefined : 2);
+  const states = { "": own.anyState, ...Object.fromEntries(STATES.map((name) => [name, labels[name]])) };
+  const isUnfinished = Boolean(list.data?.next);
   return (
-    <Page title={text.messages} actions={<Period choices={DAYS} />} least="read-only" source={list}>
+    <Page title={text.messages} actions={!hasDays && <Period choices={DAYS} />} least="read-only" source={list}>
       <Filters
         fields={{ from: own.from, to: own.to, messageId: "Message-ID", client: own.client, queueId: own.queueId }}
-      />
+      >
+        <Select label={text.state} name="state" value={state} options={states} />
+        {(["first", "last"] as const).map((name) => (
+          <Field key={name} label={own[name]}>
+            {(field) => (
+              <input {...field} name={name} type="date" max="9999-12-31" defaultValue={filters()[name] ?? ""} />
+            )}
+          </Field>
+        ))}
+      </Filters>
       <UnavailableShards shards={list.data?.unavailableShards} />
-      {(from || to) && list.data?.items.length === 0 ? (
+      {(from || to) && list.data?.items.length === 0 && !isUnfinished ? (
         <PartialMatches query={query} />
       ) : (
-        <PagedTable label={text.messages} list={list} columns={timelineColumns()} />
+        <PagedTable
+          label={text.messages}
+          list={list}
+          columns={timelineColumns(state)}
+          empty={isUnfinished ? own.unfinished : undefined}
+        />
       )}
     </Page>
   );
