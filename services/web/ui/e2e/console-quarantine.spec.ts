@@ -14,7 +14,9 @@ test("quarantined mail is previewed as text, released and deleted", async ({ pag
   const owner = await server.addAccount("owner", "review.test");
   const from = "news@shop.test";
   await deliver(server, owner, { from, subject: "Wanted", text: MARKUP });
-  await deliver(server, owner, { from, subject: "Unwanted" });
+  for (const subject of ["Unwanted", "Offer 1", "Offer 2", "Offer 3", "Offer 4"]) {
+    await deliver(server, owner, { from, subject });
+  }
   await deliver(server, await server.addAccount("other", "beside.test"), { from, subject: "Private" });
   await deliver(server, await server.addAccount("third", "strict.test"), { from, subject: "Global" });
   await server.command(["rule", "remove", "strict"]);
@@ -34,10 +36,33 @@ test("quarantined mail is previewed as text, released and deleted", async ({ pag
   await fill(page, {}, "Delete");
   await expect(row(page, "Unwanted")).toHaveCount(0);
 
+  // A selection leaves out what the search hides, and goes on after a message that is gone.
+  await expect(row(page, "Global").getByRole("checkbox")).toHaveCount(0);
+  await page.getByLabel("Select all shown").check();
+  await page.getByLabel("Subject", { exact: true }).fill("Offer");
+  await page.keyboard.press("Enter");
+  await expect(page.getByText("Selected messages: 4")).toBeVisible();
+  await page.getByLabel("Select Offer 1").uncheck();
+  await inspect(page, "quarantine-selection");
+  await server.command(["quarantine", "delete", "--domain", "review.test", "--subject", "Offer 3", "--yes"]);
+  await page.getByRole("button", { name: "Release" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Release" }).click();
+  const report = page.getByRole("dialog", { name: "Released: 2 of 3" });
+  await expect(report.getByRole("listitem")).toHaveText([/Offer 3.*is not in the quarantine/]);
+  await inspect(page, "quarantine-failure");
+  await report.getByRole("button", { name: "Close" }).click();
+  await expect(row(page, "Offer")).toHaveCount(1);
+  await page.getByLabel("Select Offer 1").check();
+  await page.getByRole("button", { name: "Delete" }).click();
+  await fill(page, {}, "Delete");
+  await expect(page.getByText("Deleted: 1 of 1")).toBeVisible();
+  await page.getByLabel("Subject", { exact: true }).fill("");
+  await page.keyboard.press("Enter");
+
   await page.getByRole("link", { name: "Wanted" }).click();
   await expect(page.locator("pre").first()).toHaveText(MARKUP);
   await inspect(page, "quarantined");
   await page.getByRole("button", { name: "Release" }).click();
   await fill(page, {}, "Release");
-  await expect.poll(async () => (await server.jmap(owner, "Email/query", {})).ids).toHaveLength(1);
+  await expect.poll(async () => (await server.jmap(owner, "Email/query", {})).ids).toHaveLength(3);
 });

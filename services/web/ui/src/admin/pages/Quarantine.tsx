@@ -1,5 +1,6 @@
 import { Play, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { Button } from "../../shared/Button";
 import { dateTime, size } from "../../shared/format";
 import { request } from "../../shared/http";
@@ -13,7 +14,8 @@ import { Facts } from "../Figures";
 import { Filters, filters } from "../Filters";
 import { text } from "../messages";
 import { Page } from "../Page";
-import { PagedTable, Table } from "../Table";
+import { changeEach } from "../selection";
+import { type Column, PagedTable, Table } from "../Table";
 import type { Schemas } from "../types";
 
 export const own = messages("quarantinePage", {
@@ -35,6 +37,15 @@ export const own = messages("quarantinePage", {
   changed: (count: number) => `Recipients changed: ${count}.`,
   held: (count: number) => `Kept for a legal hold: ${count}.`,
   forbidden: (count: number) => `Left to a global administrator: ${count}.`,
+  select: "Select",
+  selectNamed: (subject: string) => `Select ${subject}`,
+  selectAll: "Select all shown",
+  selected: (count: number) => `Selected messages: ${count}`,
+  releasingSelected: "They will be delivered to the listed recipients.",
+  deletingSelected:
+    "They will not reach the listed recipients. A sender of yours gets a bounce. This cannot be undone.",
+  released: (count: number, all: number) => `Released: ${count} of ${all}`,
+  deleted: (count: number, all: number) => `Deleted: ${count} of ${all}`,
   attachments: "Attachments",
   type: "Type",
   body: "Text",
@@ -50,6 +61,18 @@ const subject = (message: Message): string => message.subject || own.noSubject;
 const cause = ({ rule, reason }: Recipient): string => [rule, reason].filter(Boolean).join(": ");
 const mayChange = (recipient: Recipient): boolean => isGlobal() || Boolean(recipient.ruleDomain);
 
+/** Says what has changed. It is not complete if a recipient is left. */
+async function change(
+  action: Action,
+  message: Message,
+  conditions: object,
+): Promise<{ report: string; isComplete: boolean }> {
+  const body = { queueIds: [message.queueId], ...conditions };
+  const done = await request<Schemas["QuarantineChange"]>("POST", url(["quarantine", action]), body);
+  const left = [done.held && own.held(done.held), done.forbidden && own.forbidden(done.forbidden)].filter(Boolean);
+  return { report: [own.changed(done.recipients), ...left].join(" "), isComplete: done.recipients > 0 && !left.length };
+}
+
 /** `conditions` select the recipients that `message` has. */
 function confirm(action: Action, message: Message, conditions: object, onDone: () => void): void {
   const to = message.recipients.filter(mayChange).map((recipient) => recipient.address);
@@ -60,12 +83,28 @@ function confirm(action: Action, message: Message, conditions: object, onDone: (
     submit: own[action],
     isDestructive: action === "delete",
     onSubmit: async () => {
-      const body = { queueIds: [message.queueId], ...conditions };
-      const done = await request<Schemas["QuarantineChange"]>("POST", url(["quarantine", action]), body);
-      const left = [done.held && own.held(done.held), done.forbidden && own.forbidden(done.forbidden)];
-      toast({ text: [own.changed(done.recipients), ...left.filter(Boolean)].join(" ") });
+      toast({ text: (await change(action, message, conditions)).report });
       onDone();
     },
+  });
+}
+
+/** Sends one request for each message: the API refuses a whole list if one of its messages is gone. */
+function confirmAll(action: Action, rows: Message[], conditions: object, onDone: (changed: Message[]) => void): void {
+  const isRelease = action === "release";
+  changeEach({
+    title: own.selected(rows.length),
+    warning: isRelease ? own.releasingSelected : own.deletingSelected,
+    submit: own[action],
+    isDestructive: !isRelease,
+    rows,
+    name: (row) => `${subject(row)} (${row.sender || "<>"}, ${dateTime(row.acceptedAt)})`,
+    change: async (row) => {
+      const { report, isComplete } = await change(action, row, conditions);
+      if (!isComplete) throw new Error(report);
+    },
+    summary: isRelease ? own.released : own.deleted,
+    onDone,
   });
 }
 
@@ -87,16 +126,62 @@ function Actions(props: { name: string; message: Message; conditions: object; on
 export function Quarantine(): JSX.Element {
   const { sender, recipient, rule, subject: words } = filters();
   const list = usePaged<Message>(["quarantine"], { sender, recipient, rule, subject: words });
+  const [ids, setIds] = useState<string[]>([]);
+  const selectable = list.data?.items.filter((row) => may() && row.recipients.some(mayChange)) ?? [];
+  // A message that the search hides is never changed.
+  const selected = selectable.filter((row) => ids.includes(row.queueId));
+  function select(rows: Message[], isOn: boolean): void {
+    const given = rows.map((row) => row.queueId);
+    setIds((old) => (isOn ? [...old, ...given] : old.filter((id) => !given.includes(id))));
+  }
+  const run = (action: Action) => () =>
+    confirmAll(action, selected, { recipient, rule }, (changed) => {
+      select(changed, false);
+      list.reload();
+    });
+  const boxes: Column<Message> = {
+    title: own.select,
+    kind: "short",
+    cell: (row) =>
+      selectable.includes(row) && (
+        <input
+          type="checkbox"
+          aria-label={own.selectNamed(subject(row))}
+          checked={selected.includes(row)}
+          onChange={(event) => select([row], event.currentTarget.checked)}
+        />
+      ),
+  };
   return (
     <Page title={text.quarantine} source={list}>
       <p class="muted">{own.about}</p>
       <Filters fields={{ sender: text.sender, recipient: own.recipient, subject: own.subject, rule: own.rule }} />
+      {selectable.length > 0 && (
+        <div class="filters selection">
+          <label class="row">
+            <input
+              type="checkbox"
+              checked={selected.length === selectable.length}
+              onChange={(event) => select(selectable, event.currentTarget.checked)}
+            />
+            {own.selectAll}
+          </label>
+          <Button icon={Play} disabled={!selected.length} onClick={run("release")}>
+            {own.release}
+          </Button>
+          <Button icon={Trash2} disabled={!selected.length} onClick={run("delete")}>
+            {own.delete}
+          </Button>
+          <span class="muted">{own.selected(selected.length)}</span>
+        </div>
+      )}
       <PagedTable
         label={text.quarantine}
         list={list}
         id={(row) => row.queueId}
         empty={own.empty}
         columns={[
+          ...(selectable.length ? [boxes] : []),
           { title: own.accepted, kind: "short", cell: (row) => dateTime(row.acceptedAt) },
           { title: text.sender, cell: (row) => row.sender || "<>" },
           {
