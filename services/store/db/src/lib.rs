@@ -123,6 +123,8 @@ struct Inner {
     volume: std::sync::OnceLock<Volume>,
     /// How much room the disk has, as the last look found it.
     room: watch::Sender<Room>,
+    /// The disk at the last look; `None` before the first.
+    last_disk: watch::Sender<Option<Disk>>,
     /// What was found to be damaged, once something was.
     damage: watch::Sender<Option<String>>,
     /// How far the write-ahead log is synced.
@@ -190,6 +192,7 @@ impl Db {
                 remote: std::sync::OnceLock::new(),
                 volume: std::sync::OnceLock::new(),
                 room: watch::Sender::new(Room::Ample),
+                last_disk: watch::Sender::new(None),
                 damage: watch::Sender::new(None),
                 synced,
                 wal_cache: WalCache::default(),

@@ -93,10 +93,15 @@ impl RoomWatch {
     /// Also starts to read new table files of the shards' state into the page cache.
     pub fn look(&mut self) -> Result<Room, DbError> {
         self.prefetch.pass(&self.db);
+        let disk = self.db.disk();
+        self.db
+            .inner
+            .last_disk
+            .send_replace(disk.as_ref().ok().copied());
         if self.settings.reserve == 0 {
             return Ok(Room::Ample);
         }
-        let disk = self.db.disk()?;
+        let disk = disk?;
         let free = disk.free.saturating_sub(disk.for_merging);
         let room = self.room.judge(free, self.settings.reserve);
         if room != self.room {
@@ -222,6 +227,12 @@ impl Disk {
 }
 
 impl Db {
+    /// The disk as [`RoomWatch::look`] last found it. It does no I/O, so a hung disk cannot block it.
+    #[doc(hidden)]
+    pub fn last_disk(&self) -> Option<Disk> {
+        *self.inner.last_disk.borrow()
+    }
+
     /// How full the disk is now.
     pub fn disk(&self) -> Result<Disk, DbError> {
         let disk = rustix::fs::statvfs(self.path()).map_err(io::Error::from)?;

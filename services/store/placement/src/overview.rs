@@ -54,6 +54,8 @@ pub(super) fn overview(
             leads: count(&|shard| shard.leader == id.get()),
             replicas: count(&holds),
             full: report.is_some_and(|report| report.full),
+            disk_size: report.map_or(0, |report| report.disk_size),
+            disk_free: report.map_or(0, |report| report.disk_free),
             lowest_level: report.map_or(0, |report| report.lowest_level),
             highest_level: report.map_or(0, |report| report.highest_level),
             version: report.map_or_else(String::new, |report| report.version.clone()),

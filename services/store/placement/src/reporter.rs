@@ -156,6 +156,7 @@ fn report(context: &Context, node: &RaftNode, leaders_digest: u64) -> ReportRequ
         groups.extend(blank.into_iter().map(with_level));
         groups.sort_unstable_by_key(|group| group.shard);
     }
+    let disk = node.db().last_disk();
     ReportRequest {
         cluster_id: node.identity().cluster.to_bytes(),
         node: Some(node_out(node.address())),
@@ -165,6 +166,8 @@ fn report(context: &Context, node: &RaftNode, leaders_digest: u64) -> ReportRequ
         running_shards: all.last().map_or(0, |group| group.shard().get() + 1),
         leaders_digest,
         full: all.iter().any(|group| !group.has_room()),
+        disk_size: disk.map_or(0, |disk| disk.size),
+        disk_free: disk.map_or(0, |disk| disk.free),
         lowest_level: levels.lowest,
         highest_level: levels.highest,
         clock_ms: postino_clock::wall_ms(),

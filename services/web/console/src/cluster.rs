@@ -48,6 +48,10 @@ struct Node {
     alive: bool,
     stopping: bool,
     disk_full: bool,
+    /// Bytes of its file system; null if the node has not reported them.
+    disk_size: Option<u64>,
+    /// Free bytes, including the reserve.
+    disk_free: Option<u64>,
     /// Shards that it leads.
     leads: u32,
     replicas: u32,
@@ -218,6 +222,8 @@ impl From<NodeOverview> for Node {
             alive: health != NodeHealth::Down,
             stopping: node.stopping,
             disk_full: node.full,
+            disk_size: number(node.disk_size),
+            disk_free: (node.disk_size > 0).then_some(node.disk_free),
             leads: node.leads,
             replicas: node.replicas,
             version: node.version,

@@ -20,6 +20,8 @@ function degraded(third: Partial<Node>): Cluster {
       alive: true,
       stopping: false,
       diskFull: false,
+      diskSize: 200 * 2 ** 30,
+      diskFree: 50 * 2 ** 30,
       leads: [9, 8, 0][index] ?? 0,
       replicas: 17,
       version: "0.2.0",
@@ -51,10 +53,12 @@ test("failed stores are shown by name, with the cause and what still serves", as
   const third = page.getByRole("table", { name: "Nodes" }).getByRole("row").last().getByRole("cell");
   const directory = page.getByRole("row").filter({ hasText: "0 (directory)" });
 
-  await show(page, degraded({ health: "down", alive: false }));
+  await show(page, degraded({ health: "down", alive: false, diskSize: null, diskFree: null }));
   await expect(page.getByText("all 17 serving, no spare")).toBeVisible();
   await expect(third.first()).toHaveText("store-3");
   await expect(third.last()).toHaveText("Down");
+  const disks = page.locator("td[data-title='Disk use']");
+  await expect(disks).toHaveText([/75%.*50 GiB free of 200 GiB/, /75%/, "–"]);
   await expect(directory).toContainText("store-3, down");
 
   const cause = "a sync has taken 12 s <img src=x onerror=alert(1)>";

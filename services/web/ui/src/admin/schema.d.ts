@@ -993,7 +993,17 @@ export interface components {
             alive: boolean;
             /** @description Why the health is not `up`, in English; may be empty. */
             cause: string;
+            /**
+             * Format: int64
+             * @description Free bytes, including the reserve.
+             */
+            diskFree?: number | null;
             diskFull: boolean;
+            /**
+             * Format: int64
+             * @description Bytes of its file system; null if the node has not reported them.
+             */
+            diskSize?: number | null;
             endpoint: string;
             health: components["schemas"]["NodeHealth"];
             /** Format: int64 */

@@ -264,6 +264,10 @@ async fn domains_reports_nodes_and_backups_are_shown() -> Result<()> {
         .until("/cluster", |it| it["health"] == "healthy")
         .await?;
     assert_eq!(cluster["shards"][0]["leader"], cluster["nodes"][0]["id"]);
+    let has_disk = |it: &Value| it["nodes"][0]["diskSize"].is_u64();
+    let node = api.until("/cluster", has_disk).await?["nodes"][0].take();
+    let (free, size) = (node["diskFree"].as_u64(), node["diskSize"].as_u64());
+    assert!(free > Some(0) && free <= size, "{node}");
     let directory = tempfile::tempdir()?;
     let path = directory.path().to_string_lossy();
     bench.postino.done(&["backup", "create", &path]).await?;

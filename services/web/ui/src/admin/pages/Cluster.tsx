@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
-import { count } from "../../shared/format";
+import { count, size } from "../../shared/format";
 import { useLoad } from "../../shared/hooks";
 import { request } from "../../shared/http";
-import { messages } from "../../shared/i18n";
+import { locale, messages } from "../../shared/i18n";
 import { Await, Badge, Notice } from "../../shared/Status";
 import { url, useRefresh } from "../api";
 import { Figures } from "../Figures";
@@ -20,6 +20,8 @@ export const own = messages("clusterPage", {
   node: "Node",
   zone: "Zone",
   version: "Version",
+  disk: "Disk use",
+  free: (free: string, all: string) => `${free} free of ${all}`,
   leaders: "Leaders",
   replicas: "Replicas",
   shards: "Shards",
@@ -69,6 +71,16 @@ function serving(shards: Status["shards"]): string {
   const tight = shards.filter((shard) => shard.spare === 0).length;
   const spare = tight === shards.length ? own.noSpare : own.someNoSpare(tight);
   return own.allServing(shards.length) + (tight ? `, ${spare}` : "");
+}
+
+function Disk({ node: { diskSize, diskFree } }: { node: Node }): JSX.Element {
+  if (!diskSize || diskFree == null) return <>–</>;
+  return (
+    <>
+      {(1 - diskFree / diskSize).toLocaleString(locale(), { style: "percent" })}
+      <div class="muted">{own.free(size(diskFree), size(diskSize))}</div>
+    </>
+  );
 }
 
 function Replicas({ shard, nodes }: { shard: Status["shards"][number]; nodes: Node[] }): JSX.Element {
@@ -162,6 +174,7 @@ export function Cluster(): JSX.Element {
                 { title: own.version, cell: (node) => node.version },
                 { title: own.leaders, kind: "number", cell: (node) => node.leads },
                 { title: own.replicas, kind: "number", cell: (node) => node.replicas },
+                { title: own.disk, kind: "short", cell: (node) => <Disk node={node} /> },
                 {
                   title: text.state,
                   cell: (node) => (

@@ -164,6 +164,8 @@ export const clusterPage: ConsoleTexts["clusterPage"] = {
   node: "Nodo",
   zone: "Zona",
   version: "Versione",
+  disk: "Uso del disco",
+  free: (free, all) => `${free} liberi su ${all}`,
   leaders: "Leader",
   replicas: "Repliche",
   shards: "Shard",
