@@ -50,6 +50,9 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
         let path = format!("/messages?state={state}");
         assert_eq!(api.column(&path, "state").await?, vec![state; count]);
     }
+    let state = json!([{"name": "state", "value": "bounced"}]);
+    let is_audited = |it: &Value| it["items"][0]["arguments"] == state;
+    api.until("/audit?q=bounced", is_audited).await?;
     let message = api.get(&format!("/messages/{local}")).await?;
     assert_eq!(message["recipients"], json!([BOB]));
     assert_eq!(message["events"][1]["mailbox"], "INBOX");

@@ -2,7 +2,7 @@
 
 use postino_proto::calls::admin::TRACKING;
 use postino_proto::console::v1::{Flow, GetFlowRequest, SearchMessagesRequest, TimelinePage};
-use postino_store_admin_base::audit::{Arguments as _, How};
+use postino_store_admin_base::audit::{Arguments as _, How, argument};
 use postino_store_admin_base::console::{bad_cursor, page_size};
 use postino_store_admin_base::gate::Entry;
 use postino_store_admin_queue::tracking::browse::{Position, SCANNED};
@@ -21,6 +21,7 @@ impl Session {
         search.limit = u32::try_from(page_size(search.limit)).unwrap_or(u32::MAX);
         // A page that refreshes itself repeats one search with a moving period.
         let mut arguments = search.arguments();
+        arguments.push(argument("state", &request.state));
         arguments.retain(|it| !it.name.ends_with("_ms") && it.name != "limit");
         arguments.retain(|it| !it.value.is_empty());
         let entry = Entry::described(&TRACKING.search_history, How::Once, arguments);

@@ -60,7 +60,7 @@ impl TrackingAdmin {
         })
     }
 
-    /// A page of the console's search. A search for parts of addresses reads about `budget` events.
+    /// A page of the console's search. A search for a state or parts of addresses reads about `budget` events.
     #[postino_boxed::boxed]
     pub async fn browse(
         &self,
