@@ -76,6 +76,7 @@ test("single messages are labelled and answered while the connection hangs", asy
   server,
   alice,
   bob,
+  incidents,
 }) => {
   await server.jmap(alice, "Preferences/set", { update: { singleton: { conversations: false, undoSeconds: 0 } } });
   const shop = alice.address.replace("@", "+shop@");
@@ -114,9 +115,28 @@ test("single messages are labelled and answered while the connection hangs", asy
   await expect(page.locator(".composer")).toHaveCount(0);
 
   await context.setOffline(true);
+  const waiting = () => page.evaluate(() => Object.values(localStorage).some((it) => it.includes("$flagged")));
+  await page.locator("#conversation-title").click();
+  await page.keyboard.press("s");
+  await expect.poll(waiting).toBe(true);
+  // The harness accepts every dialog, so the page declines the first two questions itself.
+  await page.evaluate(() => {
+    const ask = confirm.bind(window);
+    let declined = 0;
+    window.confirm = (text) => declined++ >= 2 && ask(text);
+    location.hash = "#/settings/general";
+  });
+  await page.getByLabel("This is my own device").click();
+  await expect(page.getByLabel("This is my own device")).toBeChecked();
   await button(page, "Account").click();
   await item(page, "Log out").click();
   await expect(page.getByText("You are still logged in.")).toBeVisible();
+  expect(await waiting()).toBe(true);
+  await button(page, "Account").click();
+  await item(page, "Log out").click();
+  await expect(page.getByText(/You are still logged in\..*cannot be reached/)).toBeVisible();
+  expect(await waiting()).toBe(false);
+  expect(incidents.splice(0)).toEqual([expect.stringContaining("only on this device")]);
 });
 
 test("a release replaces the stored pages, and the end of a login erases the mail", async ({

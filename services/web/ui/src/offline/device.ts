@@ -1,7 +1,8 @@
 // Whose own device this is, and when its mail is erased. The console shares the session, so it does that too.
 import { effect } from "@preact/signals";
 import { isExpired } from "../shared/http";
-import { beforeLogout, me } from "../shared/session";
+import { common } from "../shared/messages";
+import { beforeLogout, logoutChecks, me } from "../shared/session";
 import { MAIL_CACHE } from "./caches";
 
 /** In localStorage: the owner's address. The keys of waiting changes begin with it too. */
@@ -17,6 +18,12 @@ export function owner(): string | null {
 
 export const workerUrl = (): string => `/service-worker.js${owner() ? "?offline" : ""}`;
 
+/** Asks the user if changes still wait for the server. */
+export function mayForgetDevice(): boolean {
+  const hasWaiting = owner() && Object.keys(localStorage).some((key) => key.startsWith(`${OWNER} `));
+  return !hasWaiting || confirm(common.loseWaiting);
+}
+
 export async function forgetDevice(): Promise<void> {
   if (!owner()) return;
   for (const key of Object.keys(localStorage)) if (key.startsWith(OWNER)) localStorage.removeItem(key);
@@ -25,6 +32,7 @@ export async function forgetDevice(): Promise<void> {
 
 /** Call it after adding the steps that can cancel a logout. */
 export function guardDevice(): void {
+  logoutChecks.add(mayForgetDevice);
   beforeLogout.add(forgetDevice);
   effect(() => {
     // Pages that are not served securely have no caches.

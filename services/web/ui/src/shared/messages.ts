@@ -17,6 +17,7 @@ export const common = messages("common", {
   logOut: "Log out",
   logOutUnsaved: "A draft could not be saved. Log out and lose its changes?",
   logOutUnsent: "A message is still in the outbox. Log out and erase it from this device?",
+  loseWaiting: "Some messages were moved or marked only on this device. Continue and lose those changes?",
   notLoggedOut: "You are still logged in.",
   address: "Email address",
   password: "Password",

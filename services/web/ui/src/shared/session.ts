@@ -21,6 +21,8 @@ export interface Me {
 
 /** Undefined until it is known; null if nobody is logged in. */
 export const me = signal<Me | null | undefined>(undefined);
+/** Run first at a logout, while nothing is removed yet. One that returns false cancels it. */
+export const logoutChecks = new Set<() => boolean>();
 /** Run before logout, to remove what the browser keeps of the account. */
 export const beforeLogout = new Set<() => void | Promise<void>>();
 
@@ -84,6 +86,7 @@ export async function logIn(address: string, password: string, code?: string, ne
 const LOGOUT_MS = 10_000;
 
 export async function logOut(): Promise<void> {
+  for (const check of logoutChecks) if (!check()) throw new Error(common.notLoggedOut);
   for (const step of beforeLogout) await step();
   await requestText("DELETE", "/api/session", undefined, LOGOUT_MS).catch((error) => {
     throw new Error(`${common.notLoggedOut} ${errorText(error)}`);

@@ -17,6 +17,8 @@ export const common: Texts["common"] = {
   logOut: "Abmelden",
   logOutUnsaved: "Ein Entwurf konnte nicht gespeichert werden. Abmelden und die Änderungen verwerfen?",
   logOutUnsent: "Eine Nachricht liegt noch im Postausgang. Abmelden und sie von diesem Gerät löschen?",
+  loseWaiting:
+    "Einige Nachrichten wurden nur auf diesem Gerät verschoben oder markiert. Fortfahren und diese Änderungen verwerfen?",
   notLoggedOut: "Sie sind noch angemeldet.",
   address: "E-Mail-Adresse",
   password: "Passwort",

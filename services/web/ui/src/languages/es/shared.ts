@@ -17,6 +17,7 @@ export const common: Texts["common"] = {
   logOut: "Cerrar sesión",
   logOutUnsaved: "No se pudo guardar un borrador. ¿Cerrar sesión y perder los cambios?",
   logOutUnsent: "Aún hay un mensaje en la bandeja de salida. ¿Cerrar sesión y borrarlo de este dispositivo?",
+  loseWaiting: "Algunos mensajes se han movido o marcado solo en este dispositivo. ¿Continuar y perder esos cambios?",
   notLoggedOut: "Tu sesión sigue abierta.",
   address: "Dirección de correo",
   password: "Contraseña",

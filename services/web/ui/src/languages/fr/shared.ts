@@ -17,6 +17,8 @@ export const common: Texts["common"] = {
   logOut: "Se déconnecter",
   logOutUnsaved: "Un brouillon n’a pas pu être enregistré. Se déconnecter et perdre ses modifications ?",
   logOutUnsent: "Un message est encore dans la boîte d’envoi. Se déconnecter et l’effacer de cet appareil ?",
+  loseWaiting:
+    "Des messages n’ont été déplacés ou marqués que sur cet appareil. Continuer et perdre ces modifications ?",
   notLoggedOut: "Votre session est toujours ouverte.",
   address: "Adresse e-mail",
   password: "Mot de passe",

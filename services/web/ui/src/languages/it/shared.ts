@@ -31,6 +31,8 @@ export const common: Texts["common"] = {
   logOut: "Esci",
   logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
   logOutUnsent: "Un messaggio è ancora nella posta in uscita. Uscire e cancellarlo da questo dispositivo?",
+  loseWaiting:
+    "Alcuni messaggi sono stati spostati o contrassegnati solo su questo dispositivo. Continuare e perdere le modifiche?",
   notLoggedOut: "La sessione è ancora attiva.",
   address: "Indirizzo email",
   password: "Password",
