@@ -1,3 +1,4 @@
+import { BODY_ARGUMENTS, type Body, textsOf } from "../src/settings/filters/body";
 import { matches, propertiesOf } from "../src/settings/filters/matching";
 import { type Condition, generate, type Rule } from "../src/settings/filters/sieve";
 import { composer, emailsIn, field } from "./composer";
@@ -60,7 +61,8 @@ test("the sender's card, an attached vCard, and suggestions from mail", async ({
 
 test("a filter from a message also files existing mail, and forwards none", async ({ page, server, alice, bob }) => {
   const { created } = await server.jmap(alice, "Mailbox/set", { create: { m: { name: "Kim" } } });
-  await deliver(server, alice, { from: "joakim@remote.test", subject: "Other" });
+  const html = "<p>Caf&eacute; &amp;&nbsp;<b>bar</b> &copy1 R&D";
+  await deliver(server, alice, { from: "joakim@remote.test", subject: "Other", html });
   await deliver(server, alice, { from: KIM, subject: "Recent" });
   await expect.poll(() => subjects(server, alice, "inbox")).toHaveLength(2);
   const [{ mailboxIds }] = await emailsIn(server, alice, "inbox");
@@ -95,6 +97,16 @@ test("a filter from a message also files existing mail, and forwards none", asyn
   await deliver(server, alice, { from: KIM, subject: "New" });
   await expect.poll(() => subjects(server, alice, "Kim")).toEqual(["New", "Oldest", "Recent"]);
   await expect.poll(() => subjects(server, bob, "inbox")).toEqual(["New"]);
+
+  await page.evaluate("location.hash = '#/settings/filters'");
+  await button(page, "Add filter").click();
+  await dialog.getByRole("combobox").filter({ hasText: "Subject" }).selectOption("body");
+  await dialog.getByLabel("Text", { exact: true }).fill("café & bar ©1 R&D");
+  await dialog.getByLabel("Star").check();
+  await dialog.getByLabel("Also apply to existing mail").check();
+  await button(dialog, "Save").click();
+  await expect(dialog.getByRole("status")).toHaveText("Matching messages: 1 of 200.");
+  await expect(dialog).not.toContainText("Skipped");
 });
 
 test("a condition matches the same stored messages as its Sieve test does on delivery", async ({ server, alice }) => {
@@ -118,6 +130,13 @@ test("a condition matches the same stored messages as its Sieve test does on del
     ["header", "is", "grün"],
     ["size", "over", "8"],
     ["size", "under", "8"],
+    ["body", "contains", "TOTAL due: 5 € <now> &#65x"],
+    ["body", "contains", "GRÜSSE"],
+    ["body", "contains", "two  spaces"],
+    ["body", "contains", "in a file"],
+    ["body", "contains", "enclosed text"],
+    ["body", "lacks", "unseen"],
+    ["body", "lacks", "wrapped line"],
   ];
   const actions = { markRead: false, star: false, forwardTo: "", discard: false, stop: false };
   const rules = table.map(([field, match, value], at): Rule => {
@@ -140,7 +159,15 @@ test("a condition matches the same stored messages as its Sieve test does on del
   const script = { name: "table", blobId: ((await uploaded.json()) as { blobId: string }).blobId };
   await server.jmap(alice, "SieveScript/set", { create: { script }, onSuccessActivateScript: "#script" });
 
+  const html = `<title>unseen</title><STYLE a=">">unseen</style ><!-- > unseen --><!--><?unseen?><script>"<p>unseen"</script>
+    <p title='> unseen' a=b"c>To<b>tal</b></P>due:&#160; 5<br/>&#128; &#x3c;now> &#65x two  spaces wrapped\nline <a b="unseen`;
+  const files = [
+    { name: "a.csv", type: "text/csv; charset=iso-8859-1", content: Buffer.from("Grüße in a file", "latin1") },
+    { name: "a.bin", type: "application/octet-stream", content: "unseen" },
+  ];
   const messages = [
+    { from: KIM, subject: "Markup", html },
+    { from: KIM, subject: "Files", text: "two  spaces wrapped\r\nline", files },
     { from: KIM, subject: "Große Straße, Café 50% * off", cc: '"Park, Lee" (sales) <lee@far.test>' },
     { from: "joakim@remote.test", subject: "cafe menu", headers: ["X-Tag: first", "X-Tag: One\r\n\ttwo "] },
     { from: "kim@remote.test.example", subject: "menu cafe", cc: 'Team: "a b"@far.test;', text: "x".repeat(9000) },
@@ -151,18 +178,27 @@ test("a condition matches the same stored messages as its Sieve test does on del
     },
   ];
   for (const message of messages) await deliver(server, alice, message);
-  const properties = ["mailboxIds", ...new Set(rules.flatMap(({ conditions }) => conditions.flatMap(propertiesOf)))];
-  const stored = async (): Promise<{ mailboxIds: Record<string, true> }[]> => {
+  const enclosing = `From: kim@remote.test\r\nContent-Type: message/rfc822\r\n\r\nSubject: unseen\r\n\r\nEnclosed text\r\n`;
+  await server.deliver({ from: "kim@remote.test", to: [alice.address] }, enclosing);
+  const properties = [
+    "mailboxIds",
+    ...BODY_ARGUMENTS.properties,
+    ...new Set(rules.flatMap(({ conditions }) => conditions.flatMap(propertiesOf))),
+  ];
+  const stored = async (): Promise<(Body & { mailboxIds: Record<string, true> })[]> => {
     const { ids } = await server.jmap(alice, "Email/query");
-    return (await server.jmap(alice, "Email/get", { ids, properties })).list;
+    return (await server.jmap(alice, "Email/get", { ...BODY_ARGUMENTS, ids, properties })).list;
   };
-  await expect.poll(stored).toHaveLength(messages.length);
+  await expect.poll(stored).toHaveLength(messages.length + 1);
   const emails = await stored();
+  const parse = async (blobId: string): Promise<Body> =>
+    (await server.jmap(alice, "Email/parse", { ...BODY_ARGUMENTS, blobIds: [blobId] })).parsed[blobId];
+  const bodies = await Promise.all(emails.map((email) => textsOf(email, parse)));
   for (const rule of rules) {
     const filed = emails.map(({ mailboxIds }) => created[rule.moveTo].id in mailboxIds);
     expect(filed, rule.name).toContain(true);
     expect(
-      emails.map((email) => matches(rule, email)),
+      emails.map((email, at) => matches(rule, email, bodies[at])),
       rule.name,
     ).toEqual(filed);
   }

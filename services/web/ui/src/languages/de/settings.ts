@@ -130,12 +130,11 @@ export const filters: Texts["filters"] = {
     folder: "Ordner",
     apply: "Anwenden",
     about: "Nur dieser Filter wird ausgeführt. Vorhandene Nachrichten werden nie weitergeleitet oder verworfen.",
-    hasBody: "Ein Filter mit einer Bedingung für den Text lässt sich nicht auf vorhandene Nachrichten anwenden.",
     noEffect:
       "Dieser Filter verschiebt und markiert nichts. Er lässt sich daher nicht auf vorhandene Nachrichten anwenden.",
     checking: (checked) => `Nachrichten werden geprüft: ${count(checked)} …`,
     found: (found, checked) => `Passende Nachrichten: ${count(found)} von ${count(checked)}.`,
-    skipped: (n) => `Wegen einer unlesbaren Kopfzeile übersprungen: ${count(n)}.`,
+    skipped: (n) => `Übersprungen, weil sich eine Kopfzeile oder der Text nicht prüfen lässt: ${count(n)}.`,
     done: (n) => `Gefilterte Nachrichten: ${count(n)}.`,
   },
   scripts: "Sieve-Skripte",

@@ -130,12 +130,11 @@ export const filters: Texts["filters"] = {
     folder: "Dossier",
     apply: "Appliquer",
     about: "Seul ce filtre s’applique. Les messages existants ne sont jamais transférés ni supprimés.",
-    hasBody: "Un filtre avec une condition sur le corps ne peut pas s’appliquer aux messages existants.",
     noEffect:
       "Ce filtre ne déplace ni ne marque aucun message. Il ne peut donc pas s’appliquer aux messages existants.",
     checking: (checked) => `Vérification des messages : ${count(checked)}…`,
     found: (found, checked) => `Messages correspondants : ${count(found)} sur ${count(checked)}.`,
-    skipped: (n) => `Ignorés à cause d’un en-tête illisible : ${count(n)}.`,
+    skipped: (n) => `Ignorés, car un en-tête ou le corps ne peut pas être vérifié : ${count(n)}.`,
     done: (n) => `Messages filtrés : ${count(n)}.`,
   },
   scripts: "Scripts Sieve",

@@ -1,8 +1,10 @@
 // Applies one rule to the mail that is already in a mailbox.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { call } from "../../jmap/client";
+import type { GetResponse } from "../../jmap/types";
 import { change, findAgain, pages } from "../../mail/changes";
-import type { Change, Filed } from "../../mail/emails";
+import { type Change, chunks, type Filed } from "../../mail/emails";
 import { findRole, labelOf, mailboxes, pathOf } from "../../mail/mailboxes";
 import { Button } from "../../shared/Button";
 import { Dialog } from "../../shared/Dialog";
@@ -13,6 +15,7 @@ import { common } from "../../shared/messages";
 import { present, show } from "../../shared/overlays";
 import { Notice } from "../../shared/Status";
 import { Choice } from "../Choice";
+import { BODY_ARGUMENTS, type Body, textsOf } from "./body";
 import { describeActions, describeConditions } from "./describe";
 import { matches, propertiesOf } from "./matching";
 import { t } from "./messages";
@@ -20,6 +23,8 @@ import type { Rule } from "./sieve";
 
 /** The server reads the header of each email of a page. */
 const PAGE = 200;
+/** The emails whose text one request loads. */
+const BODIES = 20;
 
 interface Scan {
   mailboxId: string;
@@ -31,6 +36,30 @@ interface Scan {
 }
 
 const start = (mailboxId: string): Scan => ({ mailboxId, found: [], checked: 0, skipped: 0, isDone: false });
+
+async function parse(blobId: string): Promise<Body | undefined> {
+  const given = { ...BODY_ARGUMENTS, blobIds: [blobId] };
+  return (await call<{ parsed: Record<string, Body> | null }>("Email/parse", given)).parsed?.[blobId];
+}
+
+/** Each email with its verdict. A body is loaded only if the other conditions leave the verdict open. */
+async function* verdicts(rule: Rule, page: Filed[]): AsyncGenerator<[Filed, boolean | undefined]> {
+  const hasBody = rule.conditions.some(({ field }) => field === "body");
+  const open: Filed[] = [];
+  for (const email of page) {
+    const verdict = matches(rule, email);
+    if (hasBody && verdict === undefined) open.push(email);
+    else yield [email, verdict];
+  }
+  for (const emails of chunks(open, BODIES)) {
+    const given = { ...BODY_ARGUMENTS, ids: emails.map(({ id }) => id) };
+    const { list } = await call<GetResponse<Body & { id: string }>>("Email/get", given);
+    for (const email of emails) {
+      const body = list.find(({ id }) => id === email.id);
+      yield [email, matches(rule, email, await textsOf(body, parse))];
+    }
+  }
+}
 
 /** Checks a mailbox page by page, until the component goes. Also returns the function that starts again. */
 function useScan(rule: Rule, mailboxId: string): [Scan, () => void] {
@@ -44,14 +73,12 @@ function useScan(rule: Rule, mailboxId: string): [Scan, () => void] {
       const properties = [...new Set(rule.conditions.flatMap(propertiesOf))];
       for await (const page of pages({ inMailbox: mailboxId }, properties, PAGE)) {
         if (!isCurrent) return;
-        for (const email of page) {
-          const { id, mailboxIds, keywords } = email;
-          const verdict = matches(rule, email);
+        for await (const [{ id, mailboxIds, keywords }, verdict] of verdicts(rule, page)) {
+          if (!isCurrent) return;
           if (verdict) scan.found.push({ id, mailboxIds, keywords });
           if (verdict === undefined) scan.skipped++;
+          if (++scan.checked % BODIES === 0) publish();
         }
-        scan.checked += page.length;
-        publish();
       }
       publish({ isDone: true });
     }
@@ -128,9 +155,8 @@ function ApplyDialog({ rule, onClose }: { rule: Rule; onClose: () => void }): JS
 /** Shows the number of matches, and then offers to move and mark them. */
 export function askToApply(given: Rule): void {
   const rule = { ...given, forwardTo: "", discard: false };
-  const hasBody = rule.conditions.some(({ field }) => field === "body");
-  if (hasBody || !describeActions(rule)) {
-    show(t.existing.title, <p>{hasBody ? t.existing.hasBody : t.existing.noEffect}</p>);
+  if (!describeActions(rule)) {
+    show(t.existing.title, <p>{t.existing.noEffect}</p>);
   } else {
     present((close) => <ApplyDialog rule={rule} onClose={close} />);
   }

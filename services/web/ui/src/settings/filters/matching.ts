@@ -1,13 +1,14 @@
 // Evaluates a rule's conditions on a stored email, as the server evaluates the tests that `sieve.ts` generates.
 // Email/query cannot do this: it ignores accents, splits words, and finds only substrings.
 import type { Address } from "../../jmap/types";
+import type { Texts } from "./body";
 import { type Condition, oneLine, type Rule } from "./sieve";
 
 const isPartial = ({ match }: Condition): boolean => match === "contains" || match === "lacks";
 const comparesAddresses = (condition: Condition): boolean =>
   (condition.field === "from" || condition.field === "to") && !isPartial(condition);
 
-/** The properties of Email/get that a condition reads. The body has none: only the server has Sieve's form of it. */
+/** The properties of Email/get that a condition reads. For the body, see `body.ts`. */
 export function propertiesOf(condition: Condition): string[] {
   const { field, header } = condition;
   if (field === "size") return ["size"];
@@ -70,17 +71,17 @@ type Verdict = boolean | undefined;
 const not = (verdict: Verdict): Verdict => (verdict === undefined ? undefined : !verdict);
 const some = (all: Verdict[]): Verdict => all.includes(true) || (all.includes(undefined) ? undefined : false);
 
-function test(condition: Condition, email: Record<string, unknown>): Verdict {
+function test(condition: Condition, email: Record<string, unknown>, body: Texts): Verdict {
   const { field, match, value } = condition;
-  if (field === "body") return undefined;
   if (field === "size") {
     const [size, limit] = [Number(email.size), Number.parseInt(value, 10) * 1024];
     return match === "under" ? size < limit : size > limit;
   }
   const fields = propertiesOf(condition).flatMap((property) => email[property] ?? []);
-  const texts = comparesAddresses(condition)
+  const headers = comparesAddresses(condition)
     ? (fields as Address[][]).flat().map((address) => unquoted(address.email))
     : (fields as string[]).map(textOf);
+  const texts = field === "body" ? body : headers;
   const fold = /\P{ASCII}/u.test(value) ? unicodeCasemap : asciiCasemap;
   const key = fold(oneLine(value));
   const compare = (text: string): boolean => {
@@ -91,8 +92,12 @@ function test(condition: Condition, email: Record<string, unknown>): Verdict {
   return match === "lacks" || match === "isNot" ? not(found) : found;
 }
 
-/** Undefined if the result depends on something that cannot be read here. */
-export function matches({ conditions, join }: Rule, email: Record<string, unknown>): Verdict {
-  const all = conditions.map((condition) => test(condition, email));
+/** Undefined if the result depends on something that cannot be read here, or on a `body` that is not given. */
+export function matches(
+  { conditions, join }: Rule,
+  email: Record<string, unknown>,
+  body: Texts = [undefined],
+): Verdict {
+  const all = conditions.map((condition) => test(condition, email, body));
   return join === "any" && all.length > 0 ? some(all) : not(some(all.map(not)));
 }
