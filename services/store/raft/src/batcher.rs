@@ -129,10 +129,12 @@ impl Batcher {
     ) -> Option<BoxFuture<'static, ()>> {
         let mut commands = Vec::with_capacity(batch.len());
         let mut waiting = Vec::with_capacity(batch.len());
+        let mut largest = 0;
         for pending in batch {
             if pending.claimed.swap(true, Ordering::Relaxed) {
                 continue;
             }
+            largest = pending.proposal.size().max(largest);
             commands.push(Command {
                 command: pending.proposal.command,
                 body: match pending.proposal.body {
@@ -170,6 +172,9 @@ impl Batcher {
                 // The group stopped with the entry on its way.
                 Err(_) => Err(ProposeError::Unknown),
             };
+            if let (Some(ticket), Ok(_)) = (&ticket, &outcome) {
+                ticket.committed(largest);
+            }
             drop(ticket);
             match outcome {
                 Ok(applied) => {

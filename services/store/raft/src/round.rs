@@ -1,7 +1,8 @@
 //! Commit rounds: the shards of a busy node propose together, so that they share frames and syncs.
 //!
 //! A proposal that finds a round under way waits for its end, or for [`LONGEST`]. So a shard without a
-//! quorum holds up the others only briefly.
+//! quorum holds up the others only briefly. On an overloaded node, commits take longer than that, and rounds
+//! would overlap just when sharing saves most. So the limit grows with the time that commits spend in queues.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,8 +12,12 @@ use tokio::sync::Notify;
 use super::runtime::{self, Instant, timeout_at};
 use super::sync::SyncQueue;
 
-/// How long proposals wait for a round at most.
+/// How long proposals wait for a round at most, unless the node is overloaded.
 const LONGEST: Duration = Duration::from_millis(8);
+/// The most queueing time that counts. Twice the mean is added to [`LONGEST`].
+const QUEUED: Duration = Duration::from_millis(16);
+/// Bytes of a proposal that gains nothing from longer rounds. An upload needs several of them in flight.
+const LARGE: usize = 256 << 10;
 /// How long a node counts as busy after a proposal had to wait.
 const BUSY: Duration = Duration::from_millis(50);
 
@@ -39,12 +44,41 @@ struct State {
     /// Until when a round would follow the last one back to back.
     follows_until: Instant,
     serial_until: Instant,
+    latency: Latency,
+}
+
+/// Separates the time that commits spend in queues from what the disks and the network take. Longer rounds
+/// would only add to the latter.
+#[derive(Default)]
+struct Latency {
+    /// The quickest commit. It drifts towards slower ones, because the quorum or the disk may change.
+    base: Option<Duration>,
+    /// The moving average of the time above `base`.
+    queued: Duration,
+}
+
+impl Latency {
+    fn record(&mut self, took: Duration, bytes: usize) {
+        if bytes >= LARGE {
+            self.queued = Duration::ZERO;
+            return;
+        }
+        let base = self.base.map_or(took, |base| base.min(took));
+        let above = took.saturating_sub(base);
+        self.base = Some(base + above / 1024);
+        self.queued = (self.queued * 7 + above.min(QUEUED)) / 8;
+    }
+
+    fn longest_round(&self) -> Duration {
+        LONGEST + self.queued * 2
+    }
 }
 
 /// An entry's place in a round, until it is dropped.
 pub(crate) struct Ticket {
     rounds: Arc<Rounds>,
     number: u64,
+    issued: Instant,
 }
 
 impl Rounds {
@@ -59,6 +93,7 @@ impl Rounds {
                 busy_until: now,
                 follows_until: now,
                 serial_until: now,
+                latency: Latency::default(),
             }),
             ended: Notify::new(),
             sync,
@@ -89,7 +124,7 @@ impl Rounds {
                 return self.ticket(&mut state);
             }
             state.waiting += 1;
-            state.busy_until = now + BUSY;
+            state.busy_until = state.deadline + BUSY;
             (state.number, state.deadline)
         };
         // Either way the wait is over.
@@ -106,7 +141,7 @@ impl Rounds {
             state.serial_until = now + BUSY;
         }
         state.number += 1;
-        state.deadline = now + LONGEST;
+        state.deadline = now + state.latency.longest_round();
         state.entries = 0;
         self.sync.expect(std::mem::take(&mut state.waiting));
     }
@@ -116,7 +151,16 @@ impl Rounds {
         Ticket {
             rounds: Arc::clone(self),
             number: state.number,
+            issued: runtime::now(),
         }
+    }
+}
+
+impl Ticket {
+    /// Records that the entry is committed and applied. `bytes` is the size of its largest proposal.
+    pub(crate) fn committed(&self, bytes: usize) {
+        let took = runtime::now() - self.issued;
+        self.rounds.state().latency.record(took, bytes);
     }
 }
 
@@ -138,6 +182,25 @@ mod tests {
     use futures::FutureExt as _;
 
     use super::*;
+
+    #[test]
+    fn rounds_grow_only_while_small_entries_are_queued() {
+        let mut latency = Latency::default();
+        let mut after = |commits: usize, millis: u64, bytes: usize| {
+            for _ in 0..commits {
+                latency.record(Duration::from_millis(millis), bytes);
+            }
+            latency.longest_round().as_millis()
+        };
+        // A distant quorum.
+        assert_eq!(after(100, 30, 1), 8);
+        assert_eq!(after(100, 500, 1), 39);
+        assert_eq!(after(100, 30, 1), 8);
+        assert_eq!(after(100, 500, 1), 39);
+        assert_eq!(after(1, 500, LARGE), 8);
+        // The quorum has become more distant for good.
+        assert_eq!(after(20_000, 100, 1), 8);
+    }
 
     #[tokio::test]
     async fn rounds_are_serial_only_if_one_follows_another_at_once() {
