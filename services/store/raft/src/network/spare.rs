@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use crate::types::Membership;
 
-/// A follower that takes longer to acknowledge an append is not relied on.
+/// A follower whose acknowledgements take this much longer than another's is not relied on in its place.
 const PROMPT: Duration = Duration::from_millis(15);
 /// Differences in latency below this are noise.
 const NOISE: Duration = Duration::from_millis(3);
@@ -94,7 +94,7 @@ impl Spares {
         let (Some(place), Some((_, own))) = (place, followers.acknowledged.get(&follower)) else {
             return false;
         };
-        let limit = PROMPT.min(limit(*own));
+        let limit = limit(*own).min(*own + PROMPT);
         let before = followers.ranked[..place].iter();
         let before = before.filter_map(|id| followers.acknowledged.get(id));
         let reliable = before.filter(|(index, took)| *index >= previous && *took <= limit);
@@ -127,6 +127,21 @@ mod tests {
         assert_eq!(spare(4, &[1, 2, 3, 4, 5]), [2, 3]);
         assert_eq!(spare(1, &[1, 2, 3, 4]), [4]);
         assert!(spare(1, &[1, 2]).is_empty());
+    }
+
+    #[test]
+    fn a_follower_is_spare_if_load_slows_all_alike() {
+        let spares = spares(1, &[1, 2, 3]);
+        let take = |follower: u64, millis: u64| {
+            for _ in 0..30 {
+                spares.acknowledged(follower, 11, Duration::from_millis(millis));
+            }
+        };
+        take(2, 40);
+        take(3, 40);
+        assert!(spares.is_spare(3, 11));
+        take(2, 60);
+        assert!(!spares.is_spare(3, 11));
     }
 
     #[test]
