@@ -17,6 +17,12 @@ use crate::store_error::StoreError;
 /// Memory for the records of one page: a sender can make an envelope megabytes long.
 const HELD: usize = 1 << 20;
 
+/// The fewest records that are also cached as a [`RecordPage`]. Tests have small blocks of rows.
+const FEWEST_RECORDS: usize = if cfg!(test) { 2 } else { 32 };
+
+/// A read caches no further [`RecordPage`] once it uses one part in this many of the cache.
+const RECORD_PAGE_SHARE: usize = 8;
+
 /// How long pages may wait unread.
 const PAUSE_AFTER: Duration = Duration::from_millis(100);
 
@@ -112,6 +118,15 @@ struct Cached {
     misses: Option<Misses>,
 }
 
+/// The records of a page that was read before, cached under its first email. They take one lookup
+/// instead of one each.
+struct RecordPage {
+    emails: Vec<u64>,
+    records: Vec<Arc<Record>>,
+    /// Includes the records, which stay in memory after their own entries are evicted.
+    octets: usize,
+}
+
 /// Records that are not cached, on their way from the store.
 struct Misses {
     uids: RoaringBitmap,
@@ -130,7 +145,20 @@ impl Cached {
                 sent_dates: Vec::new(),
             };
             if self.want.records {
-                self.add_records(&mut page).await?;
+                match self.record_page(&page.rows) {
+                    Some(cached) => {
+                        self.used += cached.octets;
+                        page.records.clone_from(&cached.records);
+                    }
+                    None => {
+                        let count = page.rows.len();
+                        self.add_records(&mut page).await?;
+                        // No later read would match a page that was cut short.
+                        if page.rows.len() == count {
+                            self.keep_record_page(&page);
+                        }
+                    }
+                }
             }
             if !page.rows.is_empty() {
                 return Ok(Some(page));
@@ -141,6 +169,39 @@ impl Cached {
             let _ = misses.pages.next().await;
         }
         Ok(None)
+    }
+
+    /// Whether these rows may have a [`RecordPage`]. After a miss, the store's stream must be read in order.
+    fn uses_record_page(&self, rows: &[Row]) -> bool {
+        rows.len() >= FEWEST_RECORDS && self.misses.is_none()
+    }
+
+    fn record_page(&self, rows: &[Row]) -> Option<Arc<RecordPage>> {
+        if !self.uses_record_page(rows) {
+            return None;
+        }
+        let cached = self.mailbox.of_email::<RecordPage>(rows[0].email)?;
+        let is_same = rows.iter().map(|row| &row.email).eq(&cached.emails);
+        is_same.then_some(cached)
+    }
+
+    fn keep_record_page(&mut self, page: &Page) {
+        if !self.uses_record_page(&page.rows) {
+            return;
+        }
+        let size = |record: &Arc<Record>| record.octets + size_of::<(u64, Arc<Record>)>();
+        let octets: usize = page.records.iter().map(size).sum();
+        if self.used + octets > self.mailbox.cache.limit / RECORD_PAGE_SHARE {
+            return;
+        }
+        self.used += octets;
+        let cached = Arc::new(RecordPage {
+            emails: page.rows.iter().map(|row| row.email).collect(),
+            records: page.records.clone(),
+            octets,
+        });
+        let first = page.rows[0].email;
+        self.mailbox.keep_of_email(first, cached, octets);
     }
 
     /// Drops the rows of expunged messages, and leaves those beyond [`HELD`] to the next page.

@@ -52,6 +52,34 @@ async fn a_truncated_load_is_not_cached() {
 }
 
 #[tokio::test]
+async fn repeated_reads_give_each_row_its_record() {
+    let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
+    let subjects = ["Subject: a", "Subject: bb", "Subject: ccc", "Subject: dddd"];
+    let script = inbox_of(subjects.map(|subject| append("", &[subject, ""])));
+    play(&script, &stage).await;
+    let (cache, name) = (Cache::new(ByteSize::mib(1)), "INBOX".parse());
+    let (account, name) = (stage.store.account.clone(), name.expect("a name"));
+    let opened = cache.open(account, &name, Purpose::Examine).await;
+    let mailbox = opened.expect("INBOX").0;
+    let want = Want {
+        records: true,
+        stale: true,
+        ..Want::default()
+    };
+    // The pages start alike, and so share a key in the cache.
+    for uids in [vec![1, 2, 3, 4], vec![1, 2, 4], vec![1, 3, 4]] {
+        for _ in 0..3 {
+            let messages = mailbox.messages(uids.iter().copied().collect(), want).await;
+            let page = messages.expect("messages").next().await;
+            let page = page.expect("read").expect("a page");
+            assert_eq!(page.rows.len(), uids.len());
+            let sizes = page.records.iter().map(|record| record.email.size);
+            assert!(sizes.eq(page.rows.iter().map(|row| row.size)));
+        }
+    }
+}
+
+#[tokio::test]
 async fn sent_dates_come_in_one_call_without_records() {
     let (stage, mailbox) = inbox().await;
     stage.happens("calls are counted from here");
