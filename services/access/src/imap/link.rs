@@ -237,10 +237,15 @@ impl Link {
     /// called between responses.
     pub(super) async fn pace(&mut self) -> Result<(), Closed> {
         let is_late = !self.out.is_empty() && self.all_sent.elapsed() >= HOLD;
-        match is_late || self.out.len() >= SEND_AT {
+        match is_late || self.is_full() {
             true => self.flush().await,
             false => Ok(()),
         }
+    }
+
+    /// Whether enough was written to send it.
+    pub(super) fn is_full(&self) -> bool {
+        self.out.len() >= SEND_AT
     }
 
     /// Waits for work of the store that may take long, such as a search or a change of many messages. The
@@ -281,7 +286,7 @@ impl Link {
     pub(super) async fn put_binary(&mut self, octets: &[u8]) -> Result<(), Closed> {
         if octets.len() < SEND_AT {
             self.out.extend_from_slice(octets);
-            return match self.out.len() >= SEND_AT {
+            return match self.is_full() {
                 true => self.flush().await,
                 false => Ok(()),
             };

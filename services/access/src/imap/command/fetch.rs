@@ -226,9 +226,12 @@ impl Progress {
                     return Err(failure);
                 }
             }
-            session.link.pace().await?;
+            // Pacing reads the clock, which costs much beside a response from memory.
+            if self.plan.may_wait || session.link.is_full() {
+                session.link.pace().await?;
+            }
         }
-        Ok(())
+        Ok(session.link.pace().await?)
     }
 
     /// Tells the flags of messages that were marked as seen, but whose response is not sent.
@@ -313,7 +316,11 @@ async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Resul
     }
     let mut written = Ok(());
     for planned in &plan.items {
-        written = item::put_item(session, &mut fetch, planned, message).await;
+        written = match item::put_held(session, &mut fetch, planned, message) {
+            Ok(true) => Ok(()),
+            Ok(false) => item::put_read(session, &mut fetch, planned, message).await,
+            Err(failure) => Err(failure),
+        };
         if written.is_err() {
             break;
         }

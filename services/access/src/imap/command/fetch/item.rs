@@ -37,6 +37,16 @@ fn needs(item: &Item) -> Needs {
     }
 }
 
+/// Whether an item needs [`put_read`].
+fn may_wait(item: &Item) -> bool {
+    use FetchItem::{Body, BodyStructure, Envelope};
+    match item {
+        Item::Base(Envelope | Body | BodyStructure) => false,
+        Item::Preview(_) => true,
+        _ => !matches!(needs(item), Needs::Nothing | Needs::State),
+    }
+}
+
 /// An item, prepared once for all messages.
 pub(super) struct Planned {
     item: Item,
@@ -53,6 +63,8 @@ pub(super) struct Plan {
     pub(super) sets_seen: bool,
     /// Responses have flags or a mod-sequence.
     pub(super) shows_state: bool,
+    /// Writing an item can wait for the store.
+    pub(super) may_wait: bool,
 }
 
 impl Plan {
@@ -80,6 +92,7 @@ impl Plan {
             },
             sets_seen,
             shows_state,
+            may_wait: items.iter().any(may_wait),
             items: items.into_iter().map(Planned::new).collect(),
         }
     }
@@ -125,13 +138,13 @@ impl Planned {
     }
 }
 
-/// Writes one item. If its first octets cannot be read, nothing of it is written.
-pub(super) async fn put_item(
+/// Writes an item that the row or the record holds. False: the item needs [`put_read`].
+pub(super) fn put_held(
     session: &mut Session,
     fetch: &mut FetchWriter,
     planned: &Planned,
     message: &Message<'_>,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let (row, email) = (message.row, message.record.map(|record| &record.email));
     let out = session.link.out();
     let mut put_wire = |value: &[u8]| {
@@ -154,11 +167,22 @@ pub(super) async fn put_item(
         (item @ (Item::EmailId | Item::ThreadId | Item::SaveDate), _) => {
             super::details::put(out, fetch, item, message)?;
         }
-        (Item::Binary(item), _) => Box::pin(binary::put(session, fetch, item, message)).await?,
-        (Item::Preview(when), _) => Box::pin(preview::put(session, fetch, *when, message)).await?,
-        (Item::Base(_), _) => {
-            body::put(session, fetch, &planned.label, &planned.wanted, message).await?;
-        }
+        (Item::Binary(_) | Item::Preview(_) | Item::Base(_), _) => return Ok(false),
     }
-    Ok(())
+    Ok(true)
+}
+
+/// Writes an item that is read from the message. If its first octets cannot be read, nothing of it is
+/// written.
+pub(super) async fn put_read(
+    session: &mut Session,
+    fetch: &mut FetchWriter,
+    planned: &Planned,
+    message: &Message<'_>,
+) -> Result<(), Failure> {
+    match &planned.item {
+        Item::Binary(item) => Box::pin(binary::put(session, fetch, item, message)).await,
+        Item::Preview(when) => Box::pin(preview::put(session, fetch, *when, message)).await,
+        _ => body::put(session, fetch, &planned.label, &planned.wanted, message).await,
+    }
 }
