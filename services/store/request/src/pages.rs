@@ -23,6 +23,16 @@ impl<T> Sender<T> {
         self.0.send(Ok(page)).await.map_err(|_| Gone)
     }
 
+    /// Sends one page if the reader has room for it now. Otherwise returns the page.
+    #[doc(hidden)]
+    pub fn offer(&self, page: T) -> Option<T> {
+        let Ok(permit) = self.0.try_reserve() else {
+            return Some(page);
+        };
+        permit.send(Ok(page));
+        None
+    }
+
     /// Waits until the reader goes away.
     pub async fn closed(&self) {
         self.0.closed().await;

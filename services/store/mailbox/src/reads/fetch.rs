@@ -1,7 +1,8 @@
-//! `Fetch`: pages of changes, then pages of messages. Each page has its own snapshot, so a slow
-//! client holds none.
+//! `Fetch`: pages of changes, then pages of messages. A snapshot ends before a page waits for the
+//! client, so a slow client holds none.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use postino_proto::store::v1::{FetchPage, FetchRequest, MailboxChanges};
 use postino_proto::{Fault, FaultKind, uid_set};
@@ -9,7 +10,7 @@ use postino_store_cluster::shards::{Shards, broken, check_reach};
 use postino_store_db::{DbError, Snapshot, Space};
 use postino_store_raft::Group;
 use postino_store_request::accounts::{self, check_standing, no_mailbox};
-use postino_store_request::pages::{self, End, Pages};
+use postino_store_request::pages::{self, End, Pages, Sender};
 use postino_store_state::model::{Flow, account};
 use roaring::RoaringBitmap;
 use tonic::Status;
@@ -24,6 +25,8 @@ const FEW: u64 = 32;
 /// Attempts at a later page while object storage is slow. Each waits 3 s for the same download, and together
 /// they stay below `store_client.read_timeout`.
 const ATTEMPTS: u32 = 8;
+/// How long one blocking thread goes on to further pages for a client that keeps up.
+const BURST: Duration = Duration::from_millis(50);
 
 /// A checked request whose read barrier has passed.
 struct Fetch {
@@ -101,10 +104,11 @@ pub(crate) async fn pages(
     }
     let shards = context.shards.clone();
     Ok(pages::stream(move |pages| async move {
+        let pages = Arc::new(pages);
         pages.send(first).await?;
         // One page waits in the channel while the next is read.
         while let Some(cursor) = next {
-            let (page, following) = later_page(&shards, &fetch, cursor).await?;
+            let (page, following) = later_pages(&shards, &fetch, cursor, &pages).await?;
             pages.send(page).await?;
             next = following;
         }
@@ -112,21 +116,29 @@ pub(crate) async fn pages(
     }))
 }
 
-/// The client repeats only the start of a stream.
-async fn later_page(
+/// Reads one or more pages, and returns the last one unsent. It retries, because the client repeats only the
+/// start of a stream.
+async fn later_pages(
     shards: &Shards,
     fetch: &Arc<Fetch>,
-    cursor: Cursor,
+    mut cursor: Cursor,
+    pages: &Arc<Sender<FetchPage>>,
 ) -> Result<(FetchPage, Option<Cursor>), Status> {
     let is_busy =
         |status: &Status| Fault::of(status).is_some_and(|it| it.kind == FaultKind::Overloaded);
     let mut attempts = 1;
     loop {
-        let own = Arc::clone(fetch);
-        let read = shards.look(fetch.group.shard(), move |snapshot, space| {
-            own.read(snapshot, space, cursor)
+        let (own, pages) = (Arc::clone(fetch), Arc::clone(pages));
+        // A retry reads one page, so that each page gets all its attempts.
+        let burst = if attempts == 1 { BURST } else { Duration::ZERO };
+        let look = shards.look(fetch.group.shard(), move |snapshot, space| {
+            let mut reached = cursor;
+            let read = own.read_burst(snapshot, space, &mut reached, &pages, burst);
+            Ok((reached, read))
         });
-        match read.await {
+        let (reached, read) = look.await?;
+        cursor = reached;
+        match read {
             Err(status) if attempts < ATTEMPTS && is_busy(&status) => attempts += 1,
             read => return read,
         }
@@ -134,6 +146,29 @@ async fn later_page(
 }
 
 impl Fetch {
+    /// Reads and sends pages while the client has room and `burst` lasts. Returns the first page that is not
+    /// sent, and leaves `cursor` at its start.
+    fn read_burst(
+        &self,
+        snapshot: &Snapshot<'_>,
+        space: Space,
+        cursor: &mut Cursor,
+        pages: &Sender<FetchPage>,
+        burst: Duration,
+    ) -> Result<(FetchPage, Option<Cursor>), Status> {
+        let began = Instant::now();
+        loop {
+            let (page, next) = self.read(snapshot, space, *cursor)?;
+            let Some(following) = next.filter(|_| began.elapsed() < burst) else {
+                return Ok((page, next));
+            };
+            if let Some(unsent) = pages.offer(page) {
+                return Ok((unsent, next));
+            }
+            *cursor = following;
+        }
+    }
+
     /// One page, and where the next starts.
     fn read(
         &self,
