@@ -263,14 +263,14 @@ class Side:
 STEPS = {"first-sort": Side.first_sort, "append": Side.append, "delete": Side.delete}
 
 
-def beside_baseline(programs: Path, baseline: Path, bench: Bench, rows: list[str]) -> None:
+def beside_baseline(programs: Path, baseline: Path, bench: Bench, rows: list[str], rounds: int) -> None:
     with Lab(programs) as one, Lab(baseline) as other:
         sides = {"this": Side(one, bench.workload), "baseline": Side(other, bench.workload)}
         for row, commands in bench.rows.items():
-            alternate(row, {name: functools.partial(side.timed, commands, 0.5) for name, side in sides.items()}, ROUNDS)
+            alternate(row, {name: functools.partial(side.timed, commands, 0.5) for name, side in sides.items()}, rounds)
         for row, step in STEPS.items():
             if not rows or row in rows:
-                alternate(row, {name: functools.partial(step, side) for name, side in sides.items()}, ROUNDS)
+                alternate(row, {name: functools.partial(step, side) for name, side in sides.items()}, rounds)
             if row == "first-sort" and (not rows or row in rows):
                 ours, theirs = (hits(side.client, bench.workload.rows()["sort"][0]) for side in sides.values())
                 if ours != theirs:
@@ -285,6 +285,7 @@ def main() -> None:
     rows = [*Workload(0).rows(), *STEPS]
     parser.add_argument("--row", action="append", default=[], choices=rows, help="only these rows")
     parser.add_argument("--baseline", type=Path, metavar="DIR", help="the directory with another postino")
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="of each row beside the baseline")
     parser.add_argument("--seconds", type=int, default=5, help="of each mixed load")
     arguments = parser.parse_intermixed_args()
     if unknown := set(arguments.parts) - set(PARTS):
@@ -307,7 +308,7 @@ def main() -> None:
             with Lab(arguments.programs) as lab:
                 replicas(lab, bench)
         if "baseline" in parts:
-            beside_baseline(arguments.programs, arguments.baseline.resolve(), bench, arguments.row)
+            beside_baseline(arguments.programs, arguments.baseline.resolve(), bench, arguments.row, arguments.rounds)
 
 
 if __name__ == "__main__":
