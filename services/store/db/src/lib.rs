@@ -35,7 +35,6 @@ mod batch;
 mod bodies;
 mod budget;
 mod deleted;
-mod direct;
 mod encryption;
 mod error;
 mod family;
@@ -47,7 +46,6 @@ mod journal;
 mod lookup;
 mod number;
 mod overlay;
-mod prefetch;
 mod range;
 mod read;
 mod read_errors;
@@ -374,9 +372,6 @@ fn open_rocks(
     encryption: Option<&Encryption>,
 ) -> Result<rocksdb::DB, DbError> {
     let mut options = settings.database_options();
-    if merging == Merging::Automatic {
-        options.set_use_direct_io_for_flush_and_compaction(direct::is_supported(directory));
-    }
     #[cfg(any(test, feature = "faults"))]
     if merging == Merging::Never {
         // A simulation opens thousands of databases on tmpfs, where each would fill 70 MB.

@@ -12,7 +12,6 @@ use rocksdb::LiveFile;
 use tokio::sync::watch;
 
 use super::family::{COMPACTION, LAST_LEVEL};
-use super::prefetch::Prefetch;
 use super::{Db, DbError, Family};
 
 /// RocksDB's name for the number of merges that run.
@@ -69,7 +68,6 @@ pub struct RoomWatch {
     db: Db,
     settings: RoomSettings,
     room: Room,
-    prefetch: Prefetch,
 }
 
 impl RoomWatch {
@@ -79,7 +77,6 @@ impl RoomWatch {
             db,
             settings,
             room: Room::Ample,
-            prefetch: Prefetch::default(),
         }
     }
 
@@ -89,10 +86,7 @@ impl RoomWatch {
     }
 
     /// Looks once, and tells whoever waits for [`Db::room`]. Returns what it is like now.
-    ///
-    /// Also starts to read new table files of the shards' state into the page cache.
     pub fn look(&mut self) -> Result<Room, DbError> {
-        self.prefetch.pass(&self.db);
         let disk = self.db.disk();
         self.db
             .inner
