@@ -20,28 +20,30 @@ const BLOCKS = new Set(
   h1 h2 h3 h4 h5 h6 header hr img li main nav ol option p pre section summary table td th tr ul`.split(/\s+/),
 );
 
+const WINDOWS_1252 = new TextDecoder("windows-1252");
+
 /** Undefined if the name is no number of a character. */
 function numeric(name: string): string | undefined {
   const number = /^#(?:\d+|x[\da-f]+)$/i.test(name) ? Number(`0${name.slice(1)}`) : Number.POSITIVE_INFINITY;
   // Without `stream`, Node.js 20, which runs the tests, decodes ISO-8859-1.
-  if (number < 256) return new TextDecoder("windows-1252").decode(Uint8Array.of(number), { stream: true });
+  if (number < 256) return WINDOWS_1252.decode(Uint8Array.of(number), { stream: true });
   return number > 0x10ffff || (number >= 0xd800 && number < 0xe000) ? undefined : String.fromCodePoint(number);
 }
 
-const entities = new Map<string, string>();
-const MAX_ENTITIES = 1000;
-
-function named(reference: string): string {
-  if (entities.size > MAX_ENTITIES) entities.clear();
-  const text =
-    entities.get(reference) ?? new DOMParser().parseFromString(`<body>${reference}`, "text/html").body.textContent;
-  entities.set(reference, text);
-  return text;
+/** The text of each named reference. One document decodes them all: a document for each would freeze the page. */
+function entitiesOf(html: string): Map<string, string | undefined> {
+  const references = [...new Set(html.match(/&[a-z\d]{1,40};?/gi))];
+  if (!references.length) return new Map();
+  // No entity stands for a space.
+  const { body } = new DOMParser().parseFromString(`<body>${references.join(" ")}`, "text/html");
+  const texts = body.textContent.split(" ");
+  return new Map(references.map((reference, at) => [reference, texts[at]]));
 }
 
 export function htmlText(html: string): string {
+  const entities = entitiesOf(html);
   const text = html.replace(MARKUP, (token, _hidden, tag?: string, name?: string) => {
-    if (name) return name.startsWith("#") ? (numeric(name) ?? token) : named(token);
+    if (name) return entities.get(token) ?? numeric(name) ?? token;
     return tag && BLOCKS.has(tag.toLowerCase()) ? " " : "";
   });
   return text.replace(/[\t\n\f\r \u00a0]+/g, " ").replace(/^ | $/g, "");

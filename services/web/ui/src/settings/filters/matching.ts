@@ -60,11 +60,17 @@ function textOf(raw: string): string | undefined {
 const asciiCasemap = (text: string): string => text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 
 /** As `casemap` of postino-message. */
-const unicodeCasemap = (text: string): string =>
-  [...text.replace(/[\u00ad\u200b\u2060\ufeff]/g, "").replaceAll("\t", " ")]
-    .flatMap((character) => [...character.normalize("NFKD")])
-    .map((character) => character.toLowerCase().toUpperCase().toLowerCase())
-    .join("");
+function unicodeCasemap(text: string): string {
+  const folded = new Map<string, string>();
+  const visible = text.replace(/[\u00ad\u200b\u2060\ufeff]/g, "").replaceAll("\t", " ");
+  return asciiCasemap(visible).replace(/\P{ASCII}/gu, (character) => {
+    const result =
+      folded.get(character) ??
+      [...character.normalize("NFKD")].map((it) => it.toLowerCase().toUpperCase().toLowerCase()).join("");
+    folded.set(character, result);
+    return result;
+  });
+}
 
 /** Three-valued logic: undefined is unknown. */
 type Verdict = boolean | undefined;
