@@ -161,6 +161,13 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof JmapError && error.failure.type.startsWith("server");
 }
 
+/** For `catch`: gives undefined if a method has failed with this error. */
+export const unless =
+  (type: string) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof JmapError && error.failure.type === type)) throw error;
+  };
+
 /** For `catch`: the fallback for a method or property that a process of the previous release does not know. */
 export function ifUnknown<T>(what: "method" | "property", fallback: () => T): (error: unknown) => T {
   const type = what === "method" ? "unknownMethod" : "invalidArguments";

@@ -1,5 +1,5 @@
 // Loads the emails of threads: only a sample of a long thread, and each email again only if it has changed.
-import { batch, type Call, call, ifUnknown, JmapError, ref, session } from "../jmap/client";
+import { batch, type Call, call, ifUnknown, ref, session, unless } from "../jmap/client";
 import type { ChangesResponse, GetResponse, Thread } from "../jmap/types";
 import { chunks, type Extra, SUMMARY, type Summary } from "./emails";
 
@@ -25,13 +25,6 @@ interface Loaded<T> {
   threads: Map<string, Summary[]>;
   state: string;
 }
-
-/** For `catch`: gives undefined if a method has failed with this error. */
-const unless =
-  (type: string) =>
-  (error: unknown): undefined => {
-    if (!(error instanceof JmapError && error.failure.type === type)) throw error;
-  };
 
 function emailsOf({ id: threadId, emailIds, omitted }: Thread, byId: Map<string, Summary>): Summary[] {
   const emails = emailIds.flatMap((id) => byId.get(id) ?? []);

@@ -1,7 +1,7 @@
 // Applies one rule to the mail that is already in a mailbox.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { call } from "../../jmap/client";
+import { call, unless } from "../../jmap/client";
 import type { GetResponse } from "../../jmap/types";
 import { change, findAgain, pages } from "../../mail/changes";
 import { type Change, chunks, type Filed } from "../../mail/emails";
@@ -39,7 +39,14 @@ const start = (mailboxId: string): Scan => ({ mailboxId, found: [], checked: 0, 
 
 async function parse(blobId: string): Promise<Body | undefined> {
   const given = { ...BODY_ARGUMENTS, blobIds: [blobId] };
-  return (await call<{ parsed: Record<string, Body> | null }>("Email/parse", given)).parsed?.[blobId];
+  const response = call<{ parsed: Record<string, Body> | null }>("Email/parse", given);
+  return (await response.catch(unless("requestTooLarge")))?.parsed?.[blobId];
+}
+
+/** Undefined if they do not fit into one response. */
+async function bodiesOf(emails: Filed[]): Promise<(Body & { id: string })[] | undefined> {
+  const given = { ...BODY_ARGUMENTS, ids: emails.map(({ id }) => id) };
+  return (await call<GetResponse<Body & { id: string }>>("Email/get", given).catch(unless("requestTooLarge")))?.list;
 }
 
 /** Each email with its verdict. A body is loaded only if the other conditions leave the verdict open. */
@@ -52,10 +59,9 @@ async function* verdicts(rule: Rule, page: Filed[]): AsyncGenerator<[Filed, bool
     else yield [email, verdict];
   }
   for (const emails of chunks(open, BODIES)) {
-    const given = { ...BODY_ARGUMENTS, ids: emails.map(({ id }) => id) };
-    const { list } = await call<GetResponse<Body & { id: string }>>("Email/get", given);
+    const bodies = await bodiesOf(emails);
     for (const email of emails) {
-      const body = list.find(({ id }) => id === email.id);
+      const body = (bodies ?? (await bodiesOf([email])))?.find(({ id }) => id === email.id);
       yield [email, matches(rule, email, await textsOf(body, parse))];
     }
   }
