@@ -18,6 +18,8 @@ class Inboxes:
         sockets = [lab.enter_context(Client(imap, account).socket) for account in range(accounts)]
         self.sessions = [lab.enter_context(each.makefile("rwb")) for each in sockets]
         self.expected: Counter[int] = Counter()
+        # Dovecot creates INBOX on first use, and refuses a STATUS that races with the first delivery.
+        self.missing(list(range(accounts)))
 
     def missing(self, accounts: list[int]) -> dict[int, int]:
         """The number of missing messages, for those of the accounts that miss any."""
