@@ -26,11 +26,6 @@ test("recent mail is read, answered and filed offline, after a reload", async ({
   bob,
 }) => {
   await setUndo(server, alice, 0);
-  await server.jmap(alice, "Mailbox/get").then(async ({ list }) => {
-    const missing = ["archive", "trash"].filter((role) => !list.some((it: { role: string }) => it.role === role));
-    const create = Object.fromEntries(missing.map((role) => [role, { name: role, role }]));
-    await server.jmap(alice, "Mailbox/set", { create });
-  });
   await deliver(server, alice, { from: bob.address, subject: "Offer", text: "Cheap" });
   await deliver(server, alice, { from: bob.address, subject: "Question", html: "<p>Lunch at <b>noon</b>?</p>" });
   await expect.poll(() => emailsIn(server, alice, "inbox")).toHaveLength(2);

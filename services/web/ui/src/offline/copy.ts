@@ -6,7 +6,7 @@ import { getAll } from "../mail/changes";
 import { CONTENT_ARGUMENTS, type Content, plainText } from "../mail/content";
 import { chunks, SUMMARY, type Summary } from "../mail/emails";
 import { viewUrl } from "../mail/HtmlBody";
-import { findRole, type Role } from "../mail/mailboxes";
+import { findRole, type Role, withRole } from "../mail/mailboxes";
 import { NEWEST_FIRST } from "../mail/order";
 import { HttpError, requestText } from "../shared/http";
 import { hasEnded, type Me, me, refreshMe } from "../shared/session";
@@ -116,13 +116,24 @@ function wantedContents({ threads }: Index): string[] {
   return rounds.flatMap((ids) => ids.flatMap((id) => id ?? [])).slice(0, MAX_CONTENTS);
 }
 
+/** Online, the first move creates its mailbox. Offline it cannot. A refusal must not prevent the copy. */
+async function createTargets(): Promise<void> {
+  for (const role of ["archive", "junk", "trash"] as const) {
+    await withRole(role).catch((error) => {
+      if (isTemporary(error)) throw error;
+    });
+  }
+}
+
 export async function updateCopy(): Promise<void> {
   // If the mail is erased after this, the writes go to the deleted cache.
   const cache = await caches.open(MAIL_CACHE);
   await refreshMe();
   const user = me.value;
   if (!user || user.address !== owner() || hasEnded.value) return;
-  const [old, index] = [await readIndex(), await loadIndex(user)];
+  const old = await readIndex();
+  if (!old) await createTargets();
+  const index = await loadIndex(user);
   const ids = wantedContents(index);
   const wanted = new Set(
     old?.shape === index.shape ? [INDEX, ...ids.map(contentUrl), ...ids.map((id) => viewUrl(id))] : [],
