@@ -93,6 +93,7 @@ test("a filter from a message also files existing mail, and forwards none", asyn
   await expect(dialog).toHaveCount(0);
   const filed = { mailboxIds: { [created.m.id]: true }, keywords: { $flagged: true, "a/b": true } };
   expect(await emailsIn(server, alice, "Kim")).toMatchObject([filed, filed]);
+  await expect(page.getByRole("list", { name: "Labels" }).getByRole("link")).toHaveText(["A/B"]);
 
   await deliver(server, alice, { from: KIM, subject: "New" });
   await expect.poll(() => subjects(server, alice, "Kim")).toEqual(["New", "Oldest", "Recent"]);

@@ -4,12 +4,14 @@ import { useState } from "preact/hooks";
 import { isValid } from "../../compose/addresses";
 import { t as composing } from "../../compose/messages";
 import { LabelField } from "../../labels/LabelField";
+import { saveLabels } from "../../labels/naming";
 import { labelOf, mailboxes, pathOf } from "../../mail/mailboxes";
 import { Button } from "../../shared/Button";
 import { Dialog } from "../../shared/Dialog";
 import { Field } from "../../shared/Field";
 import { Form } from "../../shared/Form";
 import { common } from "../../shared/messages";
+import { toastError } from "../../shared/overlays";
 import { Check } from "../Check";
 import { Choice, optionsOf } from "../Choice";
 import { t as settings } from "../messages";
@@ -64,6 +66,7 @@ export function RuleDialog({ rule: old, proposed = RULE.conditions, onSave, onCl
   async function submit(): Promise<void> {
     const finished = finish(rule);
     await onSave(finished);
+    if (finished.label) saveLabels([finished.label]).catch(toastError);
     onClose();
     if (isRetroactive) askToApply(finished);
   }

@@ -1,7 +1,6 @@
 import { ArrowDown, ArrowUp, Pencil, Play, Plus, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { saveLabels } from "../../labels/naming";
 import { Button, IconButton } from "../../shared/Button";
 import { Menu } from "../../shared/Menu";
 import { ask, toastError } from "../../shared/overlays";
@@ -36,7 +35,6 @@ export function Rules({ scripts, apply }: Editing): JSX.Element {
     const next = opened === "new" ? [...rules, rule] : replaceRule(rules, opened, rule);
     if (!next) throw new Error(t.ruleGone);
     await save(next);
-    if (rule.label) saveLabels([rule.label]).catch(toastError);
   }
 
   function move(rule: Rule, to: number): void {
