@@ -89,6 +89,14 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await write(page, bob.address, "Abandoned");
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
+  await page.setViewportSize({ width: 390, height: 844 });
+  for (const subject of ["Second", "Third"]) {
+    await write(page, bob.address, subject);
+    await button(page, "Send").click();
+    await expect(outbox(page).getByRole("heading", { name: subject })).toBeVisible();
+  }
+  expect(await page.locator(".toast", { hasText: "is in the outbox" }).count()).toBeLessThan(2);
+  for (const link of await page.locator(".area-link").all()) await link.click({ trial: true });
   await button(page, "Account").click();
   await item(page, "Log out").click();
   await expect(page.getByLabel("Email address")).toHaveValue("");

@@ -1,9 +1,10 @@
 import { CircleAlert, X } from "lucide-preact";
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { addressesOf, complete, type Suggestion } from "../contacts/completion";
 import { withCorrespondents } from "../contacts/correspondents";
 import type { Address } from "../jmap/types";
+import { isPhone } from "../shared/theme";
 import { distinct, formatAddress, isValid, keyOf, parseList } from "./addresses";
 import { t } from "./messages";
 
@@ -63,6 +64,9 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
     addEventListener("pagehide", commit);
     return () => removeEventListener("pagehide", commit);
   });
+
+  // A reply moves between the conversation and the dock when a phone is rotated, which builds this field anew.
+  useLayoutEffect(() => isPhone.subscribe(commit), []);
 
   function remove(address: Address, keptText = input.current?.value ?? ""): void {
     onChange((old) => old.filter((other) => other !== address));

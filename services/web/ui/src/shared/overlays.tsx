@@ -23,7 +23,8 @@ export function toast(content: Toast): () => void {
   const dismiss = (): void => {
     toasts.value = toasts.value.filter((shown) => shown.id !== id);
   };
-  toasts.value = [...toasts.value.slice(-2), { toast: content, id, dismiss }];
+  const others = toasts.value.filter(({ toast: old }) => old.text !== content.text || old.action || content.action);
+  toasts.value = [...others.slice(-2), { toast: content, id, dismiss }];
   setTimeout(dismiss, content.durationMs ?? 6000);
   return dismiss;
 }
