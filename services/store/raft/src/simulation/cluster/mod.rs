@@ -134,8 +134,8 @@ struct World {
 impl World {
     fn new() -> Self {
         let settings = RaftSettings {
-            // With a short log, a replica that was away needs a snapshot.
-            log_entries: if one_in(3) { 8 } else { 1000 },
+            // With a short log, a replica that was away needs a snapshot. A shard gets only a few writes per fault.
+            log_entries: if one_in(3) { 2 } else { 1000 },
             ..RaftSettings::default()
         };
         Self {
