@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use postino_calendar::Component;
 use postino_client::CallError;
-use postino_message::{Limits, Scanner, date_field, keep};
+use postino_message::{date_field, keep_whole};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
     AppendBegin, AppendFinish, EmailUpdate, IncomingItip, UpdateEmailsRequest,
@@ -46,10 +46,8 @@ impl Home {
     }
 
     async fn add_to_inbox(&self, upload_id: String, message: Bytes) -> Result<(), CallError> {
-        let mut scanner = Scanner::new(Limits::default());
-        scanner.feed(&message);
         let finish = AppendFinish {
-            email: Some(keep(scanner.finish()).into()),
+            email: Some(keep_whole(&message).into()),
             internal_date_ms: now() * 1000,
             ..AppendFinish::default()
         };

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use postino_jmap::{Arguments, MethodError, Object};
 use postino_message::smime::opaque_part;
-use postino_message::{ByteRange, Email, Limits, Part, Scanner, fields, keep};
+use postino_message::{ByteRange, Email, Part, fields, keep_whole};
 use serde_json::Value;
 
 use crate::body::Body;
@@ -108,11 +108,9 @@ impl Message {
     /// The message in a blob.
     #[doc(hidden)]
     pub fn scanned(blob: String, bytes: Bytes) -> Self {
-        let mut scanner = Scanner::new(Limits::default());
-        scanner.feed(&bytes);
         Self {
             blob,
-            record: part::with_fallback_text(keep(scanner.finish()).email),
+            record: part::with_fallback_text(keep_whole(&bytes).email),
             is_delivered: false,
             octets: bytes.into(),
         }

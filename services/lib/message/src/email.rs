@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 
-use crate::ByteRange;
 use crate::body_structure::{self, Form};
 use crate::date::{DateTime, parse_date};
 use crate::decode::Encoding;
 use crate::envelope::{self, EnvelopeFields};
 use crate::header::first_field;
 use crate::message_id::message_ids;
-use crate::scan::{Kind, ScannedPart, Structure};
+use crate::scan::{Kind, ScannedPart, Scanner, Structure};
 use crate::smime::is_signature;
 use crate::subject::base_subject;
+use crate::{ByteRange, Limits};
 
 /// Ancestors that are kept of a `References` field: the nearest ones.
 const MAX_REFERENCES: usize = 100;
@@ -135,6 +135,14 @@ pub fn keep(mut structure: Structure) -> Delivery {
     structure.return_paths.clear();
     structure.return_path_lines = 0;
     deliver(&structure, b"", b"")
+}
+
+/// [`keep`] for a message that is in memory, with the default limits.
+#[doc(hidden)]
+pub fn keep_whole(message: &[u8]) -> Delivery {
+    let mut scanner = Scanner::new(Limits::default());
+    scanner.feed(message);
+    keep(scanner.finish())
 }
 
 /// Makes the delivered message of an accepted one.

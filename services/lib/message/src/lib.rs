@@ -43,7 +43,7 @@ pub use author::claims_domain_of;
 pub use compose::{MissingFields, date_field, message_id_field, missing_fields, return_path_field};
 pub use content::{ContentType, Disposition, MimeValue, Parameter, PartFields};
 pub use date::{DateTime, format_date, parse_date};
-pub use email::{Delivery, Email, Part, PartKind, Segment, deliver, keep};
+pub use email::{Delivery, Email, Part, PartKind, Segment, deliver, keep, keep_whole};
 pub use envelope::EnvelopeFields;
 #[doc(hidden)]
 pub use file_type::media_type_of;

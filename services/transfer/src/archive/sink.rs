@@ -22,7 +22,7 @@ use std::io::{self, Read, Seek};
 
 use postino_archive::Attributes;
 use postino_client::{CallError, Channel};
-use postino_message::{Limits, Scanner, keep};
+use postino_message::keep_whole;
 use postino_proto::admin::v1::imports_client::ImportsClient;
 use postino_proto::convert;
 use postino_proto::store::v1::{
@@ -425,9 +425,7 @@ impl Folder<'_> {
         {
             let content = read_all(&mut message.content, size);
             let content = content.map_err(|error| unreadable(&message.label, &error))?;
-            let mut scanner = Scanner::new(Limits::default());
-            scanner.feed(&content);
-            finish.email = Some(keep(scanner.finish()).into());
+            finish.email = Some(keep_whole(&content).into());
             let batched = BatchMessage {
                 upload_id,
                 content: content.into(),

@@ -8,7 +8,7 @@ use super::{HtmlText, push_casemap};
 use crate::decode::{Encoding, TextDecoder};
 use crate::outlook::tnef::{TNEF_NAMES, TNEF_TYPES};
 use crate::smime::{Signed, opaque_part};
-use crate::{ByteRange, Email, Limits, Scanner, keep};
+use crate::{ByteRange, Email, keep_whole};
 
 /// Octets of a signed-data part that a search sees. They are in memory together.
 const MAX_SIGNED: u64 = 1 << 20;
@@ -110,9 +110,7 @@ fn push_signed_text(encoding: Encoding, octets: &[u8], out: &mut String) {
     let Some(Signed { entity, .. }) = Signed::read(encoding, octets) else {
         return;
     };
-    let mut scanner = Scanner::new(Limits::default());
-    scanner.feed(&entity);
-    let email = keep(scanner.finish()).email;
+    let email = keep_whole(&entity).email;
     for passage in passages(&email) {
         if passage.scope == Scope::Body && !matches!(passage.form, Form::Signed(_)) {
             passage.push_text(&entity, out);
