@@ -206,7 +206,13 @@ impl Progress {
                 now_seen: now_seen.is_ok(),
             };
             match put(session, &self.plan, &message).await {
-                Ok(()) => self.found += 1,
+                Ok(has_read) => {
+                    self.found += 1;
+                    // Pacing reads the clock, which costs much beside a response from memory.
+                    if !has_read && !session.link.is_full() {
+                        continue;
+                    }
+                }
                 Err(Failure::Store(StoreError::NotFound)) => {}
                 Err(Failure::Store(error @ StoreError::Broken(_))) => {
                     self.put_flags(session, seen.iter().filter(|seen| seen.uid == row.uid));
@@ -226,10 +232,7 @@ impl Progress {
                     return Err(failure);
                 }
             }
-            // Pacing reads the clock, which costs much beside a response from memory.
-            if self.plan.may_wait || session.link.is_full() {
-                session.link.pace().await?;
-            }
+            session.link.pace().await?;
         }
         Ok(session.link.pace().await?)
     }
@@ -288,10 +291,10 @@ impl Progress {
 }
 
 /// Writes the response of one message. If something of it cannot be read there is none: clients keep a
-/// message that came without its text as an empty one.
-async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Result<(), Failure> {
+/// message that came without its text as an empty one. True: an item was read from the message.
+async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Result<bool, Failure> {
     let Stage::Selected(_, selected) = &mut session.stage else {
-        return Ok(());
+        return Ok(false);
     };
     if plan.shows_state || message.now_seen {
         notify::before_flags(session.link.out(), selected, message.row);
@@ -314,11 +317,13 @@ async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Resul
             fetch.mod_seq(out, row.modified());
         }
     }
-    let mut written = Ok(());
+    let mut written = Ok(false);
     for planned in &plan.items {
         written = match item::put_held(session, &mut fetch, planned, message) {
-            Ok(true) => Ok(()),
-            Ok(false) => item::put_read(session, &mut fetch, planned, message).await,
+            Ok(true) => continue,
+            Ok(false) => item::put_read(session, &mut fetch, planned, message)
+                .await
+                .map(|()| true),
             Err(failure) => Err(failure),
         };
         if written.is_err() {

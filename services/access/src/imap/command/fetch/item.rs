@@ -37,16 +37,6 @@ fn needs(item: &Item) -> Needs {
     }
 }
 
-/// Whether an item needs [`put_read`].
-fn may_wait(item: &Item) -> bool {
-    use FetchItem::{Body, BodyStructure, Envelope};
-    match item {
-        Item::Base(Envelope | Body | BodyStructure) => false,
-        Item::Preview(_) => true,
-        _ => !matches!(needs(item), Needs::Nothing | Needs::State),
-    }
-}
-
 /// An item, prepared once for all messages.
 pub(super) struct Planned {
     item: Item,
@@ -63,8 +53,6 @@ pub(super) struct Plan {
     pub(super) sets_seen: bool,
     /// Responses have flags or a mod-sequence.
     pub(super) shows_state: bool,
-    /// Writing an item can wait for the store.
-    pub(super) may_wait: bool,
 }
 
 impl Plan {
@@ -92,7 +80,6 @@ impl Plan {
             },
             sets_seen,
             shows_state,
-            may_wait: items.iter().any(may_wait),
             items: items.into_iter().map(Planned::new).collect(),
         }
     }
