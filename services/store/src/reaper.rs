@@ -15,6 +15,7 @@ use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
+use postino_store_spool::warn_of_expired_events;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, ShardRow, UploadRow};
 use postino_store_state::model::{Rows, applications, archive, decode, epoch, merge, scheduling};
@@ -159,8 +160,7 @@ impl Reaper {
         let reaped = Kind::Reap(command);
         let committed = shards.propose(group, reaped, None).await?;
         for (account, webhook, events) in expired {
-            let webhook = format!("{webhook:016x}");
-            tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
+            warn_of_expired_events(account, webhook, events);
         }
         Ok(matches!(
             committed.answer,

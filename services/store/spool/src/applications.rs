@@ -3,7 +3,7 @@
 //! `states` derives the recipients' states from the spool, `reports` judges late bounces and complaints,
 //! and `events` hands each endpoint's events to one access process.
 
-mod events;
+pub(crate) mod events;
 pub(crate) mod held;
 mod reports;
 pub(crate) mod states;

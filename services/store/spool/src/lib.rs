@@ -47,6 +47,8 @@ use postino_store_request::work::Work;
 use postino_store_state::notify::Notifier;
 
 use applications::Applications;
+#[doc(hidden)]
+pub use applications::events::warn_of_expired_events;
 use applications::held::KeyLocks;
 use greylist::Greylisting;
 use lease::Leases;

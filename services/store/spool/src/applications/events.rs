@@ -206,21 +206,20 @@ impl Applications {
     pub(super) async fn finish(&self, request: FinishSentEventsRequest) -> Done {
         let group = self.spool.shards.mail(request.shard)?;
         let (endpoint, done) = ((request.account, request.webhook), request.done.len());
-        let failed = request.failed.clone();
-        let expired = self
-            .spool
-            .shards
-            .look_small(group.shard(), move |rows, space| {
+        let mut expired = 0;
+        if !request.failed.is_empty() {
+            let (shards, failed) = (&self.spool.shards, request.failed.clone());
+            let counted = shards.look_small(group.shard(), move |rows, space| {
                 count_expired(rows, space, endpoint, &failed, now_ms()).map_err(broken)
             });
-        let events = expired.await.unwrap_or_default();
+            expired = counted.await.unwrap_or_default();
+        }
         let outcome = match done + request.failed.len() {
             0 => Ok(Response::new(ApplicationDone {})),
             _ => self.commit(&group, Change::Finish(request)).await,
         };
-        if events > 0 && outcome.is_ok() {
-            let (account, webhook) = (endpoint.0, format!("{:016x}", endpoint.1));
-            tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
+        if expired > 0 && outcome.is_ok() {
+            warn_of_expired_events(endpoint.0, endpoint.1, expired);
         }
         let endpoints = self.endpoints.of(group.shard());
         if done == 0 || outcome.is_err() {
@@ -233,6 +232,12 @@ impl Applications {
         }
         outcome
     }
+}
+
+/// Logs that a webhook will never get this number of events.
+pub fn warn_of_expired_events(account: u64, webhook: u64, events: usize) {
+    let webhook = format!("{webhook:016x}");
+    tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
 }
 
 /// The endpoints that have events, sorted.
