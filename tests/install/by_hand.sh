@@ -70,9 +70,9 @@ expect() {
     done
 }
 
-# answers PATH STATUS
+# answers PATH STATUS [CURL-FLAG…]
 answers() {
-    [ "$(curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' "https://127.0.0.1$1")" = "$2" ]
+    [ "$(curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' "${@:3}" "https://127.0.0.1$1")" = "$2" ]
 }
 
 grant_is_silent() {
@@ -97,6 +97,17 @@ expect setup.txt "Web mail: https://mail.example.org/" "NOT COMPLETE (failed che
 answers /.well-known/jmap 401 || fail "port 443 does not serve JMAP"
 postino domain check example.org >check.txt || true
 expect check.txt "BAD   MX example.org" "note  SRV _caldavs._tcp.example.org"
+
+# The numbered steps of "One machine". The backups go to a directory of this test.
+answers /.well-known/jmap 200 --user "you@example.org:$(printed_password page.txt)" || fail "the login is refused"
+for step in "postino probe" "postino backup create /backup --series --keep 14"; do
+    expect "$page" "\`$step\`"
+    eval "${step/ \/backup/ backup}" >>steps.txt 2>&1
+done
+sed -n '/^## Every night/,/^```$/{/^```/,$ {/^```/d; s| /backup| backup|; p}}' "$top/deploy/docs/backup.md" >nightly.sh
+env -i PATH=/usr/bin:/bin ${RUST_MIN_STACK:+"RUST_MIN_STACK=$RUST_MIN_STACK"} bash -e nightly.sh >>steps.txt 2>&1
+postino backup list backup >backups.txt
+[ "$(grep -cw complete backups.txt)" -eq 2 ] || fail "there are not two complete backups"
 
 for role in help-desk full; do
     postino admin grant you@example.org --global --role $role 2>grant.txt
