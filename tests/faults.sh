@@ -32,10 +32,9 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 "$top/deploy/packages.sh" test
 settings=$("$top/deploy/cargo-env.sh" --tests)
 eval "$settings"
+# Debug assertions are part of the proof. With a test among the targets, the build of tests/run.sh is reused.
+"$top/tests/cargo.sh" build --bin postino --bin faults --test=quick
 if [ "${1:-}" = --addresses ]; then
-    "$top/tests/cargo.sh" build --bin postino
     exec "$top/tests/addresses.py" "$CARGO_TARGET_DIR/debug/postino" "${@:2}"
 fi
-# Debug assertions are part of the proof.
-"$top/tests/cargo.sh" build --bin postino --bin faults
 exec "$CARGO_TARGET_DIR/debug/faults" "$@"

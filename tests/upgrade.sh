@@ -34,7 +34,7 @@ if [ ! -x "$build" ]; then
     mv "$place/partial" "$build"
 fi
 
-# The same target folder: this puts today's binary back in its place there.
-"$top/tests/cargo.sh" build --bin postino
+# The same target folder: this puts today's binary back in its place there. With the test, the store is compiled once.
+"$top/tests/cargo.sh" build --bin postino --test=heavy
 export POSTINO_OLDER_BUILD=$build
 exec "$top/tests/cargo.sh" test --test heavy upgrade:: -- --nocapture
