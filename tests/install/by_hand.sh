@@ -104,7 +104,7 @@ for step in "postino probe" "postino backup create /backup --series --keep 14"; 
     expect "$page" "\`$step\`"
     eval "${step/ \/backup/ backup}" >>steps.txt 2>&1
 done
-sed -n '/^## Every night/,/^```$/{/^```/,$ {/^```/d; s| /backup| backup|; p}}' "$top/deploy/docs/backup.md" >nightly.sh
+page=$top/deploy/docs/backup.md page_commands "Every night" | sed 's| /backup| backup|' >nightly.sh
 env -i PATH=/usr/bin:/bin ${RUST_MIN_STACK:+"RUST_MIN_STACK=$RUST_MIN_STACK"} bash -e nightly.sh >>steps.txt 2>&1
 postino backup list backup >backups.txt
 [ "$(grep -cw complete backups.txt)" -eq 2 ] || fail "there are not two complete backups"
