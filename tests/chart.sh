@@ -9,7 +9,7 @@
 #   --pods     instead: installs the chart in a Kubernetes of three nodes that it starts on this machine. Where that
 #              cannot run, podman runs the pods; where neither can, they are processes in network namespaces. Kills
 #              each, backs up and restores, scales and replaces them, empties nodes, all under load, and counts the
-#              letters; a quarter of an hour, as root, with the binary. PART: trial (values-trial.yaml and the
+#              letters; half an hour, as root, with the binary. PART: trial (values-trial.yaml and the
 #              commands of its notes), or a function of STORY in pods/run.py. Exits with 3 if nothing failed, but the
 #              part "scale" was inconclusive, as it is on a full machine. After a failed part, the others still run
 #   --compose  instead: runs deploy/compose.yaml in podman, and kills a node; two minutes, as root
