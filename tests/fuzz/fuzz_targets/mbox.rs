@@ -17,10 +17,9 @@ libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
     assert_eq!(messages, read(BufReader::with_capacity(buffer, input.data)));
     let mut text = input.data;
     text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
-    while let Some(rest) = text.strip_prefix(b"\n").or(text.strip_prefix(b"\r\n")) {
-        text = rest;
-    }
-    let is_mbox = text.is_empty() || text.starts_with(b"From ");
+    let mut lines = text.split_inclusive(|&octet| octet == b'\n');
+    let first = lines.find(|line| !line.trim_ascii().is_empty());
+    let is_mbox = first.is_none_or(|line| line.starts_with(b"From "));
     assert_eq!(messages.is_some(), is_mbox);
     let mut messages = messages.unwrap_or_default();
     assert!(messages.iter().all(|(_, octets)| !has_bare_lf(octets)));
