@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use postino_message::{ByteRange, Limits, PartKind, Scanner, fields, keep};
+use postino_message::{ByteRange, PartKind, fields, keep_whole};
 
 /// Octets that make one line of base64.
 const LINE: usize = 57;
@@ -20,13 +20,11 @@ pub(super) enum Piece {
 
 /// Cuts a message at its binary parts, whose headers then say `base64`.
 pub(super) fn pieces(message: &Bytes) -> Vec<Piece> {
-    let mut scanner = Scanner::new(Limits::default());
-    scanner.feed(message);
     let index =
         |offset: u64| usize::try_from(offset).map_or(message.len(), |at| at.min(message.len()));
     let slice = |range: ByteRange| message.slice(index(range.start)..index(range.end));
     let (mut pieces, mut at) = (Vec::new(), 0);
-    for part in keep(scanner.finish()).email.parts {
+    for part in keep_whole(message).email.parts {
         let is_leaf = part.kind == PartKind::Leaf && !part.is_enclosed_message();
         if !is_leaf || part.encoding != "binary" || part.header.start < at {
             continue;
