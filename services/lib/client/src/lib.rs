@@ -44,6 +44,8 @@ pub use local::{LocalPages, LocalReads, LocalStore};
 pub use queue::QueueClient;
 #[doc(hidden)]
 pub use queue_status::queue_status;
+#[doc(hidden)]
+pub use retry::is_broken_stream;
 pub use routing::{RoutingClient, RoutingClientConfig};
 pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;

@@ -46,8 +46,7 @@ pub(crate) fn judge(status: &Status) -> Verdict {
         // Our servers say Unavailable with a fault; without one it comes from the transport, as do
         // Unknown (an answer without a status), and what ran into a deadline.
         Code::Unavailable | Code::Unknown | Code::Cancelled | Code::DeadlineExceeded => true,
-        // A broken HTTP/2 stream has its error as source; an answer has none.
-        _ => status.source().is_some(),
+        _ => is_broken_stream(status),
     };
     match lost {
         true => Verdict::Lost(status.message().to_owned()),
@@ -56,6 +55,14 @@ pub(crate) fn judge(status: &Status) -> Verdict {
             text: status.message().to_owned(),
         }),
     }
+}
+
+/// Whether the status comes from a broken HTTP/2 stream, whatever its code.
+///
+/// In this process, it then has a source. A store that returns the status of its own call to another store
+/// sends no source, so only tonic's text remains.
+pub fn is_broken_stream(status: &Status) -> bool {
+    status.source().is_some() || status.message().starts_with("h2 protocol error: ")
 }
 
 fn has_source<E: Error + 'static>(status: &Status) -> bool {
@@ -108,7 +115,15 @@ impl Backoff {
 
 #[cfg(test)]
 mod tests {
+    use postino_config::GrpcConfig;
+    use postino_proto::store::v1::ReadIndexRequest;
+    use postino_proto::store::v1::shards_client::ShardsClient;
+    use postino_telemetry::Role;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::{TcpListener, TcpStream};
+
     use super::*;
+    use crate::Channels;
 
     #[test]
     fn faults_say_what_they_prove() {
@@ -156,6 +171,46 @@ mod tests {
             judge(&Status::deadline_exceeded("x")),
             Verdict::Lost(_)
         ));
+    }
+
+    /// Resets the stream of the first request with this HTTP/2 error code.
+    async fn reset(listener: &TcpListener, code: u8) -> TcpStream {
+        const HEADERS: u8 = 1;
+        const RST_STREAM: u8 = 3;
+        const SETTINGS: u8 = 4;
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut preface = [0; 24];
+        stream.read_exact(&mut preface).await.unwrap();
+        let mut head = [0, 0, 0, SETTINGS, 0, 0, 0, 0, 0];
+        stream.write_all(&head).await.unwrap();
+        while head[3] != HEADERS {
+            stream.read_exact(&mut head).await.unwrap();
+            let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+            stream.read_exact(&mut payload).await.unwrap();
+        }
+        let frame = [0, 0, 4, RST_STREAM, 0, 0, 0, 0, 1, 0, 0, 0, code];
+        stream.write_all(&frame).await.unwrap();
+        stream
+    }
+
+    #[tokio::test]
+    async fn a_broken_stream_leaves_the_outcome_unknown_also_after_forwarding() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        // All error codes of RFC 9113, section 7.
+        for code in 0..=13 {
+            let channels = Channels::new(GrpcConfig::default());
+            let mut store = ShardsClient::new(channels.get(&endpoint, Role::Store).unwrap());
+            let call = store.read_index(ReadIndexRequest::default());
+            let (answer, _open) = tokio::join!(call, reset(&listener, code));
+            let status = answer.unwrap_err();
+            let response = status.clone().into_http::<()>();
+            let forwarded = Status::from_header_map(response.headers()).unwrap();
+            for status in [status, forwarded] {
+                let verdict = judge(&status);
+                assert!(matches!(verdict, Verdict::Lost(_)), "{code}: {verdict:?}");
+            }
+        }
     }
 
     #[test]

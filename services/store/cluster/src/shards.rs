@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use postino_client::{Channel, Channels, StoreClient, StoreClientConfig};
+use postino_client::{Channel, Channels, StoreClient, StoreClientConfig, is_broken_stream};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::shards_client::ShardsClient;
@@ -626,7 +626,6 @@ pub fn is_unsubmitted(status: &Status) -> bool {
 
 /// No leader at the moment, or another one, or a connection that broke: trying again may work.
 pub fn is_passing(status: &Status) -> bool {
-    use std::error::Error as _;
     use tonic::Code;
     let kind = Fault::of(status).map(|fault| fault.kind);
     match kind {
@@ -637,7 +636,7 @@ pub fn is_passing(status: &Status) -> bool {
         // Not from our services but from the transport: the node at the other end is going down.
         None => {
             let codes = [Code::Unavailable, Code::Unknown, Code::Cancelled];
-            codes.contains(&status.code()) || status.source().is_some()
+            codes.contains(&status.code()) || is_broken_stream(status)
         }
     }
 }

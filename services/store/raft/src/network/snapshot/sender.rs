@@ -1,11 +1,11 @@
 //! Sends a snapshot, over as many connections as it takes.
 
 use std::collections::VecDeque;
-use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use postino_client::is_broken_stream;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
 use postino_store_db::Db;
@@ -101,7 +101,7 @@ fn is_interruption(status: &Status) -> bool {
     matches!(
         status.code(),
         Unavailable | Unknown | Cancelled | DeadlineExceeded
-    ) || status.source().is_some()
+    ) || is_broken_stream(status)
 }
 
 /// The parts of a snapshot, of which the latest can be sent again.
