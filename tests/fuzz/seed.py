@@ -3,6 +3,7 @@
 usage: seed.py DIRECTORY
 """
 
+import base64
 import hashlib
 import struct
 import sys
@@ -96,6 +97,9 @@ RTF = (
 SIGNED_DATA = bytes.fromhex(
     "3080 06092a864886f70d010702 a080 3080 020101 3100 3080 06092a864886f70d010701 a080 2480 04020d0a 04810161 0000"
 )
+ATTACHMENT = base64.encodebytes(bytes(range(256)) * 2)
+# A packed body with one run of two lines, and a wrong checksum.
+PACKED = bytes([1, 34, 0, 0, 0, 0, 1, 0, 8, 16, 2]) + bytes(24)
 # A midnight in 2025, in minutes since 1601.
 DAY = 155_000 * 1440
 # A zone rule, then a weekly pattern with one changed occurrence.
@@ -136,6 +140,7 @@ def main(corpus: Path) -> None:
         "imap_command": imap + [line for transcript in imap for line in transcript.splitlines(keepends=True)],
         "mbox": [(separator + message + b"\n") * 2 for message in messages()],
         "mime": [crlf(message) for message in messages()] + [SIGNED_DATA],
+        "packing": [ATTACHMENT, crlf(HEADER + ATTACHMENT), ATTACHMENT.replace(b"\n", b"") * 2, PACKED],
         "pop3_command": list(transcripts("lib/pop3/tests/transcripts/*.txt", b"C:")),
         "recurrence": [RECURRENCE],
         "rtf": list(RTF),

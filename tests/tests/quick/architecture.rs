@@ -8,7 +8,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 22] = [
+const PURE: [&str; 23] = [
+    "postino-store-packing",
     "postino-resolver",
     "postino-textfile",
     "postino-calendar",
@@ -41,7 +42,8 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 28] = [
+const STORE: [&str; 29] = [
+    "postino-store-packing",
     "postino-store-db",
     "postino-store-model",
     "postino-store-raft",
