@@ -168,6 +168,9 @@ cluster:
   restoreSkipDamaged: false
   # In place of a backup: restore `archive` to this time at the first install, such as 2026-01-02T11:59:30Z, or "latest".
   restoreAt: ""
+  # Keeps the feature level from rising above this, so that `helm rollback` stays possible: 11 for 0.4.0. Set it in the
+  # same upgrade as the new image, and in each later one. 0: no hold. See deploy/docs/upgrade.md.
+  holdLevel: 0
 
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
 # addresses, endpoints, hostname, TLS, shards and drain itself. It does not trust loopback by default: auth.plaintext is
@@ -275,6 +278,9 @@ store:
     # The percentage of `size` that the tracking history may take. Lowering it deletes the oldest events. 0: Postino's
     # limits, whatever the size. null: 10 in a new cluster, and unchanged in an existing one.
     trackingPercent: null
+    # The percentage of `size` that a store keeps free, and at least 512 MiB. With less, it refuses new data.
+    # config.store.database.reserve wins. null: 1 in a new cluster, and unchanged in an existing one.
+    reservePercent: null
     # Empty: the cluster's default class.
     storageClassName: ""
     accessModes: [ReadWriteOnce]

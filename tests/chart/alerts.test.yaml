@@ -400,6 +400,33 @@ tests:
         alertname: PostinoQueueOverdue
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: one conversion stops and resumes, one advances, and one has ended
+    interval: 5m
+    evaluation_interval: 5m
+    input_series:
+      - {series: 'postino_store_body_unconverted_bytes{namespace="post",pod="mail-postino-store-0"}', values: 5000x84 4000-10x12}
+      - {series: 'postino_store_body_unconverted_bytes{namespace="post",pod="mail-postino-store-1"}', values: 5000-10x96}
+      - {series: 'postino_store_body_unconverted_bytes{namespace="post",pod="mail-postino-store-2"}', values: "0x96"}
+    alert_rule_test:
+      - {eval_time: 5h, alertname: PostinoStoreConversionStuck}
+      - eval_time: 7h
+        alertname: PostinoStoreConversionStuck
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, pod: mail-postino-store-0, release: mail}}]
+      - {eval_time: 8h, alertname: PostinoStoreConversionStuck}
+
+  - name: purged mail stays on one volume for over 30 days
+    interval: 5m
+    evaluation_interval: 5m
+    input_series:
+      - {series: 'postino_store_body_oldest_garbage_seconds{namespace="post",pod="mail-postino-store-0"}', values: 2592000+300x24 0x12}
+      - {series: 'postino_store_body_oldest_garbage_seconds{namespace="post",pod="mail-postino-store-1"}', values: 2570000+300x36}
+    alert_rule_test:
+      - {eval_time: 1h, alertname: PostinoStoreErasureOverdue}
+      - eval_time: 2h
+        alertname: PostinoStoreErasureOverdue
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, pod: mail-postino-store-0, release: mail}}]
+      - {eval_time: 3h, alertname: PostinoStoreErasureOverdue}
+
   - name: erasure is paused since a restore, and then resumed
     interval: 5m
     evaluation_interval: 5m

@@ -122,3 +122,8 @@
 - {values: {archive: {existingClaim: nfs, encryption: {previousKeys: [old]}}}, says: needs archive.encryption.existingSecret}
 - {values: {archive: {url: "s3://mail/log", existingSecret: s3}, objectStorage: {url: "s3://mail", existingSecret: s3}}, says: overlap}
 - {values: {archive: {url: "s3://log", serviceAccount: {name: a}}, objectStorage: {url: "s3://mail", serviceAccount: {name: b}}}, says: one ServiceAccount}
+- {values: {cluster: {holdLevel: 0.4.0}}, says: "at '/cluster/holdLevel': got string, want integer"}
+- {values: {cluster: {holdLevel: 111}}, says: "at '/cluster/holdLevel': maximum"}
+- {values: {cluster: {holdLevel: 11}, image: {tag: 0.4.0}}, says: need Postino 0.5.0 or later}
+- {values: {config: {upgrade: {hold_level: 11}}}, says: "'upgrade' not allowed"}
+- {values: {store: {persistence: {reservePercent: 50}}}, says: "at '/store/persistence/reservePercent'"}

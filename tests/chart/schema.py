@@ -6,6 +6,9 @@ allowed.
 """
 import re
 import tomllib
+from pathlib import Path
+
+import chart
 
 # What the chart sets itself: by values of their own, or not at all.
 OWNED = {
@@ -15,6 +18,7 @@ OWNED = {
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
     "acme.enabled", "web.console", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
     "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client", "object_storage", "encryption",
+    "upgrade",
     *(f"archive.{name}" for name in (
         "url", "keep_for", "standby", "key_file", "previous_key_files", "endpoint", "region", "access_key_id_file",
         "secret_access_key_file", "ca_file", "virtual_hosted", "kms_key_id")),
@@ -84,6 +88,8 @@ OBJECT_NAME = {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?
 FILE = {"type": "string", "pattern": r"^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$"}
 SERVER = {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"}
 CRON = {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"}
+LEVELS = Path(chart.TOP, "services/store/model/src/levels.rs").read_text()
+HIGHEST_LEVEL = int(re.findall(r"const HIGHEST: u32 = (\d+);", LEVELS)[0])
 # The values that objectStorage, archive and backup.bucket share.
 BUCKET = {
     "url": {"type": "string", "pattern": r"^$|^s3://[A-Za-z0-9][-._A-Za-z0-9]*(/\.*[^/.\s][^/\s]*)*/?$"},
@@ -155,6 +161,8 @@ RULES = {
     "rspamd.valkey.resources": OBJECT,
     "rspamd.valkey.persistence.size": SIZE,
     "cluster.shards": {"type": "integer", "minimum": 1, "maximum": 1024},
+    # A mistyped higher level would hold nothing, and a rise cannot be undone.
+    "cluster.holdLevel": {"type": "integer", "minimum": 0, "maximum": HIGHEST_LEVEL},
     "cluster.initDeadlineSeconds": {"type": "integer", "minimum": 60},
     "drainSeconds": {"type": "integer", "minimum": 1, "maximum": 3600},
     "preStopSeconds": {"type": "integer", "minimum": 0, "maximum": 300},
@@ -182,6 +190,7 @@ RULES = {
     "store.antiAffinity": one_of("Required", "Preferred"),
     "store.persistence.size": SIZE,
     "store.persistence.trackingPercent": {"type": ["integer", "null"], "minimum": 0, "maximum": 50},
+    "store.persistence.reservePercent": {"type": ["integer", "null"], "minimum": 0, "maximum": 10},
     "store.persistence.annotations": TEXTS,
     "store.persistence.labels": TEXTS,
     "store.persistence.accessModes": {"type": "array", "minItems": 1, "items": one_of("ReadWriteOnce", "ReadWriteOncePod")},

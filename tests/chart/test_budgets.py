@@ -1,4 +1,4 @@
-"""Memory budgets follow a pod's limit, and the tracking history follows the size of the store volumes."""
+"""Memory budgets follow a pod's limit, and the tracking history and the reserve follow the size of the store volumes."""
 
 import copy
 import re
@@ -45,7 +45,7 @@ def budgets(objects: Objects, role: str) -> int:
         return total("queue.local_memory") + tracking
     if role == "store":
         bucket = total("object_storage.cache_size") + 150 * MIB if "object_storage" in rendered else 0
-        database = total("store.database.block_cache", "store.database.write_buffer")
+        database = total("store.database.block_cache") + 2 * total("store.database.write_buffer")
         shared = min(total("store.database.block_cache") // 4, 32 * MIB)
         return hashes + search + bucket + shared + database + total("store.upload_memory")
     large = total(f"{role}.message_memory")
@@ -176,6 +176,15 @@ def percent(value: int) -> dict[str, Any]:
     return {"store": {"persistence": {"trackingPercent": value}}}
 
 
+def rendered(cluster: Objects, values: dict[str, Any], *options: str) -> Objects:
+    with api.serving(cluster) as flags:
+        return chart.rendered(values, *options, *flags)
+
+
+def upgraded(objects: Objects, values: dict[str, Any]) -> Objects:
+    return rendered([chart.named(objects, "ConfigMap", "-config")], values, "--is-upgrade")
+
+
 class Tracking(unittest.TestCase):
     def share(self, objects: Objects, shards: int, volume: float, share: float) -> None:
         self.assertAlmostEqual(per_shard(objects) * shards / volume, share, delta=0.001)
@@ -194,13 +203,6 @@ class Tracking(unittest.TestCase):
         self.assertEqual(setting(objects, "store", "store.tracking.size"), 1 << 30)
 
     def test_an_existing_cluster_keeps_its_history_until_the_operator_chooses(self) -> None:
-        def rendered(cluster: Objects, values: dict[str, Any], *options: str) -> Objects:
-            with api.serving(cluster) as flags:
-                return chart.rendered(values, *options, *flags)
-
-        def upgraded(objects: Objects, values: dict[str, Any]) -> Objects:
-            return rendered([chart.named(objects, "ConfigMap", "-config")], values, "--is-upgrade")
-
         new = chart.rendered({})
         self.assertEqual(per_shard(upgraded(new, {})), per_shard(new))
         released = copy.deepcopy(new)
@@ -212,3 +214,29 @@ class Tracking(unittest.TestCase):
         metadata = {"name": "data-mail-postino-store-0", "namespace": chart.NAMESPACE}
         claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}
         self.assertEqual(per_shard(rendered([claim], {})), 576 * MIB)
+
+
+def reserve_mib(objects: Objects) -> int:
+    return setting(objects, "store", "store.database.reserve") // MIB
+
+
+class Reserve(unittest.TestCase):
+    def setUp(self) -> None:
+        self.large: dict[str, Any] = {"store": {"persistence": {"size": "2000Gi"}}}
+
+    def test_a_new_cluster_keeps_a_hundredth_free_and_at_least_the_default(self) -> None:
+        self.assertEqual(reserve_mib(chart.rendered(self.large)), 20 << 10)
+        self.assertEqual(reserve_mib(chart.rendered({})), 512)
+
+    def test_a_setting_wins(self) -> None:
+        self.assertEqual(reserve_mib(trial()), 128)
+        off = {"config": {"store": {"database": {"reserve": "0 B"}}}}
+        self.assertEqual(reserve_mib(chart.rendered(self.large | off)), 0)
+
+    def test_an_existing_cluster_keeps_its_reserve_until_the_operator_chooses(self) -> None:
+        released = chart.rendered(self.large)
+        del chart.named(released, "ConfigMap", "-config")["metadata"]["annotations"]["postino/reserve-percent"]
+        kept = upgraded(upgraded(released, self.large), self.large)
+        self.assertEqual(reserve_mib(kept), 512)
+        chosen = upgraded(kept, chart.merged(self.large, {"store": {"persistence": {"reservePercent": 2}}}))
+        self.assertEqual(reserve_mib(upgraded(chosen, self.large)), 40 << 10)

@@ -136,6 +136,11 @@ class Monitoring(unittest.TestCase):
         weekly = alerts(prometheusRule={"backupAge": "180h"})["PostinoBackupOld"]
         self.assertRegex(weekly["expr"], " > 648000$")
 
+    def test_erasure_is_overdue_after_the_configured_deadline(self) -> None:
+        for deadline, seconds in (("7d 12h", "648000"), ("90000ms", "90"), ("0s", None)):
+            alert = alerts(config={"store_bodies": {"erase_within": deadline}}).get("PostinoStoreErasureOverdue")
+            self.assertEqual(alert and alert["expr"].split(" > ")[1], seconds)
+
     def test_dashboards_are_apart(self):
         found = dashboards().values()
         self.assertEqual(len({dashboard["uid"] for dashboard in found}), len(found))

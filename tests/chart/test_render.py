@@ -589,6 +589,7 @@ class Render(unittest.TestCase):
         for config, roles in (
             ({"ingress": {"max_errors": 5}}, {"ingress"}),
             ({"store": {"mailbox_limit": 100}}, {"store"}),
+            ({"recovery": {"period": "1d"}}, {"store"}),
             ({"store": {"recipients_limit": 2000}}, {"store", "queue"}),
             ({"ingress": {"max_size": "10MiB"}}, {"ingress"}),
             ({"ingress": {"rates": {"user_recipients_per_day": 9}}}, {"ingress", "store"}),

@@ -60,6 +60,7 @@ values:
     salvageClaims: []
     withObjects: false
   cluster:
+    holdLevel: 0
     restoreAt: ''
     restoreSkipDamaged: false
   commonPodAnnotations: {}

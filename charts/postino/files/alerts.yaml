@@ -148,6 +148,26 @@ groups:
           summary: 'the volume of {{ "{{ $labels.pod }}" }} is full'
           description: 'The node accepts no new data. Mail is deferred once a majority of the stores are full. Expand the volume now.'
           runbook_url: '{{ $runbooks }}/PostinoStoreDiskFull.md'
+      - alert: PostinoStoreConversionStuck
+        expr: |
+          max by (namespace, pod) (postino_store_body_unconverted_bytes{ {{- $pods -}} }) > 0
+            and max by (namespace, pod) (changes(postino_store_body_unconverted_bytes{ {{- $pods -}} }[30m])) == 0
+        for: 6h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the conversion of message bodies on {{ "{{ $labels.pod }}" }} makes no progress'
+          description: 'Mail is served, but takes more disk space. The usual cause is a lack of free space.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreConversionStuck.md'
+      {{- with include "postino.seconds" (dig "store_bodies" "erase_within" "30d" .Values.config) | int }}
+      - alert: PostinoStoreErasureOverdue
+        expr: max by (namespace, pod) (postino_store_body_oldest_garbage_seconds{ {{- $pods -}} }) > {{ . }}
+        for: 1h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'purged mail is still on the volume of {{ "{{ $labels.pod }}" }}'
+          description: 'The store has missed store_bodies.erase_within. It lacks free space, or store_bodies.rewrite_rate is too low.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreErasureOverdue.md'
+      {{- end }}
       - alert: PostinoBackupOld
         {{- /*
         Where the chart takes none, there may be a job of its owner's. Where it does, the first one is missed once

@@ -1,9 +1,9 @@
 {{/* How many seconds a length is, such as 1h30m. */}}
 {{- define "postino.seconds" -}}
-{{- $units := dict "h" 3600 "m" 60 "s" 1 -}}
+{{- $units := dict "d" 86400 "h" 3600 "m" 60 "s" 1 "ms" 0.001 -}}
 {{- $sum := 0 -}}
-{{- range regexFindAll "[0-9]+[hms]" . -1 -}}
-{{- $sum = add $sum (mul (regexFind "[0-9]+" . | atoi) (get $units (regexFind "[hms]" .))) -}}
+{{- range regexFindAll "[0-9]+(ms|[dhms])" . -1 -}}
+{{- $sum = add $sum (mulf (regexFind "[0-9]+" .) (get $units (regexFind "[a-z]+" .)) | ceil) -}}
 {{- end -}}
 {{- $sum -}}
 {{- end -}}

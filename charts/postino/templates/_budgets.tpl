@@ -35,8 +35,9 @@ resolved aliases. The caller lets them win, and the caches of access take the me
 {{- if not $limit -}}
 {{- else if eq $role "store" -}}
 {{- /* The search cache and uploads take 72, and writing an object to the bucket 150. Shared bodies take a quarter share. */ -}}
+{{- /* The write buffer takes two shares: as much again can wait for a flush. */ -}}
 {{- $bucket := ne $.Values.objectStorage.url "" -}}
-{{- $share := div (mul 4 (sub $free (ternary 222 72 $bucket))) (ternary 13 9 $bucket) | min (div $limit 16) | max 8 -}}
+{{- $share := div (mul 4 (sub $free (ternary 222 72 $bucket))) (ternary 17 13 $bucket) | min (div $limit 16) | max 8 -}}
 {{- if $bucket }}{{- $budgets = set $budgets "object_storage" (dict "cache_size" (printf $mib $share)) }}{{- end -}}
 {{- /* The default write buffer is the most: the disk reserve must hold two. */ -}}
 {{- $budgets = set $budgets "store" (dict "database" (dict "block_cache" (printf $mib $share) "write_buffer" (printf $mib (min 64 $share)))) -}}
@@ -68,29 +69,38 @@ resolved aliases. The caller lets them win, and the caches of access take the me
 {{- end -}}
 
 {{/*
-The percentage of a store volume that the tracking history may take; 0 leaves Postino's limits. A lower limit deletes
-events, so a cluster with data keeps what its ConfigMap says, or else 0.
+The percentage of a store volume for "tracking" or "reserve": (list $ "reserve"). 0 leaves Postino's defaults. A lower
+tracking limit deletes events, and a higher reserve can refuse mail. So a cluster with data keeps what its ConfigMap says,
+or else 0.
 */}}
-{{- define "postino.trackingPercent" -}}
-{{- $full := include "postino.fullname" . -}}
-{{- $percent := .Values.store.persistence.trackingPercent -}}
+{{- define "postino.volumePercent" -}}
+{{- $ := index . 0 -}}
+{{- $use := index . 1 -}}
+{{- $full := include "postino.fullname" $ -}}
+{{- $percent := index $.Values.store.persistence (print $use "Percent") -}}
 {{- if kindIs "invalid" $percent -}}
-{{- $config := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" $full) | default dict -}}
-{{- $exists := or $config .Release.IsUpgrade (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-store-0" $full)) -}}
-{{- $percent = dig "metadata" "annotations" "postino/tracking-percent" (ternary 10 0 (not $exists)) $config -}}
+{{- $config := lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-config" $full) | default dict -}}
+{{- $exists := or $config $.Release.IsUpgrade (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-store-0" $full)) -}}
+{{- $initial := get (dict "tracking" 10 "reserve" 1) $use -}}
+{{- $percent = dig "metadata" "annotations" (printf "postino/%s-percent" $use) (ternary $initial 0 (not $exists)) $config -}}
 {{- end -}}
 {{- int $percent -}}
 {{- end -}}
 
-{{/* The limits of the tracking history for each shard, as JSON settings. One volume may hold a replica of every shard. */}}
-{{- define "postino.trackingBudgets" -}}
+{{/* The settings that follow from the size of a store volume, as JSON. Sizes are in KiB. */}}
+{{- define "postino.volumeBudgets" -}}
 {{- $budgets := dict -}}
-{{- with include "postino.trackingPercent" . | int -}}
 {{- $volume := divf (include "postino.bytes" $.Values.store.persistence.size) 1024 | int64 -}}
-{{- /* Refusals get a ninth, as in Postino's defaults. In KiB. */ -}}
+{{- with include "postino.volumePercent" (list $ "tracking") | int -}}
+{{- /* One volume may hold a replica of every shard. Refusals get a ninth, as in Postino's defaults. */ -}}
 {{- $ninth := div (mul $volume .) (mul 900 $.Values.cluster.shards) -}}
 {{- $budgets = dict "store" (dict "tracking" (dict
       "size" (printf "%d KiB" (mul 8 $ninth | max 64)) "refusals_size" (printf "%d KiB" (max 64 $ninth)))) -}}
+{{- end -}}
+{{- $reserve := div (mul $volume (include "postino.volumePercent" (list $ "reserve"))) 100 -}}
+{{- /* Postino's default is the least. */ -}}
+{{- if gt $reserve (mul 512 1024) -}}
+{{- $budgets = merge $budgets (dict "store" (dict "database" (dict "reserve" (printf "%d KiB" $reserve)))) -}}
 {{- end -}}
 {{- toJson $budgets -}}
 {{- end -}}

@@ -131,7 +131,7 @@ these are others than before, its pods must start anew.
       "store_client" (dict "endpoints" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
 {{- $sections := list "store_client" "directory" "net" "grpc" "telemetry" -}}
 {{- if eq $role "store" -}}
-{{- $sections = concat $sections (list "store" "archive") -}}
+{{- $sections = concat $sections (list "store" "store_reads" "archive" "balancer" "quota" "recovery") -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
 {{- $own = merge $own (include "postino.storage.settings" $ | fromJson) -}}
 {{- else if eq $role "routing" -}}
@@ -171,6 +171,8 @@ these are others than before, its pods must start anew.
       "ingress" (dict "rates" (dict "exempt" list) "authentication" (dict "exempt" list) "spam" (dict "allow_networks" list))
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- include "postino.config.resolveAliases" (list $ $all) -}}
+{{- /* Stores get this section from "postino.env". */ -}}
+{{- $all = omit $all "store_bodies" -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- with include "postino.sourcePools" $ | fromJson }}{{- $all = mergeOverwrite $all (dict "queue" (dict "remote" (dict "source_pools" .))) }}{{- end -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
@@ -183,7 +185,7 @@ these are others than before, its pods must start anew.
 {{- $all = mergeOverwrite $all (dict "ingress" (dict $name $limits)) -}}
 {{- end -}}
 {{- $budgets := include "postino.memoryBudgets" (list $ $role $all) | fromJson -}}
-{{- if eq $role "store" }}{{- $budgets = merge $budgets (include "postino.trackingBudgets" $ | fromJson) }}{{- end -}}
+{{- if eq $role "store" }}{{- $budgets = merge $budgets (include "postino.volumeBudgets" $ | fromJson) }}{{- end -}}
 {{- /* The operator's settings win over the budgets, except a concurrency of 0. */ -}}
 {{- $own = merge $own (pick $budgets "auth") -}}
 {{- $all = mergeOverwrite (omit $budgets "auth") $all -}}

@@ -6,7 +6,8 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: {{ .Values.cluster.shards | int | quote }}
     postino/store-replicas: {{ .Values.store.replicas | int | quote }}
-    postino/tracking-percent: {{ include "postino.trackingPercent" . | quote }}
+    postino/tracking-percent: {{ include "postino.volumePercent" (list . "tracking") | quote }}
+    postino/reserve-percent: {{ include "postino.volumePercent" (list . "reserve") | quote }}
     postino/grpc: {{ include "postino.grpcMode" .Values }}
     {{- with include "postino.encryption" . | fromJson }}
     postino/encryption-key: {{ printf "%s/%s" .secret (first .keys) | quote }}

@@ -96,6 +96,15 @@ by which the others know it again when it comes back without its disk.
     fieldRef:
       fieldPath: metadata.labels['topology.kubernetes.io/zone']
 {{- end }}
+{{- /* 0.4.0 refuses these settings. Old pods read the new ConfigMap when they restart, but variables change with the image. */}}
+{{- with $.Values.cluster.holdLevel }}
+- name: POSTINO__UPGRADE__HOLD_LEVEL
+  value: {{ int . | quote }}
+{{- end }}
+{{- range $key, $value := $.Values.config.store_bodies }}
+- name: POSTINO__STORE_BODIES__{{ upper $key }}
+  value: {{ quote $value }}
+{{- end }}
 {{- with include "postino.adminEnv" $ }}
 {{ . }}
 {{- end }}

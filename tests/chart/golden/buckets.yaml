@@ -858,6 +858,7 @@ metadata:
     postino/shards: "64"
     postino/store-replicas: "3"
     postino/tracking-percent: "10"
+    postino/reserve-percent: "1"
     postino/grpc: spiffe://postino.internal
     postino/encryption-key: "keys/key-2"
     postino/object-storage: "s3://mail/bodies"

@@ -1179,6 +1179,7 @@ metadata:
     postino/shards: "64"
     postino/store-replicas: "5"
     postino/tracking-percent: "10"
+    postino/reserve-percent: "1"
     postino/grpc: spiffe://mail.example
 data:
   store.toml: |
@@ -1259,6 +1260,7 @@ data:
     
     [store.database]
     block_cache = "256 MiB"
+    reserve = "5242880 KiB"
     write_buffer = "64 MiB"
     
     [store.raft]
@@ -2292,6 +2294,11 @@ data:
         {"id": 29, "type": "timeseries", "title": "Write throttle", "gridPos": {"x": 8, "y": 63, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "None: merging keeps up"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_write_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0"}]},
+        {"id": 45, "type": "timeseries", "title": "Message bodies", "gridPos": {"x": 16, "y": 63, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}: stored", "expr": "postino_store_body_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
+            {"refId": "B", "legendFormat": "{{instance}}: purged", "expr": "postino_store_body_garbage_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
+            {"refId": "C", "legendFormat": "{{instance}}: unconverted", "expr": "postino_store_body_unconverted_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0"}]},
         {"id": 30, "type": "row", "title": "Object storage and encryption", "gridPos": {"x": 0, "y": 71, "w": 24, "h": 1}},
         {"id": 31, "type": "timeseries", "title": "Bucket reachable", "gridPos": {"x": 0, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
@@ -3916,7 +3923,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: e1c496b65dba6c5a37081ce777ea9873f0ccc5d8c308fcd40bd9268c85c1bb9e
+        checksum/config: fcd2285cfb2737dd945860572a94e6e024cd6b13c4e6fda44106cca7077b5dc0
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
         example.org/team: mail
       labels:
@@ -5014,6 +5021,24 @@ spec:
             summary: 'the volume of {{ $labels.pod }} is full'
             description: 'The node accepts no new data. Mail is deferred once a majority of the stores are full. Expand the volume now.'
             runbook_url: 'deploy/runbooks/PostinoStoreDiskFull.md'
+        - alert: PostinoStoreConversionStuck
+          expr: |
+            max by (namespace, pod) (postino_store_body_unconverted_bytes{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+              and max by (namespace, pod) (changes(postino_store_body_unconverted_bytes{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[30m])) == 0
+          for: 6h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the conversion of message bodies on {{ $labels.pod }} makes no progress'
+            description: 'Mail is served, but takes more disk space. The usual cause is a lack of free space.'
+            runbook_url: 'deploy/runbooks/PostinoStoreConversionStuck.md'
+        - alert: PostinoStoreErasureOverdue
+          expr: max by (namespace, pod) (postino_store_body_oldest_garbage_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 2592000
+          for: 1h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'purged mail is still on the volume of {{ $labels.pod }}'
+            description: 'The store has missed store_bodies.erase_within. It lacks free space, or store_bodies.rewrite_rate is too low.'
+            runbook_url: 'deploy/runbooks/PostinoStoreErasureOverdue.md'
         - alert: PostinoBackupOld
           expr: time() - (max by (namespace) (postino_store_backup_timestamp_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) != 0 or min by (namespace) (process_start_time_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) unless on (namespace) postino_store_standby{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 129600
           for: 6h

@@ -782,6 +782,7 @@ metadata:
     postino/shards: "64"
     postino/store-replicas: "3"
     postino/tracking-percent: "10"
+    postino/reserve-percent: "1"
     postino/grpc: spiffe://postino.internal
 data:
   store.toml: |

@@ -19,6 +19,7 @@ metadata:
     postino/shards: "16"
     postino/store-replicas: "1"
     postino/tracking-percent: "10"
+    postino/reserve-percent: "1"
     postino/grpc: insecure
 data:
   store.toml: |
