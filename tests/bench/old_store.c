@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 struct knobs {
-    /* Added to the wall clock and the uptime, as by a suspend. Postino distrusts a wall clock that jumps alone. */
+    /* Added to the wall clock. Running stores soon agree on a jump; the other roles need old_uptime.c. */
     int64_t seconds;
     /* Bytes per second at which each compaction thread reads old files; 0: no limit. */
     int64_t read_rate;
@@ -52,7 +52,7 @@ __attribute__((constructor)) static void map_knobs(void) {
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
     int status = real_gettime ? real_gettime(clock, now) : (int)syscall(SYS_clock_gettime, clock, now);
-    if (clock == CLOCK_REALTIME || clock == CLOCK_BOOTTIME)
+    if (clock == CLOCK_REALTIME)
         now->tv_sec += knobs->seconds;
     return status;
 }
