@@ -4,15 +4,30 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use super::arrival::Stored;
 use super::journal::Touched;
-use super::shared::LinkChange;
 use super::{Db, Family, KeyRange, ShareId};
+
+/// A change of [`Family::Bodies`], by the body's key. It becomes rows when the batch is written.
+pub(super) enum BodyChange {
+    Put(Vec<u8>, Stored),
+    Link(Vec<u8>, ShareId, Bytes),
+    /// The bytes of a `Link` replace the stored ones if they differ.
+    Repair(ShareId),
+    Delete(Vec<u8>),
+    DeleteRange(KeyRange),
+}
 
 /// Writes that happen together or not at all.
 pub struct WriteBatch {
     db: Db,
-    rocks: rocksdb::WriteBatch,
-    links: Vec<LinkChange>,
+    pub(super) rocks: rocksdb::WriteBatch,
+    bodies: Vec<BodyChange>,
+    /// About how much `bodies` will add.
+    body_bytes: usize,
+    /// Bytes of the bodies that it deletes, as far as they are known.
+    pub(super) deleted_bodies: u64,
+    pub(super) is_synced: bool,
     /// Only while the database has a journal.
     touched: Option<Touched>,
     /// The number of single rows that it deletes, indexed by family.
@@ -32,18 +47,18 @@ impl WriteBatch {
             db,
             touched: is_journaled.then(Touched::new),
             rocks: rocksdb::WriteBatch::with_capacity_bytes(bytes),
-            links: Vec::new(),
+            bodies: Vec::new(),
+            body_bytes: 0,
+            deleted_bodies: 0,
+            is_synced: false,
             deleted: [0; Family::ALL.len()],
             state_rows: 0,
         }
     }
 
-    pub(super) fn into_rocks(self) -> rocksdb::WriteBatch {
-        self.rocks
-    }
-
-    pub(super) fn take_link_changes(&mut self) -> Vec<LinkChange> {
-        std::mem::take(&mut self.links)
+    pub(super) fn take_body_changes(&mut self) -> Vec<BodyChange> {
+        self.body_bytes = 0;
+        std::mem::take(&mut self.bodies)
     }
 
     pub(super) fn take_touched(&mut self) -> Option<Touched> {
@@ -62,32 +77,56 @@ impl WriteBatch {
     /// Sets the row of a body to a link. The bytes are written only if the node lacks them.
     pub(super) fn link(&mut self, key: Vec<u8>, id: ShareId, bytes: &Bytes) {
         self.db.keep_recent(id, bytes);
-        self.put(Family::Bodies, &key, b"");
-        self.links.push(LinkChange::Add(key, id, bytes.clone()));
+        self.body_bytes += key.len();
+        self.bodies.push(BodyChange::Link(key, id, bytes.clone()));
+    }
+
+    /// As [`Db::count_deleted`], for the bodies that it deletes. Shared ones count only with their last link.
+    #[doc(hidden)]
+    pub fn count_deleted(&mut self, bytes: u64) {
+        self.deleted_bodies += bytes;
     }
 
     /// Has the batch's link to `id` replace the node's bytes, if those are missing or wrong.
     #[doc(hidden)]
     pub fn repair_shared(&mut self, id: ShareId) {
-        self.links.push(LinkChange::Repair(id));
+        self.bodies.push(BodyChange::Repair(id));
     }
 
     /// Sets a row.
     pub fn put(&mut self, family: Family, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
-        self.touch(family, key.as_ref());
-        let handle = self.db.handle(family, key.as_ref());
-        let value = self.db.seal(family, key.as_ref(), value.as_ref());
-        self.rocks.put_cf(handle, key, value);
+        self.put_row(family, key.as_ref(), value.as_ref());
+    }
+
+    fn put_row(&mut self, family: Family, key: &[u8], value: &[u8]) {
+        self.touch(family, key);
+        if family != Family::Bodies {
+            let value = self.db.seal(family, key, value);
+            self.rocks
+                .put_cf(&self.db.column(family.name()), key, value);
+        } else if value.is_empty() {
+            // An empty row without a link is damage.
+            self.link(key.to_vec(), ShareId::EMPTY, &Bytes::new());
+        } else {
+            let stored = self.db.encode_body(key, value);
+            self.body_bytes += key.len() + stored.size();
+            self.bodies.push(BodyChange::Put(key.to_vec(), stored));
+        }
     }
 
     /// Removes a row; one that is not there is no error.
     pub fn delete(&mut self, family: Family, key: impl AsRef<[u8]>) {
-        self.touch(family, key.as_ref());
-        let handle = self.db.handle(family, key.as_ref());
+        self.delete_row(family, key.as_ref());
+    }
+
+    fn delete_row(&mut self, family: Family, key: &[u8]) {
+        self.touch(family, key);
         if family == Family::Bodies {
-            self.links.push(LinkChange::Remove(key.as_ref().to_vec()));
+            self.body_bytes += key.len();
+            self.bodies.push(BodyChange::Delete(key.to_vec()));
+        } else {
+            self.rocks.delete_cf(&self.db.column(family.name()), key);
         }
-        self.rocks.delete_cf(handle, key);
         self.deleted[family as usize] += 1;
     }
 
@@ -107,7 +146,7 @@ impl WriteBatch {
             }
             return;
         }
-        let handle = self.db.column(family.name());
+        let handle = &self.db.column(family.name());
         for (key, value) in rows {
             self.state_rows += u64::from(Family::STATE.contains(&family));
             match value {
@@ -126,28 +165,26 @@ impl WriteBatch {
     /// Removes every row of a range. Cheap to write, but each such range costs
     /// later reads near it a little: for many rows at once, not for one or two.
     pub fn delete_range(&mut self, family: Family, range: &KeyRange) {
-        let end = range.cut_end();
         if family == Family::Bodies {
-            self.links.push(LinkChange::RemoveRange(range.clone()));
+            return self.bodies.push(BodyChange::DeleteRange(range.clone()));
         }
-        for handle in self.db.handles(family) {
-            self.rocks.delete_range_cf(handle, &range.start, &end);
-        }
+        let (column, end) = (self.db.column(family.name()), range.cut_end());
+        self.rocks.delete_range_cf(&column, &range.start, &end);
     }
 
     /// How many writes it holds.
     pub fn len(&self) -> usize {
-        self.rocks.len()
+        self.rocks.len() + self.bodies.len()
     }
 
     /// Whether it holds no writes.
     pub fn is_empty(&self) -> bool {
-        self.rocks.is_empty()
+        self.len() == 0
     }
 
     /// How many bytes it holds.
     pub fn size(&self) -> usize {
-        self.rocks.size_in_bytes()
+        self.rocks.size_in_bytes() + self.body_bytes
     }
 }
 

@@ -1,4 +1,4 @@
-//! Room of deleted bodies: how much they still take in the files, and getting it back.
+//! Room of deleted bodies in the old layout: how much they still take in the files, and getting it back.
 //!
 //! Bodies lie in tiers (see [`Family`]), which rewrite a byte only a few times in its life: a body
 //! that was deleted could take its room for weeks. So what is deleted is counted, and once it is half
@@ -6,18 +6,24 @@
 //! which needs room for an eighth of all. That writes one byte for each one deleted, at most. Where the
 //! disk has little room left, less is enough, so that there is always room for merging.
 
+mod erasure;
+mod rota;
 mod rows;
 
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rocksdb::CompactOptions;
 
+use super::arrival::{Deadline, Reclaimer, Rules};
 use super::family::BODIES;
+use super::upkeep::Outcome;
 use super::{Db, DbError, Family, Key, Read};
+pub(super) use erasure::{dirty_key, since_key};
 
 /// Octets that are written while files are merged, besides mail.
-const MEANWHILE: u64 = 64 << 20;
+pub(super) const MEANWHILE: u64 = 64 << 20;
 
 /// What is known of deleted bodies. Each column family has as many of them as the others.
 #[derive(Default)]
@@ -36,6 +42,7 @@ pub(super) struct Deleted {
     /// Set when the process ends.
     is_stopping: AtomicBool,
     rows: rows::DeletedRows,
+    rota: parking_lot::Mutex<rota::Rota>,
 }
 
 /// Whether deleted bodies are to be cut out of the files.
@@ -128,55 +135,81 @@ impl Db {
 
     /// Merges the files of that column family of the bodies that was not merged for longest, if there are
     /// many deleted ones in them; `least` octets in all, at least, and 0 is never. Returns the octets
-    /// that this gave back. Blocks for as long as that takes, which may be minutes.
+    /// that this gave back. Blocks for as long as that takes, which may be minutes. From feature level 12
+    /// on, it reclaims one slice instead.
     pub fn merge_deleted(&self, least: u64) -> Result<Option<u64>, DbError> {
         self.save_deleted()?;
-        let inner = &self.inner;
-        let Ok(_turn) = inner.deleted.turn.try_lock() else {
-            return Ok(None);
+        let rules = Rules {
+            least,
+            is_short: !self.inner.room.borrow().is_ample(),
+            deadline: Deadline::default(),
         };
+        let outcome = match self.has_arrival_order() {
+            true => Reclaimer::default().step(self, &self.await_merge_turn(), rules, 0)?,
+            false if self.rotate_eighths(0)? => Outcome::Idle,
+            false => self.merge_eighth(least, rules.deadline)?,
+        };
+        Ok(match outcome {
+            Outcome::Done(freed) => Some(freed),
+            Outcome::Idle | Outcome::Lacks(_) => None,
+        })
+    }
+
+    /// Merges one eighth, if it is due by the deadline or by its deleted bytes.
+    pub(super) fn merge_eighth(&self, least: u64, deadline: Deadline) -> Result<Outcome, DbError> {
+        let inner = &self.inner;
+        let Some(_turn) = self.try_merge_turn() else {
+            return Ok(Outcome::Idle);
+        };
+        let all = inner.deleted.octets.load(Ordering::Relaxed);
         let now = inner.rocks.latest_sequence_number();
         let before = inner.deleted.looked.swap(now, Ordering::Relaxed);
         // A backup keeps the files that are merged, and in the new ones what was deleted since it began:
         // that would take room, and give none back.
         if self.has_view_before(before)? {
-            return Ok(None);
+            return Ok(Outcome::Idle);
         }
-        let all = inner.deleted.octets.load(Ordering::Relaxed);
-        let columns = BODIES.iter().zip(&inner.deleted.merged);
-        let Some((column, merged)) = columns.min_by_key(|(_, at)| at.load(Ordering::Relaxed))
-        else {
-            return Ok(None);
+        let late = self.late_eighth(deadline)?.map(|at| (at, u64::MAX));
+        let least = if late.is_some() { 1 } else { least };
+        let longest = || self.unmerged().min_by_key(|(_, deleted)| Reverse(*deleted));
+        let Some((at, deleted)) = late.or_else(longest) else {
+            return Ok(Outcome::Idle);
         };
-        let share = BODIES.len() as u64;
-        let deleted = all.saturating_sub(merged.load(Ordering::Relaxed)) / share;
-        let least = least.div_ceil(share);
-        let files = self.octets_of(column)?;
+        let (column, share) = (BODIES[at], BODIES.len() as u64);
+        let (files, free) = (self.octets_of(column)?, self.free_space()?);
         let is_full = !inner.room.borrow().is_ample();
-        match judge(deleted, files, self.disk()?.free, least, is_full) {
-            Verdict::Wait => return Ok(None),
-            Verdict::NoRoom => {
-                let (deleted, files) = (deleted >> 20, files >> 20);
-                tracing::warn!(
-                    deleted_mib = deleted,
-                    files_mib = files,
-                    column,
-                    "not enough free space to reclaim deleted mail: enlarge the disk by the size \
-                     of these files"
-                );
-                return Ok(None);
-            }
+        match judge(deleted / share, files, free, least.div_ceil(share), is_full) {
+            Verdict::Wait => return Ok(Outcome::Idle),
+            Verdict::NoRoom => return Ok(Outcome::Lacks(files + MEANWHILE - free)),
             Verdict::Merge => {}
         }
+        let mut batch = self.batch();
+        batch.delete(Family::Meta, dirty_key(column));
+        self.write(batch)?;
+        // A view keeps what was deleted since it began, so the next deadline runs from now.
+        let is_viewed = self.has_view_before(inner.rocks.latest_sequence_number())?;
+        let since = deadline.now * u64::from(is_viewed);
         if !self.merge_column(column, CompactOptions::default()) {
             // It was broken off.
-            return Ok(None);
+            return Ok(Outcome::Idle);
         }
-        merged.store(all, Ordering::Relaxed);
+        inner.deleted.merged[at].store(all, Ordering::Relaxed);
+        self.save_deleted()?;
         let mut batch = self.batch();
         batch.put(Family::Meta, merged_key(column), all.to_be_bytes());
+        batch.put(Family::Meta, since_key(column), since.to_be_bytes());
         self.write(batch)?;
-        Ok(Some(files.saturating_sub(self.octets_of(column)?)))
+        Ok(Outcome::Done(files.saturating_sub(self.octets_of(column)?)))
+    }
+
+    /// `None` while another merge runs.
+    pub(super) fn try_merge_turn(&self) -> Option<MutexGuard<'_, ()>> {
+        self.inner.deleted.turn.try_lock().ok()
+    }
+
+    /// Whether [`Db::break_off_merge`] was called.
+    pub(super) fn is_stopping(&self) -> bool {
+        self.inner.deleted.is_stopping.load(Ordering::Relaxed)
     }
 
     /// Waits until no other merge runs. None starts while the result is held.
@@ -191,7 +224,7 @@ impl Db {
     }
 
     /// The same for the files that overlap a range of keys, both ends included.
-    fn merge_range(
+    pub(super) fn merge_range(
         &self,
         column: &str,
         start: Option<&[u8]>,
@@ -202,7 +235,7 @@ impl Db {
         // Others go on meanwhile.
         options.set_exclusive_manual_compaction(false);
         merging.store(true, Ordering::Relaxed);
-        rocks.compact_range_cf_opt(self.column(column), start, end, &options);
+        rocks.compact_range_cf_opt(&self.column(column), start, end, &options);
         merging.swap(false, Ordering::Relaxed)
     }
 
@@ -218,9 +251,7 @@ impl Db {
 
     /// Octets of the files of a column family.
     pub(super) fn octets_of(&self, column: &str) -> Result<u64, DbError> {
-        let (rocks, handle) = (&self.inner.rocks, self.column(column));
-        let files = rocks.property_int_value_cf(handle, "rocksdb.live-sst-files-size")?;
-        Ok(files.unwrap_or(0))
+        self.column_property(column, "rocksdb.live-sst-files-size")
     }
 }
 

@@ -1,11 +1,11 @@
 //! The column families: what each holds, and how RocksDB is to treat it.
 
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompactionStyle,
-    DBCompressionType, Options, UniversalCompactOptions,
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, Options,
+    UniversalCompactOptions,
 };
 
-use super::{DbSettings, Encryption};
+use super::arrival::{CONTENTS, LINKS};
 
 /// The kinds of rows, each stored the way it is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -32,7 +32,7 @@ pub enum Family {
     Dedupe,
 }
 
-/// The column families of RocksDB that bodies are spread over, whose names must never change. It merges
+/// The eighths, which hold the bodies below feature level 12. Their names must never change. RocksDB merges
 /// the files of one at a time, and needs as much room as they have, without asking whether there is any.
 pub(super) const BODIES: [&str; 8] = [
     "bodies-0", "bodies-1", "bodies-2", "bodies-3", "bodies-4", "bodies-5", "bodies-6", "bodies-7",
@@ -101,8 +101,8 @@ impl Family {
         }
     }
 
-    /// The column family of RocksDB that a row lies in. Bodies change theirs after every 16 entries of
-    /// their log, so that each has an eighth of them, whoever gets the mail.
+    /// The column family of RocksDB that a row lies in. For bodies it is the eighth, which changes after
+    /// every 16 entries of their log, so that all are equally large, whoever gets the mail.
     pub(super) fn column(self, key: &[u8]) -> &'static str {
         match self {
             Self::Bodies => {
@@ -114,10 +114,10 @@ impl Family {
         }
     }
 
-    /// All column families of RocksDB that its rows lie in.
+    /// All column families of RocksDB that its rows may lie in.
     pub(super) fn columns(self) -> Vec<&'static str> {
         match self {
-            Self::Bodies => BODIES.to_vec(),
+            Self::Bodies => [&BODIES[..], &[LINKS, CONTENTS]].concat(),
             _ => vec![self.name()],
         }
     }
@@ -154,13 +154,13 @@ impl Family {
         }
     }
 
-    /// Files of a journal's column family that lie side by side when some are merged, when writes are
-    /// slowed down since merging lags, and when they wait. Bodies are nearly all that a store writes: the
-    /// more files of them there may be, the fewer times each is written again.
-    const fn files(self) -> [i32; 3] {
+    /// Files of a journal's column family that lie side by side when some are merged. Bodies are nearly all
+    /// that a store writes: the more files of them there may be, the fewer times each is written again.
+    pub(super) const fn merge_at(self) -> u8 {
         match self {
-            Self::Bodies => [48, 96, 144],
-            _ => [8, 32, 48],
+            // An eighth gets its turn with the next file, at which RocksDB is certain to merge some.
+            Self::Bodies => 47,
+            _ => 8,
         }
     }
 
@@ -186,20 +186,7 @@ impl Family {
     }
 
     pub(super) fn options(self, cache: &Cache) -> Options {
-        let mut table = BlockBasedOptions::default();
-        table.set_block_cache(cache);
-        // Index and filter blocks count towards the cache, or memory would grow with the data.
-        table.set_cache_index_and_filter_blocks(true);
-        table.set_cache_index_and_filter_blocks_with_high_priority(true);
-        table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-        // In small parts, of which a lookup needs one: whole ones grow with the file, to megabytes, and
-        // would push each other out.
-        table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
-        table.set_partition_filters(true);
-        table.set_metadata_block_size(4 << 10);
-        table.set_pin_top_level_index_and_filter(true);
-        table.set_block_size(self.block_size());
-        table.set_format_version(5);
+        let mut table = table(cache, self.block_size());
         // A row is looked for in many files, and in a journal most have others around its key.
         table.set_bloom_filter(10.0, false);
 
@@ -231,11 +218,14 @@ impl Family {
                 tiers.set_max_size_amplification_percent(400);
                 options.set_compaction_style(DBCompactionStyle::Universal);
                 options.set_universal_compaction_options(&tiers);
-                let [merge, slow_down, wait] = self.files();
-                options.set_level_zero_file_num_compaction_trigger(merge);
-                options.set_level_zero_slowdown_writes_trigger(slow_down);
-                options.set_level_zero_stop_writes_trigger(wait);
+                options.set_level_zero_file_num_compaction_trigger(self.merge_at().into());
             }
+        }
+        // A stall stops every shard, while more files only slow reads a little.
+        options.set_level_zero_slowdown_writes_trigger(96);
+        options.set_level_zero_stop_writes_trigger(144);
+        if self == Self::Bodies {
+            for_bodies(&mut options);
         }
         options.set_block_based_table_factory(&table);
         options
@@ -252,7 +242,7 @@ impl Family {
 
 /// The property that counts the memory tables that wait for a flush.
 pub(super) const FULL_TABLES: &str = "rocksdb.num-immutable-mem-table";
-/// The full memory tables of bodies, in all their column families, from which uploads wait for a flush.
+/// The full memory tables of all eighths from which uploads wait for a flush.
 pub(super) const FLUSH_BACKLOG: u64 = 6;
 
 /// Whether files are merged in the background.
@@ -263,36 +253,38 @@ pub(super) enum Merging {
     Never,
 }
 
-/// Bytes of a memory table of bodies, which grows with a `write_buffer` above the default. A flush takes
+/// Bytes of a memory table of an eighth, which grows with a `write_buffer` above the default. A flush takes
 /// about seven syncs, whatever its size.
 pub(super) fn body_table(write_buffer: usize) -> usize {
     Family::Bodies.memory_table().max(write_buffer / 64 * 7)
 }
 
-/// What RocksDB needs to open every family.
-pub(super) fn descriptors(
-    settings: &DbSettings,
-    merging: Merging,
-    encryption: Option<&Encryption>,
-) -> Vec<ColumnFamilyDescriptor> {
-    let cache = Cache::new_lru_cache(settings.block_cache);
-    let mut descriptors = Vec::new();
-    for family in Family::ALL {
-        for column in family.columns() {
-            let mut options = family.options(&cache);
-            if family == Family::Bodies {
-                options.set_write_buffer_size(body_table(settings.write_buffer));
-            }
-            options.set_disable_auto_compactions(merging != Merging::Automatic);
-            if encryption.is_some_and(Encryption::is_complete) {
-                family.expect_ciphertext(&mut options);
-            }
-            descriptors.push(ColumnFamilyDescriptor::new(column, options));
-        }
-    }
-    if let Some(encryption) = encryption {
-        let options = Family::Meta.options(&cache);
-        descriptors.push(ColumnFamilyDescriptor::new(encryption.guard(), options));
-    }
-    descriptors
+/// The format of table files, without a filter.
+pub(super) fn table(cache: &Cache, block_size: usize) -> BlockBasedOptions {
+    let mut table = BlockBasedOptions::default();
+    table.set_block_cache(cache);
+    // Index and filter blocks count towards the cache, or memory would grow with the data.
+    table.set_cache_index_and_filter_blocks(true);
+    table.set_cache_index_and_filter_blocks_with_high_priority(true);
+    table.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // In small parts, of which a lookup needs one: whole ones grow with the file, to megabytes, and
+    // would push each other out.
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    table.set_partition_filters(true);
+    table.set_metadata_block_size(4 << 10);
+    table.set_pin_top_level_index_and_filter(true);
+    table.set_block_size(block_size);
+    table.set_format_version(5);
+    table
+}
+
+/// Files of bodies are never rewritten for their age, and their number never stalls writes.
+pub(super) fn for_bodies(options: &mut Options) {
+    options.set_ttl(0);
+    options.set_periodic_compaction_seconds(0);
+    options.set_level_zero_slowdown_writes_trigger(1 << 20);
+    options.set_level_zero_stop_writes_trigger(1 << 20);
+    // With 0, RocksDB also uses all compaction threads before any family has fallen behind.
+    options.set_soft_pending_compaction_bytes_limit(0);
+    options.set_hard_pending_compaction_bytes_limit(0);
 }

@@ -16,11 +16,15 @@
 //! until nobody has one that is older than the flip.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Mutex, PoisonError};
 
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use postino_types::ShardId;
 use tokio::sync::Notify;
 
+use super::columns::Column;
+use super::shared::SWEEP_PAGE;
+use super::write::acquire;
 use super::{Db, DbError, Family, Key, KeyRange, Read, Snapshot, Space, Step, WriteBatch};
 
 /// RocksDB's name for the sequence number of the oldest snapshot that somebody holds.
@@ -49,11 +53,11 @@ struct Known {
 
 impl Generations {
     fn read(&self) -> RwLockReadGuard<'_, Known> {
-        self.known.read().unwrap_or_else(PoisonError::into_inner)
+        acquire(|it| self.known.try_read_for(it), || self.known.read())
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Known> {
-        self.known.write().unwrap_or_else(PoisonError::into_inner)
+        acquire(|it| self.known.try_write_for(it), || self.known.write())
     }
 }
 
@@ -230,7 +234,7 @@ impl Db {
                 continue;
             }
             // Without the lock, since it may take long. Only a sweep frees the number, and one runs at a time.
-            self.release_links(space)?;
+            self.delete_bodies(space)?;
             let known = self.inner.generations.read();
             if !self.may_sweep(&known, space)? {
                 continue;
@@ -264,34 +268,57 @@ impl Db {
         Ok(oldest.is_some_and(|oldest| oldest != 0 && oldest < number))
     }
 
-    fn delete(&self, space: Space) -> Result<(), DbError> {
-        let families = || Family::ALL.into_iter().filter(|of| *of != Family::Meta);
-        let range = KeyRange::prefix(space.key());
-        // It counts as inside, and no row has it: each key goes on behind its space.
-        let end = range.cut_end();
-        self.step(Step::Drop, |db| {
-            // Dropping the file with a sealed row would uncover its plaintext to the next compaction.
-            if db.is_converting() {
+    fn delete_bodies(&self, space: Space) -> Result<(), DbError> {
+        self.release_links(space)?;
+        let mut rest = KeyRange::prefix(space.key());
+        // The eighths come first, or the conversion could link a body behind the sweep.
+        let mut batch = self.batch();
+        for (_, eighth) in self.eighths() {
+            batch.count_deleted(self.drop_files(&eighth, &rest)?);
+        }
+        let turn = self.body_turn()?;
+        self.delete_in_eighths(&turn, &mut batch, &rest);
+        self.commit(batch, &[])?;
+        drop(turn);
+        loop {
+            let page = self.linked_keys(&rest, SWEEP_PAGE)?;
+            let Some(last) = page.last() else {
                 return Ok(());
+            };
+            rest = rest.after(last);
+            let mut batch = self.batch();
+            for key in &page {
+                batch.delete(Family::Bodies, key);
             }
-            let rocks = &db.inner.rocks;
-            let mut handles = families().flat_map(|family| db.handles(family));
-            let dropped = handles
-                .try_for_each(|handle| rocks.delete_file_in_range_cf(handle, &range.start, &end));
-            db.written(dropped)
-        })?;
-        // What shares a file with other shards. Of bodies that is most, unless they came by a snapshot.
-        let rows = [rocksdb::Range::new(&range.start, &end)];
-        for family in families() {
-            for handle in self.handles(family) {
-                let left = self.inner.rocks.get_approximate_sizes_cf(handle, &rows);
-                let left: u64 = left.into_iter().sum();
-                match family {
-                    Family::Bodies => self.count_deleted(left),
-                    _ => self.count_deleted_bytes(family, left),
-                }
+            self.write(batch)?;
+        }
+    }
+
+    /// Drops the files that lie within a space's range. Returns its bytes in files shared with other shards.
+    fn drop_files(&self, column: &Column<'_>, range: &KeyRange) -> Result<u64, DbError> {
+        // It counts as inside, and no row has it: each key goes on behind its space.
+        let (start, end) = (&range.start, &range.cut_end());
+        // Dropping the file with a sealed row would uncover its plaintext to the next compaction.
+        if !self.is_converting() {
+            match self.inner.rocks.delete_file_in_range_cf(column, start, end) {
+                Err(error) if error.kind() == rocksdb::ErrorKind::ColumnFamilyDropped => {}
+                dropped => self.written(dropped)?,
             }
         }
+        Ok(self.size_between(column, start, end))
+    }
+
+    /// Deletes all but the bodies.
+    fn delete(&self, space: Space) -> Result<(), DbError> {
+        let is_swept = |of: &Family| !matches!(of, Family::Meta | Family::Bodies);
+        let families = || Family::ALL.into_iter().filter(is_swept);
+        let range = KeyRange::prefix(space.key());
+        self.step(Step::Drop, |db| {
+            families().try_for_each(|family| {
+                let left = db.drop_files(&db.column(family.name()), &range);
+                left.map(|left| db.count_deleted_bytes(family, left))
+            })
+        })?;
         let mut batch = self.batch();
         for family in families() {
             batch.delete_range(family, &range);

@@ -31,9 +31,11 @@
 //! `postino-store-raft` has synced the log past it, and rows become durable in the
 //! order in which they were written.
 
+mod arrival;
 mod batch;
 mod bodies;
 mod budget;
+mod columns;
 mod deleted;
 mod encryption;
 mod error;
@@ -46,6 +48,7 @@ mod journal;
 mod lookup;
 mod number;
 mod overlay;
+mod pace;
 mod range;
 mod read;
 mod read_errors;
@@ -56,8 +59,10 @@ mod settings;
 mod shared;
 mod space;
 mod synced;
+mod upkeep;
 mod volume;
 mod wal_cache;
+mod write;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -66,8 +71,10 @@ use std::sync::atomic::AtomicBool;
 use rocksdb::DBRecoveryMode;
 use tokio::sync::watch;
 
+use arrival::Arrival;
 pub use batch::WriteBatch;
 pub use bodies::{Bodies, BodyBatch, BodyId};
+use columns::{ColumnOptions, Rocks};
 use deleted::Deleted;
 use encryption::Encryption;
 pub use encryption::{Conversion, KeyError};
@@ -98,6 +105,8 @@ use shared::Sharing;
 pub use space::{Key, Space};
 use synced::Synced;
 #[doc(hidden)]
+pub use upkeep::{BodyStatus, Upkeep, UpkeepSettings, Work};
+#[doc(hidden)]
 pub use volume::Volume;
 use wal_cache::WalCache;
 
@@ -108,7 +117,8 @@ pub struct Db {
 }
 
 struct Inner {
-    rocks: rocksdb::DB,
+    rocks: Rocks,
+    options: ColumnOptions,
     /// `None` without a key.
     encryption: Option<Encryption>,
     path: PathBuf,
@@ -116,6 +126,10 @@ struct Inner {
     generations: Generations,
     deleted: Deleted,
     sharing: Sharing,
+    arrival: Arrival,
+    body_status: parking_lot::Mutex<BodyStatus>,
+    survey: parking_lot::Mutex<room::Survey>,
+    is_overlay: AtomicBool,
     is_journaled: AtomicBool,
     remote: std::sync::OnceLock<Arc<dyn RemoteBodies>>,
     volume: std::sync::OnceLock<Volume>,
@@ -166,26 +180,33 @@ impl Db {
         merging: Merging,
         encryption: Option<Encryption>,
     ) -> Result<Self, DbError> {
-        let rocks = open_rocks(directory, settings, merging, encryption.as_ref())?;
-        let db = Self::around(rocks, directory, encryption)?;
+        let options = ColumnOptions::new(settings, merging, encryption.as_ref());
+        let rocks = open_rocks(directory, settings, &options)?;
+        let db = Self::around(rocks, options, directory, encryption)?;
         db.inner.sharing.cache_beside(settings.block_cache);
         Ok(db)
     }
 
     fn around(
-        rocks: rocksdb::DB,
+        rocks: Rocks,
+        options: ColumnOptions,
         directory: &Path,
         encryption: Option<Encryption>,
     ) -> Result<Self, DbError> {
         let synced = Synced::check(directory, &rocks)?;
         let db = Self {
             inner: Arc::new(Inner {
+                arrival: Arrival::of(&rocks),
                 rocks,
+                options,
                 encryption,
                 path: directory.to_owned(),
                 generations: Generations::default(),
                 deleted: Deleted::default(),
                 sharing: Sharing::default(),
+                body_status: parking_lot::Mutex::default(),
+                survey: parking_lot::Mutex::default(),
+                is_overlay: AtomicBool::new(false),
                 is_journaled: AtomicBool::new(false),
                 remote: std::sync::OnceLock::new(),
                 volume: std::sync::OnceLock::new(),
@@ -221,28 +242,6 @@ impl Db {
         WriteBatch::with_capacity(self.clone(), bytes)
     }
 
-    /// Writes a batch, all of it or nothing, without waiting for the disk.
-    pub fn write(&self, mut batch: WriteBatch) -> Result<(), DbError> {
-        self.save_old(&mut batch)?;
-        let _counted = self.count_links(&mut batch)?;
-        let _paused = self.pause_conversion();
-        self.inner.wal_cache.written(batch.size());
-        self.count_deleted_rows(&batch.deleted);
-        self.count_written(batch.state_rows);
-        self.written(self.inner.rocks.write(batch.into_rocks()))
-    }
-
-    /// Writes a batch and returns once it is durable, by RocksDB's own means. The store never does
-    /// this: it is what the group commit is measured against.
-    pub fn write_synced(&self, mut batch: WriteBatch) -> Result<(), DbError> {
-        self.save_old(&mut batch)?;
-        let _counted = self.count_links(&mut batch)?;
-        let mut synced = rocksdb::WriteOptions::default();
-        synced.set_sync(true);
-        let _paused = self.pause_conversion();
-        Ok(self.inner.rocks.write_opt(batch.into_rocks(), &synced)?)
-    }
-
     /// Makes everything written so far durable. Not to be tried again if it fails: [`Db::failure`] tells,
     /// and the process ends.
     pub fn sync_wal(&self) -> Result<(), DbError> {
@@ -263,10 +262,8 @@ impl Db {
     pub fn flush(&self) -> Result<(), DbError> {
         let families = Family::ALL.into_iter();
         let handles: Vec<_> = families.flat_map(|family| self.handles(family)).collect();
-        Ok(self
-            .inner
-            .rocks
-            .flush_cfs_opt(&handles, &rocksdb::FlushOptions::default())?)
+        let (handles, options) = (Vec::from_iter(&handles), rocksdb::FlushOptions::default());
+        Ok(self.inner.rocks.flush_cfs_opt(&handles, &options)?)
     }
 
     /// A number that RocksDB keeps about one family, such as
@@ -275,7 +272,7 @@ impl Db {
     pub fn property(&self, family: Family, name: &str) -> Result<Option<u64>, DbError> {
         let mut sum = Some(0);
         for handle in self.handles(family) {
-            let number = self.inner.rocks.property_int_value_cf(handle, name)?;
+            let number = self.inner.rocks.property_int_value_cf(&handle, name)?;
             sum = sum.zip(number).map(|(sum, number)| sum + number);
         }
         Ok(sum)
@@ -284,6 +281,10 @@ impl Db {
     /// Whether bodies arrive faster than they are flushed. More of them would soon stop all writes.
     #[doc(hidden)]
     pub fn has_flush_backlog(&self) -> bool {
+        if self.has_arrival_order() {
+            let full = self.column_property(arrival::CONTENTS, family::FULL_TABLES);
+            return matches!(full, Ok(arrival::FLUSH_BACKLOG..));
+        }
         let full = self.property(Family::Bodies, family::FULL_TABLES);
         matches!(full, Ok(Some(family::FLUSH_BACKLOG..)))
     }
@@ -342,24 +343,6 @@ impl Db {
     pub fn statistics(&self, name: &str) -> Result<Option<String>, DbError> {
         Ok(self.inner.rocks.property_value(name)?)
     }
-
-    /// Where the row of this key lies.
-    fn handle(&self, family: Family, key: &[u8]) -> &rocksdb::ColumnFamily {
-        self.column(family.column(key))
-    }
-
-    /// Wherever rows of a family lie.
-    fn handles(&self, family: Family) -> Vec<&rocksdb::ColumnFamily> {
-        let columns = family.columns().into_iter();
-        columns.map(|column| self.column(column)).collect()
-    }
-
-    fn column(&self, name: &str) -> &rocksdb::ColumnFamily {
-        self.inner
-            .rocks
-            .cf_handle(name)
-            .expect("every family was opened with the database")
-    }
 }
 
 /// A power cut may tear what was written last, so that its beginning is there and the rest is blank, which
@@ -368,24 +351,23 @@ impl Db {
 fn open_rocks(
     directory: &Path,
     settings: &DbSettings,
-    merging: Merging,
-    encryption: Option<&Encryption>,
-) -> Result<rocksdb::DB, DbError> {
+    columns: &ColumnOptions,
+) -> Result<Rocks, DbError> {
     let mut options = settings.database_options();
     #[cfg(any(test, feature = "faults"))]
-    if merging == Merging::Never {
+    if columns.merging == Merging::Never {
         // A simulation opens thousands of databases on tmpfs, where each would fill 70 MB.
         options = options.get_options_from_string("allow_fallocate=false")?;
     }
-    let families = || family::descriptors(settings, merging, encryption);
-    let damage = match rocksdb::DB::open_cf_descriptors(&options, directory, families()) {
+    let families = || columns.descriptors(directory);
+    let damage = match Rocks::open_cf_descriptors(&options, directory, families()) {
         Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => error,
         opened => return Ok(opened?),
     };
     let look = |mode| {
         let mut options = settings.database_options();
         options.set_wal_recovery_mode(mode);
-        rocksdb::DB::open_cf_descriptors_read_only(&options, directory, families(), false)
+        Rocks::open_cf_descriptors_read_only(&options, directory, families(), false)
     };
     let synced = look(DBRecoveryMode::PointInTime).map_err(DbError::from);
     let synced = synced.and_then(|rocks| Synced::check(directory, &rocks));
@@ -398,7 +380,7 @@ fn open_rocks(
     }
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     tracing::warn!(%damage, "the write-ahead log is torn after the last sync, and ends there");
-    let opened = rocksdb::DB::open_cf_descriptors(&options, directory, families());
+    let opened = Rocks::open_cf_descriptors(&options, directory, families());
     Ok(opened?)
 }
 

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use rocksdb::{ErrorKind, ReadOptions};
 
-use super::{Db, DbError, Family};
+use super::columns::Column;
+use super::encryption::Opener;
+use super::{Db, DbError, Family, Read};
 
 /// Rows that the iterator passes to reach the next key, before it seeks.
 const STEPS: usize = 24;
@@ -21,33 +23,49 @@ impl Db {
         keys: &[impl AsRef<[u8]>],
     ) -> Result<Vec<Option<Bytes>>, DbError> {
         let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
+        if family == Family::Bodies {
+            return self.snapshot().multi_get(family, &keys);
+        }
         self.count_read(family, keys.len());
-        let mut values = self.step_through(ReadOptions::default(), family, &keys)?;
-        let rest = &keys[values.len()..];
-        values.extend(self.get_batched(&ReadOptions::default(), family, rest)?);
-        for (key, value) in keys.iter().zip(&mut values) {
-            *value = self.followed(family, key, value.take())?;
+        let opener = self.opener(family);
+        self.look_up(&ReadOptions::default, family.name(), opener, &keys)
+    }
+
+    /// The values of `keys` in a column family of small rows, which need not exist.
+    pub(super) fn look_up(
+        &self,
+        options: &dyn Fn() -> ReadOptions,
+        column: &str,
+        opener: Opener<'_>,
+        keys: &[&[u8]],
+    ) -> Result<Vec<Option<Bytes>>, DbError> {
+        let Some(column) = self.find_column(column) else {
+            return Ok(vec![None; keys.len()]);
+        };
+        let mut values = self.step_through(options(), &column, opener, keys)?;
+        if let rest @ [_, ..] = &keys[values.len()..] {
+            values.extend(self.get_batched(&options(), &column, opener, rest)?);
         }
         Ok(values)
     }
 
     /// The values of the first keys, as far as stepping from one to the next is cheap.
-    pub(super) fn step_through(
+    fn step_through(
         &self,
         mut options: ReadOptions,
-        family: Family,
+        column: &Column<'_>,
+        opener: Opener<'_>,
         keys: &[&[u8]],
     ) -> Result<Vec<Option<Bytes>>, DbError> {
         let mut values = Vec::with_capacity(keys.len());
         let [first, _, _, .., last] = keys else {
             return Ok(values);
         };
-        if family == Family::Bodies || !keys.is_sorted() {
+        if !keys.is_sorted() {
             return Ok(values);
         }
         options.set_iterate_upper_bound([*last, &[0_u8][..]].concat());
         options.set_max_skippable_internal_keys(SKIPPED);
-        let (column, opener) = (self.column(family.name()), self.opener(family));
         let mut rows = self.inner.rocks.raw_iterator_cf_opt(column, options);
         rows.seek(first);
         let mut seeks = 0;
@@ -86,22 +104,19 @@ impl Db {
         Ok(values)
     }
 
-    /// The values of `keys`, with one batch for each stretch of keys in one column family.
+    /// The values of `keys`, in one batch.
     pub(super) fn get_batched(
         &self,
         options: &ReadOptions,
-        family: Family,
+        column: &Column<'_>,
+        opener: Opener<'_>,
         keys: &[&[u8]],
     ) -> Result<Vec<Option<Bytes>>, DbError> {
         let (rocks, mut values) = (&self.inner.rocks, Vec::with_capacity(keys.len()));
-        let opener = self.opener(family);
-        for same in keys.chunk_by(|one, other| family.column(one) == family.column(other)) {
-            let column = self.handle(family, same[0]);
-            let rows = rocks.batched_multi_get_cf_opt(column, same, false, options);
-            for (key, row) in same.iter().zip(rows) {
-                let value = self.checked(row)?.map(|value| opener.copy(key, &value));
-                values.push(value.transpose()?);
-            }
+        let rows = rocks.batched_multi_get_cf_opt(column, keys, false, options);
+        for (key, row) in keys.iter().zip(rows) {
+            let value = self.checked(row)?.map(|value| opener.copy(key, &value));
+            values.push(value.transpose()?);
         }
         Ok(values)
     }

@@ -6,12 +6,14 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use postino_seal::Keyring;
 use rocksdb::DBRecoveryMode;
 
+use crate::columns::{ColumnOptions, Rocks};
 use crate::encryption::Encryption;
-use crate::family::{self, Merging};
+use crate::family::Merging;
 use crate::{Db, DbError, DbSettings, synced};
 
 /// The damage that an overlay opens with.
@@ -41,7 +43,7 @@ impl Db {
                 Some(keyring) => Self::open_sealed(overlay, keyring, &open),
                 None => open(None),
             };
-            opened.inspect(|db| db.inner.sharing.stop_counting())
+            opened.inspect(|db| db.inner.is_overlay.store(true, Ordering::Relaxed))
         };
         let damage = match attempt(Tolerance::None) {
             Ok(db) => return Ok((db, None)),
@@ -55,6 +57,11 @@ impl Db {
             opened => opened?,
         };
         Ok((db, Some(damage)))
+    }
+
+    /// An overlay keeps no account of deleted bodies: it is thrown away, and a damaged row must not stop its writes.
+    pub(crate) fn is_overlay(&self) -> bool {
+        self.inner.is_overlay.load(Ordering::Relaxed)
     }
 }
 
@@ -76,9 +83,9 @@ fn open(path: &Path, tolerance: Tolerance, encryption: Option<Encryption>) -> Re
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     options.set_track_and_verify_wals_in_manifest(false);
     options.set_paranoid_checks(tolerance != Tolerance::Tables);
-    let families = family::descriptors(&settings, Merging::Never, encryption.as_ref());
-    let rocks = rocksdb::DB::open_cf_descriptors(&options, path, families)?;
-    Db::around(rocks, path, encryption)
+    let columns = ColumnOptions::new(&settings, Merging::Never, encryption.as_ref());
+    let rocks = Rocks::open_cf_descriptors(&options, path, columns.descriptors(path))?;
+    Db::around(rocks, columns, path, encryption)
 }
 
 /// Fills `overlay` anew.

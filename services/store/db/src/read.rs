@@ -1,11 +1,15 @@
 //! Reading: single rows and ranges, of the database or of a snapshot.
 
+use std::cmp::Reverse;
+
 use bytes::Bytes;
 use rocksdb::{DBPinnableSlice, DBRawIteratorWithThreadMode, ReadOptions};
 
+use super::arrival::{Ahead, LINKS};
 use super::budget::Budget;
+use super::columns::{Column, Rocks};
 use super::encryption::Opener;
-use super::shared::{Link, is_link};
+use super::shared::Link;
 use super::{Db, DbError, Direction, Family, KeyRange};
 
 /// Reading rows, from the database as it is or from a [`Snapshot`] of it.
@@ -53,12 +57,18 @@ pub struct Scan<'a> {
     /// Where links are followed; `None` for a scan of the database as it is.
     view: Option<&'a Snapshot<'a>>,
     /// The last value, if its row was a link.
-    shared: Option<Bytes>,
+    linked: Option<Bytes>,
+    ahead: Option<Ahead>,
+    options: fn() -> ReadOptions,
     opener: Opener<'a>,
     /// The last value, if it was sealed.
     plaintext: Vec<u8>,
-    /// Of each column family; the scan merges them.
+    /// Of each column family; the scan merges them. Of equal keys, the last one's counts.
     columns: Vec<Rows<'a>>,
+    /// Dropped after their iterators.
+    _handles: Vec<Column<'a>>,
+    /// Which of them is [`LINKS`].
+    links: Option<usize>,
     /// The one whose row came last.
     current: usize,
     direction: Direction,
@@ -68,7 +78,7 @@ pub struct Scan<'a> {
     steps: usize,
 }
 
-type Rows<'a> = DBRawIteratorWithThreadMode<'a, rocksdb::DB>;
+type Rows<'a> = DBRawIteratorWithThreadMode<'a, Rocks>;
 
 #[derive(PartialEq, Eq)]
 enum State {
@@ -82,16 +92,28 @@ impl<'a> Scan<'a> {
         db: &'a Db,
         family: Family,
         direction: Direction,
-        open: impl Fn(&rocksdb::ColumnFamily) -> Rows<'a>,
+        open: impl Fn(&Column<'a>) -> Rows<'a>,
     ) -> Self {
+        let (mut handles, mut links) = (Vec::new(), None);
+        if family == Family::Bodies {
+            handles.extend(db.eighths().map(|(_, eighth)| eighth));
+            links = Some(handles.len());
+            handles.extend(db.find_column(LINKS));
+        } else {
+            handles.push(db.column(family.name()));
+        }
         Self {
             db,
             family,
             view: None,
-            shared: None,
+            linked: None,
+            ahead: None,
+            options: once,
             opener: db.opener(family),
             plaintext: Vec::new(),
-            columns: db.handles(family).into_iter().map(open).collect(),
+            columns: handles.iter().map(open).collect(),
+            _handles: handles,
+            links,
             current: 0,
             direction,
             state: State::Start,
@@ -102,26 +124,32 @@ impl<'a> Scan<'a> {
 
     /// The next row, or `None` at the end of the range.
     pub fn advance(&mut self) -> Result<Option<LentRow<'_>>, DbError> {
-        self.shared = None;
-        while self.shared.is_none() {
+        self.linked = None;
+        while self.linked.is_none() {
             if !self.step()? {
                 return Ok(None);
             }
+            let Some(links) = self.links else { break };
             let row = self.columns[self.current].item();
-            let Some((key, _)) = row.filter(|row| is_link(self.family, Some(row.1))) else {
+            let Some((key, link)) = row.filter(|row| self.current == links || row.1.is_empty())
+            else {
                 break;
             };
-            self.shared = match self.view {
-                Some(view) => Some(view.follow(once, key)?),
+            self.linked = match (self.view, &mut self.ahead) {
+                (Some(view), _) if link.is_empty() => {
+                    Some(view.follow(&view.options(once()), key)?)
+                }
+                (Some(view), Some(ahead)) => Some(ahead.next(view, self.options, key)?),
+                (Some(view), None) => view.get_with(self.options, self.family, key)?,
                 // It may have been deleted since the scan began.
-                None => self.db.snapshot().get_once(self.family, key)?,
+                (None, _) => self.db.snapshot().get_once(self.family, key)?,
             };
         }
         let Some((key, stored)) = self.columns[self.current].item() else {
             return Ok(None);
         };
-        if let Some(shared) = &self.shared {
-            return Ok(Some((key, shared)));
+        if let Some(linked) = &self.linked {
+            return Ok(Some((key, linked)));
         }
         spend_octets(self.budget, stored.len())?;
         let value = self.opener.lend(key, stored, &mut self.plaintext)?;
@@ -142,8 +170,16 @@ impl<'a> Scan<'a> {
             (State::Start, Direction::Reverse) => {
                 columns.iter_mut().for_each(|rows| rows.seek_to_last());
             }
-            (State::Inside, Direction::Forward) => columns[self.current].next(),
-            (State::Inside, Direction::Reverse) => columns[self.current].prev(),
+            (State::Inside, direction) => {
+                let pass = |rows: &mut Rows<'_>| match direction {
+                    Direction::Forward => rows.next(),
+                    Direction::Reverse => rows.prev(),
+                };
+                let (before, rest) = columns.split_at_mut(self.current);
+                let hidden = before.iter_mut().filter(|it| it.key() == rest[0].key());
+                hidden.for_each(pass);
+                pass(&mut rest[0]);
+            }
             (State::End, _) => return Ok(false),
         }
         self.state = State::End;
@@ -156,7 +192,7 @@ impl<'a> Scan<'a> {
         let columns = self.columns.iter().enumerate();
         let keys = columns.filter_map(|(column, rows)| Some((rows.key()?, column)));
         let next = match self.direction {
-            Direction::Forward => keys.min(),
+            Direction::Forward => keys.min_by_key(|(key, column)| (*key, Reverse(*column))),
             Direction::Reverse => keys.max(),
         };
         let Some((_, column)) = next else {
@@ -196,7 +232,7 @@ fn spend_octets(budget: Option<&Budget>, octets: usize) -> Result<(), DbError> {
     }
 }
 
-fn bounded(mut options: ReadOptions, range: &KeyRange) -> ReadOptions {
+pub(super) fn bounded(mut options: ReadOptions, range: &KeyRange) -> ReadOptions {
     options.set_iterate_lower_bound(range.start.clone());
     if let Some(end) = &range.end {
         options.set_iterate_upper_bound(end.clone());
@@ -213,12 +249,13 @@ pub(super) fn once() -> ReadOptions {
 
 impl Read for Db {
     fn get(&self, family: Family, key: impl AsRef<[u8]>) -> Result<Option<Bytes>, DbError> {
+        if family == Family::Bodies {
+            return self.snapshot().get(family, key);
+        }
         self.count_read(family, 1);
-        let handle = self.handle(family, key.as_ref());
-        let opener = self.opener(family);
-        let row = self.checked(self.inner.rocks.get_pinned_cf(handle, key.as_ref()))?;
-        let value = row.map(|row| opener.copy(key.as_ref(), &row)).transpose()?;
-        self.followed(family, key.as_ref(), value)
+        let (column, opener) = (self.column(family.name()), self.opener(family));
+        let row = self.checked(self.inner.rocks.get_pinned_cf(&column, key.as_ref()))?;
+        row.map(|row| opener.copy(key.as_ref(), &row)).transpose()
     }
 
     fn multi_get(
@@ -237,17 +274,20 @@ impl Read for Db {
     }
 
     fn contains(&self, family: Family, key: impl AsRef<[u8]>) -> Result<bool, DbError> {
+        if family == Family::Bodies {
+            return self.snapshot().contains(family, key);
+        }
         self.count_read(family, 1);
-        let handle = self.handle(family, key.as_ref());
-        let row = self.inner.rocks.get_pinned_cf(handle, key);
+        let column = self.column(family.name());
+        let row = self.inner.rocks.get_pinned_cf(&column, key);
         Ok(self.checked(row)?.is_some())
     }
 }
 
 /// The database as it was at one moment.
 pub struct Snapshot<'a> {
-    db: &'a Db,
-    rocks: rocksdb::SnapshotWithThreadMode<'a, rocksdb::DB>,
+    pub(super) db: &'a Db,
+    rocks: rocksdb::SnapshotWithThreadMode<'a, Rocks>,
     budget: Option<Budget>,
 }
 
@@ -284,7 +324,9 @@ impl<'a> Snapshot<'a> {
         self.budget.is_some()
     }
 
-    fn limited(&self, options: ReadOptions) -> ReadOptions {
+    /// Binds options to this view and its limits.
+    pub(super) fn options(&self, mut options: ReadOptions) -> ReadOptions {
+        options.set_snapshot(&self.rocks);
         match self.budget {
             Some(_) => Budget::memory_only(options),
             None => options,
@@ -297,22 +339,39 @@ impl<'a> Snapshot<'a> {
             .map_or(Ok(()), |budget| budget.spend(rows))
     }
 
-    /// Copies a value out of the database.
-    fn take(
+    pub(super) fn spend_octets(&self, octets: usize) -> Result<(), DbError> {
+        spend_octets(self.budget.as_ref(), octets)
+    }
+
+    /// A value as it is stored; `None` also if the column family does not exist.
+    pub(super) fn stored(
         &self,
-        opener: Opener<'_>,
+        options: &ReadOptions,
+        column: &str,
         key: &[u8],
-        row: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>,
-    ) -> Result<Option<Bytes>, DbError> {
-        let budget = self.budget.as_ref();
-        let row = self.db.checked(row);
-        let row = row.map_err(|error| Budget::failed(budget, error))?;
-        let Some(stored) = row else {
+    ) -> Result<Option<DBPinnableSlice<'a>>, DbError> {
+        let Some(column) = self.db.find_column(column) else {
             return Ok(None);
         };
-        spend_octets(budget, stored.len())?;
+        let row = self.db.inner.rocks.get_pinned_cf_opt(&column, key, options);
+        let row = self.db.checked(row);
+        row.map_err(|error| Budget::failed(self.budget.as_ref(), error))
+    }
+
+    /// Copies a value out of the database; that of a body out of its eighth.
+    pub(super) fn opened(
+        &self,
+        options: &ReadOptions,
+        family: Family,
+        key: &[u8],
+    ) -> Result<Option<Bytes>, DbError> {
+        let opener = self.db.opener(family);
+        let Some(stored) = self.stored(options, family.column(key), key)? else {
+            return Ok(None);
+        };
+        self.spend_octets(stored.len())?;
         let value = opener.copy(key, &stored)?;
-        spend_octets(budget, value.len().saturating_sub(stored.len()))?;
+        self.spend_octets(value.len().saturating_sub(stored.len()))?;
         Ok(Some(value))
     }
 
@@ -322,38 +381,26 @@ impl<'a> Snapshot<'a> {
         family: Family,
         key: &[u8],
     ) -> Result<Option<Bytes>, DbError> {
-        let value = self.get_row(options(), family, key)?;
-        match is_link(family, value.as_deref()) {
-            true => self.follow(options, key).map(Some),
-            false => Ok(value),
+        self.spend(1)?;
+        self.db.count_read(family, 1);
+        let options = self.options(options());
+        if family != Family::Bodies {
+            return self.opened(&options, family, key);
+        }
+        match self.body_row(&options, key)? {
+            Some(row) if row.is_empty() => self.follow(&options, key).map(Some),
+            row => Ok(row),
         }
     }
 
-    /// The bytes of a body whose row is empty.
-    fn follow(&self, options: fn() -> ReadOptions, key: &[u8]) -> Result<Bytes, DbError> {
-        let Some(link) = Link::of(self, key)? else {
-            return Ok(Bytes::new());
-        };
-        let bytes = self.get_row(options(), Family::Bodies, link.id.key().as_slice())?;
-        // Taken for a deleted body, the loss would spread to other replicas and to backups.
-        bytes.ok_or_else(|| DbError::corrupt("a shared body is missing"))
-    }
-
-    fn get_row(
-        &self,
-        options: ReadOptions,
-        family: Family,
-        key: &[u8],
-    ) -> Result<Option<Bytes>, DbError> {
+    /// The bytes of a shared body, whose row is empty.
+    fn follow(&self, options: &ReadOptions, key: &[u8]) -> Result<Bytes, DbError> {
+        // Taken for a deleted or empty body, the loss would spread to other replicas and to backups.
+        let missing = || DbError::corrupt("a shared body is missing");
+        let link = Link::of(self, key)?.ok_or_else(missing)?;
         self.spend(1)?;
-        self.db.count_read(family, 1);
-        let handle = self.db.handle(family, key);
-        self.take(
-            self.db.opener(family),
-            key,
-            self.rocks
-                .get_pinned_cf_opt(handle, key, self.limited(options)),
-        )
+        let bytes = self.body_row(options, link.id.key().as_slice())?;
+        bytes.ok_or_else(missing)
     }
 
     /// The rows of a range that nobody will ask for again soon: they are not kept in memory.
@@ -372,10 +419,13 @@ impl<'a> Snapshot<'a> {
 
     fn scan_with(&self, options: fn() -> ReadOptions, family: Family, range: KeyRange) -> Scan<'_> {
         let mut scan = Scan::new(self.db, family, range.direction, |handle| {
-            let options = bounded(self.limited(options()), &range);
+            let options = bounded(self.options(options()), &range);
             self.rocks.raw_iterator_cf_opt(handle, options)
         });
         (scan.budget, scan.view) = (self.budget.as_ref(), Some(self));
+        if family == Family::Bodies {
+            (scan.ahead, scan.options) = (Ahead::new(self, range), options);
+        }
         scan
     }
 }
@@ -394,19 +444,17 @@ impl Read for Snapshot<'_> {
             // Limited to memory, RocksDB's MultiGet returns an empty value for a row that is on disk.
             return keys.iter().map(|key| self.get(family, key)).collect();
         }
-        let options = || {
-            let mut options = ReadOptions::default();
-            options.set_snapshot(&self.rocks);
-            options
-        };
+        let options = || self.options(ReadOptions::default());
         let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
         self.db.count_read(family, keys.len());
-        let mut values = self.db.step_through(options(), family, &keys)?;
-        let rest = &keys[values.len()..];
-        values.extend(self.db.get_batched(&options(), family, rest)?);
+        if family != Family::Bodies {
+            let opener = self.db.opener(family);
+            return self.db.look_up(&options, family.name(), opener, &keys);
+        }
+        let mut values = self.body_rows(&keys)?;
         for (key, value) in keys.iter().zip(&mut values) {
-            if is_link(family, value.as_deref()) {
-                *value = Some(self.follow(ReadOptions::default, key)?);
+            if value.as_ref().is_some_and(Bytes::is_empty) {
+                *value = Some(self.follow(&options(), key)?);
             }
         }
         Ok(values)
@@ -417,14 +465,10 @@ impl Read for Snapshot<'_> {
     }
 
     fn contains(&self, family: Family, key: impl AsRef<[u8]>) -> Result<bool, DbError> {
-        let handle = self.db.handle(family, key.as_ref());
         self.spend(1)?;
         self.db.count_read(family, 1);
-        let options = self.limited(ReadOptions::default());
-        let row = self
-            .db
-            .checked(self.rocks.get_pinned_cf_opt(handle, key, options));
-        let row = row.map_err(|error| Budget::failed(self.budget.as_ref(), error))?;
-        Ok(row.is_some())
+        let (options, key) = (self.options(ReadOptions::default()), key.as_ref());
+        let is_in = |column| self.stored(&options, column, key).map(|it| it.is_some());
+        Ok((family == Family::Bodies && is_in(LINKS)?) || is_in(family.column(key))?)
     }
 }

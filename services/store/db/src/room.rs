@@ -4,6 +4,8 @@
 //! brings new bytes is refused while there is still room for what must go on: votes, purging,
 //! compaction, and the deletes that make room again.
 
+mod survey;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::PathBuf;
@@ -11,11 +13,15 @@ use std::path::PathBuf;
 use rocksdb::LiveFile;
 use tokio::sync::watch;
 
+use super::arrival::LINKS;
 use super::family::{COMPACTION, LAST_LEVEL};
 use super::{Db, DbError, Family};
+pub(super) use survey::Survey;
 
 /// RocksDB's name for the number of merges that run.
-const MERGES: &str = "rocksdb.num-running-compactions";
+pub(super) const MERGES: &str = "rocksdb.num-running-compactions";
+/// A stall is logged once so many looks in a row have found it.
+const STALLED_LOOKS: u64 = 3;
 
 /// How much room the disk has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -68,6 +74,8 @@ pub struct RoomWatch {
     db: Db,
     settings: RoomSettings,
     room: Room,
+    /// The looks in a row that have found writes stalled.
+    stalled: u64,
 }
 
 impl RoomWatch {
@@ -77,6 +85,7 @@ impl RoomWatch {
             db,
             settings,
             room: Room::Ample,
+            stalled: 0,
         }
     }
 
@@ -87,6 +96,7 @@ impl RoomWatch {
 
     /// Looks once, and tells whoever waits for [`Db::room`]. Returns what it is like now.
     pub fn look(&mut self) -> Result<Room, DbError> {
+        self.log_stall()?;
         let disk = self.db.disk();
         self.db
             .inner
@@ -120,6 +130,20 @@ impl RoomWatch {
         });
         self.tend_ballast(free)?;
         Ok(room)
+    }
+
+    fn log_stall(&mut self) -> Result<(), DbError> {
+        if self.db.is_stalled()? {
+            self.stalled += 1;
+            if self.stalled == STALLED_LOOKS {
+                tracing::warn!(
+                    "writes are stalled: the disk is too slow for flushes and compactions"
+                );
+            }
+        } else if std::mem::take(&mut self.stalled) >= STALLED_LOOKS {
+            tracing::info!("writes are no longer stalled");
+        }
+        Ok(())
     }
 
     /// Gives the ballast up when there is hardly any room, and takes it again when there is
@@ -169,23 +193,20 @@ fn allocate(mut file: &File, bytes: u64) -> io::Result<()> {
     }
 }
 
-/// Bytes that one compaction of a family can write before it deletes its input.
-pub(super) fn compaction_space(family: Family, files: &[LiveFile]) -> u64 {
-    let of_column = |column: &str| {
-        let files = files.iter().filter(|it| it.column_family_name == column);
-        let (mut last, upper): (Vec<&LiveFile>, Vec<&LiveFile>) =
-            files.partition(|it| family.has_levels() && it.level == LAST_LEVEL);
-        last.sort_by(|a, b| a.end_key.cmp(&b.end_key));
-        // A file is compacted with all that it overlaps. That exceeds `COMPACTION` if 0.3.0 wrote the
-        // file, or if a snapshot was ingested below it.
-        let above = upper.iter().filter(|it| it.level == LAST_LEVEL - 1);
-        let widest = above
-            .map(|it| overlap(it, &last))
-            .fold(COMPACTION, u64::max);
-        total_size(&upper) + widest.min(total_size(&last))
-    };
-    let columns = family.columns().into_iter();
-    columns.map(of_column).max().unwrap_or(0)
+/// Bytes that one compaction of a column family can write before it deletes its input.
+pub(super) fn compaction_space(column: &str, files: &[LiveFile]) -> u64 {
+    let has_levels = column == LINKS || Family::by_name(column).is_some_and(Family::has_levels);
+    let files = files.iter().filter(|it| it.column_family_name == column);
+    let (mut last, upper): (Vec<&LiveFile>, Vec<&LiveFile>) =
+        files.partition(|it| has_levels && it.level == LAST_LEVEL);
+    last.sort_by(|a, b| a.end_key.cmp(&b.end_key));
+    // A file is compacted with all that it overlaps. That exceeds `COMPACTION` if 0.3.0 wrote the
+    // file, or if a snapshot was ingested below it.
+    let above = upper.iter().filter(|it| it.level == LAST_LEVEL - 1);
+    let widest = above
+        .map(|it| overlap(it, &last))
+        .fold(COMPACTION, u64::max);
+    total_size(&upper) + widest.min(total_size(&last))
 }
 
 /// Bytes of the files of a sorted level that overlap the keys of `file`.
@@ -237,17 +258,10 @@ impl Db {
         })
     }
 
-    /// Bytes that the largest possible compaction has yet to write.
-    fn for_merging(&self) -> Result<u64, DbError> {
-        let files = self.inner.rocks.live_files()?;
-        let needs = Family::ALL.map(|family| compaction_space(family, &files));
-        let largest = needs.into_iter().max().unwrap_or(0);
-        let merges = self.inner.rocks.property_int_value(MERGES)?;
-        match merges {
-            Some(0) => Ok(largest),
-            // Some of it is written, and no longer free.
-            _ => Ok(largest.saturating_sub(self.unfinished()?)),
-        }
+    /// Only [`Disk::free`].
+    pub(super) fn free_space(&self) -> Result<u64, DbError> {
+        let disk = rustix::fs::statvfs(self.path()).map_err(io::Error::from)?;
+        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
     }
 
     /// Octets of sorted files that no column family has yet.
@@ -347,7 +361,7 @@ mod tests {
             };
             let mut files = vec![file(0, 16, 0, 99), file(5, 50, 15, end)];
             files.extend((0..10_u8).map(|at| file(LAST_LEVEL, 64, at * 10, at * 10 + 9)));
-            compaction_space(family, &files) >> 20
+            compaction_space(family.column(&[3 * 16; 16]), &files) >> 20
         };
         assert_eq!(mib(Family::Mailbox, "mailbox", 20), 66 + 256);
         assert_eq!(mib(Family::Mailbox, "mailbox", 70), 66 + 7 * 64);

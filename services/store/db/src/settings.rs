@@ -9,7 +9,7 @@ pub struct DbSettings {
     pub block_cache: usize,
     /// Bytes of writes kept in memory before they go to files, over all families.
     pub write_buffer: usize,
-    /// Threads that flush and compact.
+    /// Threads that flush and compact. Bodies get one more.
     pub background_jobs: i32,
     /// Files that are kept open.
     pub open_files: i32,
@@ -32,7 +32,8 @@ impl DbSettings {
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         options.set_db_write_buffer_size(self.write_buffer);
-        options.set_max_background_jobs(self.background_jobs);
+        // One thread flushes, and one must be left for the other families while bodies are compacted.
+        options.set_max_background_jobs(self.background_jobs.max(2).saturating_add(1));
         options.set_max_open_files(self.open_files);
         // The default, point-in-time recovery, drops what follows a damaged record
         // without a word: a replica would forget votes and entries it answered for.

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::{Db, DbError, Family};
+use super::{Db, DbError, Family, Rocks};
 
 /// The file's name, in the directory of the database.
 pub(super) const FILE: &str = "synced";
@@ -68,10 +68,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The number in a row; 0 if there is none yet.
-fn read(rocks: &rocksdb::DB, key: &[u8]) -> Result<u64, DbError> {
+fn read(rocks: &Rocks, key: &[u8]) -> Result<u64, DbError> {
     let family = rocks.cf_handle(Family::Meta.name());
     let family = family.expect("every family was opened with the database");
-    let number = match rocks.get_cf(family, key)? {
+    let number = match rocks.get_cf(&family, key)? {
         Some(row) => row.as_slice().try_into().map(u64::from_be_bytes),
         None => Ok(0),
     };
@@ -97,7 +97,7 @@ fn open(path: &Path) -> io::Result<(File, u64)> {
 
 impl Synced {
     /// Holds the log of a database that was just opened against the file beside it.
-    pub(super) fn check(directory: &Path, rocks: &rocksdb::DB) -> Result<Self, DbError> {
+    pub(super) fn check(directory: &Path, rocks: &Rocks) -> Result<Self, DbError> {
         let there = read(rocks, BEGUN)?;
         let (file, made) = match open(&directory.join(FILE)) {
             Ok((file, made)) => (Some(file), made),
@@ -121,7 +121,7 @@ impl Synced {
     }
 
     /// Holds the log, which ends at a damaged place, against what can be read of it behind that.
-    pub(super) fn check_behind(&self, rocks: &rocksdb::DB) -> Result<(), DbError> {
+    pub(super) fn check_behind(&self, rocks: &Rocks) -> Result<(), DbError> {
         let made = read(rocks, MADE)?;
         let there = *lock(&self.begun);
         // Whoever has removed the file wants what is left.
@@ -171,8 +171,9 @@ impl Db {
         let number = *begun + 1;
         let made = self.inner.synced.made.load(Ordering::Relaxed);
         let mut batch = rocksdb::WriteBatch::default();
+        let meta = self.column(Family::Meta.name());
         for (key, number) in [(BEGUN, number), (MADE, made)] {
-            batch.put_cf(self.handle(Family::Meta, key), key, number.to_be_bytes());
+            batch.put_cf(&meta, key, number.to_be_bytes());
         }
         let mut at_once = rocksdb::WriteOptions::default();
         at_once.set_no_slowdown(true);

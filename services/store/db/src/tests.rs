@@ -105,7 +105,7 @@ fn bodies_lie_in_several_column_families_and_are_read_as_one() {
     }
     db.write(batch).unwrap();
     db.flush().unwrap();
-    for column in Family::Bodies.columns() {
+    for column in family::BODIES {
         assert!(db.octets_of(column).unwrap() > 0, "{column}");
     }
 
@@ -138,6 +138,7 @@ fn bodies_are_merged_once_at_most_while_their_files_are_few() {
         batch.put(Family::Bodies, key, noise(BODY));
         db.write(batch).unwrap();
         db.flush().unwrap();
+        db.merge_deleted(0).unwrap();
         let all = rocksdb::WaitForCompactOptions::default();
         rocks.wait_for_compact(&all).unwrap();
         let files = rocks.live_files().unwrap();
@@ -272,7 +273,7 @@ fn damage_that_a_merge_finds_is_told_as_damage_by_the_next_write() {
     }
     assert_eq!(corrupt(directory.path(), "sst"), 2);
     let all = None::<&[u8]>;
-    let family = db.column(Family::Mailbox.name());
+    let family = &db.column(Family::Mailbox.name());
     db.inner.rocks.compact_range_cf(family, all, all);
     let refused = put(2).unwrap_err();
     assert!(refused.is_damage(), "{refused}");

@@ -94,10 +94,10 @@ impl Db {
     #[doc(hidden)]
     pub fn merge_deleted_rows(&self, least: u64) -> Result<Option<u64>, DbError> {
         let (inner, state) = (&self.inner, &self.inner.deleted.rows);
-        let Ok(_turn) = inner.deleted.turn.try_lock() else {
+        let Some(_turn) = self.try_merge_turn() else {
             return Ok(None);
         };
-        if least == 0 || inner.deleted.is_stopping.load(Ordering::Relaxed) {
+        if least == 0 || self.is_stopping() {
             return Ok(None);
         }
         let progress = state.progress.lock();
@@ -188,13 +188,13 @@ impl Db {
         let mut previous_began = None::<u64>;
         for end in ends.into_iter().map(Some).chain([None]) {
             // A view that outlasts a slice may keep every replaced file on the disk.
-            if self.inner.deleted.is_stopping.load(Ordering::Relaxed)
+            if self.is_stopping()
                 || Instant::now() > deadline
                 || self.has_view_before(previous_began.map_or(0, |number| number + 1))?
             {
                 return Ok(false);
             }
-            let needed = compaction_space(family, &rocks.live_files()?) + MEANWHILE;
+            let needed = compaction_space(column, &rocks.live_files()?) + MEANWHILE;
             if self.disk()?.free < needed {
                 tracing::warn!(
                     needed_mib = needed >> 20,

@@ -6,16 +6,19 @@
 //! The Meta row `conversion` is the place to resume at: the format (1), the bytes that were replaced since
 //! the last compaction (8), the column family's name, a zero byte, and the next key.
 
+mod slices;
+
 use std::collections::HashSet;
 use std::ffi::OsString;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use super::{Encryption, Phase};
+use crate::arrival::{CONTENTS, LINKS};
+use crate::family::BODIES;
 use crate::read::once;
 use crate::{Db, DbError, Family, Read, Room};
 
@@ -41,6 +44,8 @@ pub enum Conversion {
     NeedsSpace(u64),
     /// It waits for readers that can see plaintext, such as a backup.
     NeedsReadersToEnd,
+    /// It waits until the bodies are converted to the layout of feature level 12.
+    NeedsLayout,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -69,6 +74,8 @@ impl Place {
 
 enum Halt {
     Stopped,
+    /// The conversion of the layout takes over this eighth, and waits for its pin.
+    Superseded,
     Failed(DbError),
 }
 
@@ -119,7 +126,7 @@ impl Db {
         };
         match job.run() {
             Ok(()) => Ok(true),
-            Err(Halt::Stopped) => Ok(false),
+            Err(Halt::Stopped | Halt::Superseded) => Ok(false),
             Err(Halt::Failed(error)) => Err(error),
         }
     }
@@ -135,9 +142,23 @@ impl Job<'_> {
             if *column != self.place.column {
                 self.place = Place::default();
                 self.place.column = (*column).to_owned();
-                self.replace(&[], 0)?;
+                self.save_place()?;
             }
-            self.convert_column(*family)?;
+            match (family, *column) {
+                (_, LINKS) => {}
+                (_, CONTENTS) => self.convert_slices()?,
+                (Family::Bodies, eighth) => {
+                    if self.db.find_column(eighth).is_some()
+                        && let Some(_pin) = self.db.pin_eighth(eighth)?
+                    {
+                        match self.convert_column(*family) {
+                            Err(Halt::Superseded) => {}
+                            outcome => outcome?,
+                        }
+                    }
+                }
+                _ => self.convert_column(*family)?,
+            }
         }
         self.await_old_files()?;
         self.encryption.complete(self.db)?;
@@ -147,6 +168,9 @@ impl Job<'_> {
     }
 
     fn report(&mut self, step: Conversion) -> Result<(), Halt> {
+        if self.db.has_arrival_order() && BODIES.contains(&self.place.column.as_str()) {
+            return Err(Halt::Superseded);
+        }
         match (self.pace)(step) {
             ControlFlow::Continue(()) => Ok(()),
             ControlFlow::Break(()) => Err(Halt::Stopped),
@@ -170,14 +194,14 @@ impl Job<'_> {
     /// Replaces rows from the current place on, with one iterator.
     fn pass(&mut self, family: Family) -> Result<Pass, Halt> {
         let (db, codec) = (self.db, &self.encryption.codec);
-        let column = db.column(&self.place.column);
+        let column = &db.column(&self.place.column);
         let mut rows = db.inner.rocks.raw_iterator_cf_opt(column, once());
         rows.seek(&self.place.from);
         let (began, mut next_look) = (Instant::now(), 0);
         while rows.valid() {
             if self.place.replaced >= next_look {
                 next_look = self.place.replaced + LOOK;
-                if let lacking @ 1.. = self.lacking()? {
+                if let lacking @ 1.. = self.lacking(self.column_size()?)? {
                     return Ok(Pass::Lacks(lacking));
                 }
             }
@@ -206,16 +230,21 @@ impl Job<'_> {
         Ok(Pass::Ended)
     }
 
+    fn save_place(&self) -> Result<(), DbError> {
+        let mut batch = self.db.batch();
+        batch.put(Family::Meta, PLACE, self.place.encode());
+        self.db.write(batch)
+    }
+
     /// Writes the place, and those rows of a page that nobody has changed or deleted meanwhile.
     fn replace(&mut self, page: &[(Vec<u8>, Vec<u8>)], bytes: usize) -> Result<(), DbError> {
         let (db, rocks) = (self.db, &self.db.inner.rocks);
-        let column = db.column(&self.place.column);
+        let column = &db.column(&self.place.column);
         let mut batch = rocksdb::WriteBatch::default();
         self.place.replaced += bytes as u64;
-        batch.put_cf(db.handle(Family::Meta, PLACE), PLACE, self.place.encode());
+        batch.put_cf(&db.column(Family::Meta.name()), PLACE, self.place.encode());
         let keys: Vec<&[u8]> = page.iter().map(|(key, _)| key.as_slice()).collect();
-        let gate = self.encryption.gate.write();
-        let _alone = gate.unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.encryption.gate.write();
         let current = rocks.batched_multi_get_cf_opt(column, &keys, true, &once());
         for ((key, sealed), current) in page.iter().zip(current) {
             let is_plain =
@@ -231,12 +260,11 @@ impl Job<'_> {
         self.db.octets_of(&self.place.column)
     }
 
-    /// Bytes that must be freed before more rows are replaced.
-    fn lacking(&self) -> Result<u64, DbError> {
+    /// Bytes that must be freed before more rows are replaced, if their compaction needs `compaction`.
+    fn lacking(&self, compaction: u64) -> Result<u64, DbError> {
         let disk = self.db.disk()?;
         let needed = disk.needed(Room::Low, self.reserve).max(disk.for_merging);
-        // `compact` waits for this much.
-        let needed = needed.max(self.column_size()?);
+        let needed = needed.max(compaction);
         Ok(needed.saturating_add(MARGIN).saturating_sub(disk.free))
     }
 
@@ -248,7 +276,7 @@ impl Job<'_> {
         while db.has_view_before(replaced_at)? {
             self.report(Conversion::NeedsReadersToEnd)?;
         }
-        db.written(rocks.flush_cf(db.column(&self.place.column)))?;
+        db.written(rocks.flush_cf(&db.column(&self.place.column)))?;
         let turn = loop {
             self.report(Conversion::Read(0))?;
             let turn = db.await_merge_turn();
@@ -272,7 +300,7 @@ impl Job<'_> {
             return Err(std::io::Error::other(why).into());
         }
         self.place.replaced = 0;
-        Ok(self.replace(&[], 0)?)
+        Ok(self.save_place()?)
     }
 
     /// Waits until RocksDB has deleted the old logs, and the compacted files that iterators kept.
@@ -287,7 +315,7 @@ impl Job<'_> {
         loop {
             if old.iter().any(|name| has_extension(name, log)) {
                 // With a row to flush, RocksDB starts a new log.
-                self.replace(&[], 0)?;
+                self.save_place()?;
                 self.db.flush()?;
             }
             let live = live_files(self.db, None)?;

@@ -1,6 +1,6 @@
 //! Encryption at rest: values are sealed on their way into RocksDB, and opened on their way out.
 //!
-//! Row keys, empty values and the rows of [`Family::Meta`] are stored as they are.
+//! Row keys, empty values, the links of bodies and the rows of [`Family::Meta`] are stored as they are.
 
 mod convert;
 mod key_file;
@@ -11,13 +11,16 @@ mod value;
 use std::borrow::Cow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
+use parking_lot::{RwLock, RwLockReadGuard};
 use postino_seal::{DataKey, Keyring};
 
-use crate::family::{self, Merging};
+use crate::arrival::Content;
+use crate::columns::ColumnOptions;
+use crate::family::Merging;
+use crate::write::acquire;
 use crate::{Db, DbError, DbSettings, Family, Read};
 pub use convert::Conversion;
 pub use key_file::KeyError;
@@ -246,7 +249,8 @@ impl Db {
         let settings = DbSettings::default();
         let options = settings.database_options();
         let columns = rocksdb::DB::list_cf(&options, directory)?;
-        let families = family::descriptors(&settings, Merging::Automatic, None);
+        let families =
+            ColumnOptions::new(&settings, Merging::Automatic, None).descriptors(directory);
         let rocks =
             rocksdb::DB::open_cf_descriptors_read_only(&options, directory, families, false)?;
         for handle in columns.iter().filter_map(|name| rocks.cf_handle(name)) {
@@ -254,6 +258,10 @@ impl Db {
                 let (key, value) = row?;
                 visit(&key);
                 visit(&value);
+                let content = Content::decode(&value).ok();
+                if let Some(Ok(body)) = content.map(|it| postino_store_packing::unpack(it.body)) {
+                    visit(&body);
+                }
             }
         }
         Ok(())
@@ -283,7 +291,7 @@ impl Db {
     /// To be held during each write, so that a conversion cannot undo it.
     pub(crate) fn pause_conversion(&self) -> Option<RwLockReadGuard<'_, ()>> {
         let encryption = self.inner.encryption.as_ref()?;
-        let share = || encryption.gate.read();
-        (!encryption.is_complete()).then(|| share().unwrap_or_else(PoisonError::into_inner))
+        let gate = &encryption.gate;
+        (!encryption.is_complete()).then(|| acquire(|it| gate.try_read_for(it), || gate.read()))
     }
 }

@@ -40,7 +40,10 @@ fn put(db: &Db, key: &[u8], value: &[u8]) {
 }
 
 fn stored(db: &Db, key: &[u8]) -> Vec<u8> {
-    let row = db.inner.rocks.get_cf(db.handle(Family::Bodies, key), key);
+    let row = db
+        .inner
+        .rocks
+        .get_cf(&db.column(Family::Bodies.column(key)), key);
     row.unwrap().unwrap()
 }
 
@@ -342,7 +345,7 @@ fn a_changed_moved_or_unsealed_value_is_damage() {
     put(&db, b"key", SECRET);
     let sealed = stored(&db, b"key");
     let is_refused = |key: &[u8], value: &[u8]| {
-        let column = db.handle(Family::Bodies, key);
+        let column = &db.column(Family::Bodies.column(key));
         db.inner.rocks.put_cf(column, key, value).unwrap();
         db.get(Family::Bodies, key).is_err()
             && db.snapshot().get(Family::Bodies, key).is_err()
@@ -436,7 +439,8 @@ fn an_unusable_key_is_no_damage_and_changes_no_file() {
     is_refused(None, "is missing");
 
     // As a release without encryption opens it.
-    let refused = crate::open_rocks(path, &DbSettings::default(), Merging::Automatic, None);
+    let columns = ColumnOptions::new(&DbSettings::default(), Merging::Automatic, None);
+    let refused = crate::open_rocks(path, &DbSettings::default(), &columns);
     assert!(!refused.unwrap_err().is_damage());
     fs::write(&key_file, own).unwrap();
     let value = encrypted(path).get(Family::Bodies, b"key").unwrap();

@@ -16,17 +16,18 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
+use super::arrival::{BodyRows, Stored};
+use super::batch::BodyChange;
 use super::{Db, DbError, Family, Key, KeyRange, Read, Snapshot, Space, WriteBatch, last_u64};
 use recent::Recent;
 
 const LINK: &[u8] = b"link/";
-/// Links that one batch of a sweep releases. Appends of shared bodies wait meanwhile.
-const SWEEP_PAGE: usize = 256;
+/// Links that one batch of a sweep releases. Writers of bodies wait meanwhile.
+pub(super) const SWEEP_PAGE: usize = 256;
 
 /// Names the bytes of a shared body on all nodes. It is random, so it reveals nothing about them.
 #[doc(hidden)]
@@ -36,6 +37,9 @@ pub struct ShareId([u8; 16]);
 impl ShareId {
     /// Shorter bodies are not worth sharing: a link costs two rows, and two lookups for each read.
     pub const MIN_LENGTH: usize = 16 << 10;
+
+    /// That of the empty body.
+    pub(super) const EMPTY: Self = Self([0; 16]);
 
     /// A new id. It must never be used for other bytes than the first.
     pub fn random() -> Self {
@@ -96,33 +100,15 @@ fn link_range(bodies: &KeyRange) -> KeyRange {
     KeyRange::new(link_key(&bodies.start), link_key(&bodies.cut_end()))
 }
 
-/// What a batch does to body rows, in order. Keys are those of the bodies.
-pub(super) enum LinkChange {
-    Add(Vec<u8>, ShareId, Bytes),
-    /// The bytes of an `Add` replace the stored ones if they differ.
-    Repair(ShareId),
-    /// The body is deleted. It need not be a link.
-    Remove(Vec<u8>),
-    RemoveRange(KeyRange),
-}
-
 /// The node's state for shared bodies.
 #[derive(Default)]
 pub(super) struct Sharing {
-    /// Held from the read of a count until its write.
-    counts: Mutex<()>,
     recent: Mutex<Recent>,
-    /// An overlay is thrown away, and a damaged count must not stop its writes.
-    is_uncounted: AtomicBool,
 }
 
 impl Sharing {
     pub(super) fn cache_beside(&self, block_cache: usize) {
         *lock(&self.recent) = Recent::beside(block_cache);
-    }
-
-    pub(super) fn stop_counting(&self) {
-        self.is_uncounted.store(true, Ordering::Relaxed);
     }
 }
 
@@ -135,6 +121,7 @@ struct Tally<'a> {
     db: &'a Db,
     links: BTreeMap<Vec<u8>, Option<Link>>,
     counts: BTreeMap<ShareId, Count>,
+    bodies: BodyRows,
 }
 
 struct Count {
@@ -144,6 +131,9 @@ struct Count {
     bytes: Option<Bytes>,
     /// Whether the stored bytes may be missing or wrong.
     is_doubted: bool,
+    /// The number of links that the batch removes, and the length of the bytes if there are any.
+    removed: u64,
+    length: u64,
 }
 
 impl Tally<'_> {
@@ -158,50 +148,66 @@ impl Tally<'_> {
                     after: before,
                     bytes: None,
                     is_doubted: false,
+                    removed: 0,
+                    length: 0,
                 })
             }
         })
     }
 
-    fn remove(&mut self, body: Vec<u8>) -> Result<(), DbError> {
-        let link = match self.links.get(&body) {
+    fn remove(&mut self, body: &[u8]) -> Result<(), DbError> {
+        let link = match self.links.get(body) {
             Some(link) => *link,
-            None => Link::of(self.db, &body)?,
+            None if self.db.is_overlay() => None,
+            None => Link::of(self.db, body)?,
         };
         if let Some(link) = link {
             let count = self.count(link.id)?;
             count.after = count.after.saturating_sub(1);
-            self.links.insert(body, None);
+            (count.removed, count.length) = (count.removed + 1, link.length);
+            self.links.insert(body.to_vec(), None);
         }
         Ok(())
     }
 
-    fn apply(&mut self, change: LinkChange) -> Result<(), DbError> {
+    fn set(&mut self, body: Vec<u8>, row: Option<Stored>) -> Result<(), DbError> {
+        self.remove(&body)?;
+        self.bodies.rows.insert(body, row);
+        Ok(())
+    }
+
+    fn apply(&mut self, change: BodyChange) -> Result<(), DbError> {
         match change {
-            LinkChange::Add(body, id, bytes) => {
-                self.remove(body.clone())?;
+            BodyChange::Put(body, stored) => self.set(body, Some(stored)),
+            BodyChange::Link(body, id, bytes) => {
+                self.set(body.clone(), Some(Stored::Shared))?;
                 let length = bytes.len() as u64;
                 self.links.insert(body, Some(Link { id, length }));
                 let count = self.count(id)?;
                 (count.after, count.bytes) = (count.after + 1, Some(bytes));
                 Ok(())
             }
-            LinkChange::Repair(id) => self.count(id).map(|count| count.is_doubted = true),
-            LinkChange::Remove(body) => self.remove(body),
-            LinkChange::RemoveRange(range) => {
+            BodyChange::Repair(id) => self.count(id).map(|count| count.is_doubted = true),
+            BodyChange::Delete(body) => self.set(body, None),
+            BodyChange::DeleteRange(range) => {
                 let end = range.cut_end();
-                let added = self.links.keys();
-                let added = added.filter(|body| (&range.start..&end).contains(body));
-                let mut bodies: Vec<Vec<u8>> = added.cloned().collect();
-                for row in self.db.scan(Family::Meta, link_range(&range)) {
-                    bodies.push(row?.key[LINK.len()..].to_vec());
+                let written = self.bodies.rows.keys();
+                let written = written.filter(|body| (&range.start..&end).contains(body));
+                let mut bodies: Vec<Vec<u8>> = written.cloned().collect();
+                if !self.db.is_overlay() {
+                    for row in self.db.scan(Family::Meta, link_range(&range)) {
+                        bodies.push(row?.key[LINK.len()..].to_vec());
+                    }
                 }
-                bodies.into_iter().try_for_each(|body| self.remove(body))
+                self.bodies.ranges.push(range);
+                bodies.into_iter().try_for_each(|body| self.set(body, None))
             }
         }
     }
 
-    fn write_into(self, batch: &mut WriteBatch) {
+    fn write_into(mut self, batch: &mut WriteBatch) -> BodyRows {
+        let unlinked = self.counts.values().map(|it| it.removed * it.length).sum();
+        batch.deleted_bodies = batch.deleted_bodies.saturating_sub(unlinked);
         for (body, link) in self.links {
             match link {
                 Some(link) => batch.put(Family::Meta, link_key(&body), link.encode()),
@@ -211,7 +217,8 @@ impl Tally<'_> {
         for (id, count) in self.counts {
             if count.after == 0 {
                 batch.delete(Family::Meta, id.count_key());
-                batch.delete(Family::Bodies, id.key());
+                batch.deleted_bodies += count.length;
+                self.bodies.rows.insert(id.key().into_vec(), None);
                 continue;
             }
             batch.put(Family::Meta, id.count_key(), count.after.to_be_bytes());
@@ -222,44 +229,49 @@ impl Tally<'_> {
             if let Some(bytes) = count.bytes
                 && (count.before == 0 || (count.is_doubted && differs(&bytes)))
             {
-                batch.put(Family::Bodies, id.key(), bytes);
+                let stored = self.db.encode_body(id.key().as_slice(), &bytes);
+                self.bodies.rows.insert(id.key().into_vec(), Some(stored));
             }
         }
+        self.bodies
     }
 }
 
 impl Db {
-    /// Adds the rows that follow from a batch's links and deleted bodies. The result must be held until
-    /// the batch is written.
+    /// Adds the links and counts that follow from a batch's changes, and returns the rows of bodies. The
+    /// caller holds the turn until the batch is written.
     pub(super) fn count_links(
         &self,
+        changes: Vec<BodyChange>,
         batch: &mut WriteBatch,
-    ) -> Result<Option<MutexGuard<'_, ()>>, DbError> {
-        let mut changes = batch.take_link_changes();
-        if self.inner.sharing.is_uncounted.load(Ordering::Relaxed) {
-            changes.retain(|change| matches!(change, LinkChange::Add(..)));
-        }
-        // Most deleted bodies are no links, and need no lock.
-        let mut unlinked = 0;
-        while let Some(LinkChange::Remove(body)) = changes.get(unlinked)
-            && Link::of(self, body)?.is_none()
-        {
-            unlinked += 1;
-        }
-        if unlinked == changes.len() {
-            return Ok(None);
-        }
-        let turn = lock(&self.inner.sharing.counts);
+    ) -> Result<BodyRows, DbError> {
         let mut tally = Tally {
             db: self,
             links: BTreeMap::new(),
             counts: BTreeMap::new(),
+            bodies: BodyRows::default(),
         };
-        for change in changes.drain(unlinked..) {
+        for change in changes {
             tally.apply(change)?;
         }
-        tally.write_into(batch);
-        Ok(Some(turn))
+        Ok(tally.write_into(batch))
+    }
+
+    /// Caches the rows that deletes and repairs read, so that other writers do not wait for the disk.
+    pub(super) fn preload_links(&self, changes: &[BodyChange]) -> Result<(), DbError> {
+        for change in changes.iter().filter(|_| !self.is_overlay()) {
+            if let BodyChange::Repair(id) = change {
+                // The repair replaces what cannot be read.
+                let _ = self.get(Family::Bodies, id.key());
+            } else if let BodyChange::Delete(body) = change {
+                self.link_row(body)?;
+                if let Some(Link { id, .. }) = Link::of(self, body)? {
+                    self.contains(Family::Meta, id.count_key())?;
+                    self.link_row(id.key().as_slice())?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Deletes the linked bodies of a generation that nobody reads any more, a page at a time.
@@ -275,22 +287,8 @@ impl Db {
             let mut batch = self.batch();
             for row in &page {
                 batch.delete(Family::Bodies, &row.key[LINK.len()..]);
-                self.count_deleted(Link::decode(&row.value)?.length);
             }
             self.write(batch)?;
-        }
-    }
-
-    /// The value of a body's row that was read without a snapshot. `None` if it was deleted since.
-    pub(super) fn followed(
-        &self,
-        family: Family,
-        key: &[u8],
-        value: Option<Bytes>,
-    ) -> Result<Option<Bytes>, DbError> {
-        match is_link(family, value.as_deref()) {
-            true => self.snapshot().get_once(family, key),
-            false => Ok(value),
         }
     }
 
@@ -318,9 +316,4 @@ impl Db {
         let stored = Snapshot::new(self).get_once(Family::Bodies, id.key())?;
         Ok(stored.inspect(|bytes| self.keep_recent(id, bytes)))
     }
-}
-
-/// Whether a row's value stands for a shared body. No body is empty.
-pub(super) fn is_link(family: Family, value: Option<&[u8]>) -> bool {
-    family == Family::Bodies && value.is_some_and(<[u8]>::is_empty)
 }

@@ -33,7 +33,7 @@ fn the_rows_are_golden() {
     db.write(batch).unwrap();
     let raw = |family: Family, key: &[&[u8]]| {
         let key = key.concat();
-        let row = db.inner.rocks.get_cf(db.handle(family, &key), &key);
+        let row = db.inner.rocks.get_cf(&db.column(family.column(&key)), &key);
         row.unwrap().unwrap()
     };
     let body = [0, 0, 0, 3, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 1];
@@ -83,7 +83,10 @@ fn check(db: &Db, model: &Model) {
 
 fn change_at_random(db: &Db, seed: u64) {
     let (mut random, mut model) = (fastrand::Rng::with_seed(seed), Model::new());
-    for _ in 0..300 {
+    for round in 0..300 {
+        if round == 150 {
+            db.adopt_arrival_order().unwrap();
+        }
         let mut batch = db.batch();
         for _ in 0..random.u8(1..5) {
             let shard = random.u32(1..=3);
@@ -95,7 +98,7 @@ fn change_at_random(db: &Db, seed: u64) {
                     bodies.link(&mut batch, body, id(number), &content(number));
                     model.insert((shard, body), (content(number), true));
                 }
-                5 if !model.contains_key(&(shard, body)) => {
+                5 => {
                     bodies.put(&mut batch, body, b"own");
                     model.insert((shard, body), ("own".into(), false));
                 }
@@ -199,4 +202,41 @@ fn missing_bytes_are_an_error_until_a_link_repairs_them() {
     repair.repair_shared(id(1));
     db.write(repair).unwrap();
     assert_eq!(bodies.get(&db.snapshot(), old).unwrap(), Some(content(1)));
+}
+
+#[test]
+fn a_lost_link_is_an_error_and_an_empty_body_is_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+    let bodies = Bodies::of(Space::new(ShardId::new(1), 1));
+    for index in [1, 2] {
+        let [lost, empty] = [0, 1].map(|number| BodyId::new(index, number));
+        let (mut write, mut lose) = (db.batch(), db.batch());
+        bodies.link(&mut write, lost, id(1), &content(1));
+        bodies.put(&mut write, empty, b"");
+        db.write(write).unwrap();
+        lose.delete(Family::Meta, link_key(bodies.key(lost).as_slice()));
+        db.write(lose).unwrap();
+        assert!(bodies.get(&db.snapshot(), lost).is_err());
+        assert_eq!(bodies.get(&db.snapshot(), empty).unwrap().unwrap(), "");
+        db.adopt_arrival_order().unwrap();
+    }
+}
+
+#[test]
+fn shared_bytes_count_as_deleted_once_with_the_last_link() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+    let shards = || (1..=16).map(|it| Bodies::of(Space::new(ShardId::new(it), 1)));
+    let (body, length, mut batch) = (BodyId::new(1, 0), content(1).len() as u64, db.batch());
+    shards().for_each(|it| it.link(&mut batch, body, id(1), &content(1)));
+    db.write(batch).unwrap();
+    for bodies in shards() {
+        assert_eq!(db.counted_deleted(), 0);
+        let mut batch = db.batch();
+        bodies.delete(&mut batch, body);
+        batch.count_deleted(length);
+        db.write(batch).unwrap();
+    }
+    assert_eq!(db.counted_deleted(), length);
 }

@@ -4,7 +4,7 @@ use std::vec::IntoIter;
 
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
-use postino_store_db::{Bodies, BodyId, DbError, ShareId, WriteBatch};
+use postino_store_db::{Bodies, DbError, ShareId, WriteBatch};
 use postino_store_db::{Db, Family, KeyRange, NewGeneration, Read, Snapshot, SortedFiles, Space};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
@@ -15,7 +15,7 @@ use crate::codec;
 use crate::rows;
 use crate::types::LogId;
 
-/// A snapshot that is here, in files. Only its shared bodies are in the database, where nobody looks.
+/// A snapshot that is here, in files. Only its bodies may be in the database, where nobody looks.
 pub(crate) struct Incoming {
     db: Db,
     // Dropped first: once the generation is, its number may be given again.
@@ -47,16 +47,11 @@ pub(super) fn write_renewed(
         files.write(family, |file| {
             while rows.family()? == Some(family) && !file.is_full() {
                 let Some(row) = rows.rows.next() else { break };
+                // The write-ahead log has the generation as doomed before it has a body.
+                let key = space.key().bytes(&row.key);
                 match ShareId::parse(&row.share_id).filter(|_| family == Family::Bodies) {
-                    // The write-ahead log has the generation as doomed before it has the link.
-                    Some(share) => {
-                        let (mut batch, id) = (db.batch(), BodyId::of_key(&row.key)?);
-                        Bodies::of(space).link(&mut batch, id, share, &row.value);
-                        // The snapshot may be the cure for a replica that differs.
-                        batch.repair_shared(share);
-                        db.write(batch)?;
-                    }
-                    None => file.put(space.key().bytes(&row.key), &row.value)?,
+                    Some(share) => file.link(key.into_vec(), share, &row.value)?,
+                    None => file.put(key, &row.value)?,
                 }
             }
             Ok::<(), SnapshotError>(())

@@ -196,8 +196,8 @@ impl Machine for Applier {
         progress.put(&mut batch);
         let (deleted, row_bytes) = (commit.deleted, commit.deleted_row_bytes);
         let news = commit.write_into(&mut batch);
+        batch.count_deleted(deleted);
         self.db.write(batch)?;
-        self.db.count_deleted(deleted);
         if row_bytes > 0 {
             self.db.count_deleted_bytes(Family::Mailbox, row_bytes);
             // The log's files may still hold the entries that brought these rows.

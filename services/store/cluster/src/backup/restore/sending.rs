@@ -32,12 +32,17 @@ pub(super) async fn load(
     };
     let mut shards: Vec<_> = (0..=source.shard_count()).map(lacking).collect();
     shards.retain(|(_, replicas)| !replicas.is_empty());
-    // A large shard at the end would be sent alone.
-    shards.sort_by_key(|(shard, _)| std::cmp::Reverse(source.shard_bytes(*shard)));
+    // A large shard at the end would be sent alone. Shard 0 goes first, since its feature level lets
+    // the nodes write the other shards' bodies in their final layout.
+    shards.sort_by_key(|(shard, _)| (*shard != 0, std::cmp::Reverse(source.shard_bytes(*shard))));
     let bytes = shards.iter().map(|(shard, _)| source.shard_bytes(*shard));
     tell(Told::Begin(bytes.sum()));
     let at_once = nodes.len().clamp(AT_ONCE.0, AT_ONCE.1);
-    let sends = stream::iter(shards.into_iter().map(Ok));
+    let mut shards = shards.into_iter().peekable();
+    if let Some((shard, replicas)) = shards.next_if(|(shard, _)| *shard == 0) {
+        send(source, plan, shard, &replicas, tell).await?;
+    }
+    let sends = stream::iter(shards.map(Ok));
     let sends = sends.try_for_each_concurrent(at_once, async |(shard, replicas)| {
         send(source, plan, shard, &replicas, tell).await
     });
