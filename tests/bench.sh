@@ -3,6 +3,7 @@
 # CPU time and syncs per message, idle memory.
 # usage: bench.sh [MESSAGES=4000] [ACCOUNTS=100]      (as root, for the peers)
 #        bench.sh office [--rounds N] [ROW…]           attachments, several recipients, cloud disks: see bench/office.py
+#        bench.sh year [--baseline DIR] [PART…]        400 days of mail, cold reads, a store of 30 GB: see bench/year.py
 #        bench.sh neighbours [--soak] [LOAD…]          quiet users beside heavy ones, in capped memory: see bench/neighbours.py
 #        bench.sh providers [--baseline DIR] [ROW…]    the queue against mock providers: see bench/providers.py
 #        bench.sh archive [--rounds N] [ROW…]          the log archive, replay and promotion: see bench/archive.py
@@ -31,7 +32,7 @@ cd "$(dirname "$0")/.."
 messages=${1:-4000} accounts=${2:-100}
 if [[ ${1:-} =~ ^(imap|spam)$ ]]; then deploy/packages.sh bench; else deploy/packages.sh test; fi
 [ "${1:-}" != web ] || deploy/packages.sh webmail
-[[ ! ${1:-} =~ ^(neighbours|providers)$ ]] || tests/chart.sh --install
+[[ ! ${1:-} =~ ^(neighbours|providers|year)$ ]] || tests/chart.sh --install
 [ "${1:-}" != spam ] || /usr/bin/python3 -B tests/bench/corpus.py
 if [ "${1:-}" = dav ]; then
     # The current release, not Debian's.
@@ -40,15 +41,17 @@ if [ "${1:-}" = dav ]; then
     export RADICALE=$venv/bin/radicale
     [ -x "$RADICALE" ] || { /usr/bin/python3 -m venv --clear "$venv" && "$venv/bin/pip" install -q "radicale==$radicale"; }
 fi
-settings=$(deploy/cargo-env.sh)
-eval "$settings"
 # BIN: a directory with both programs, already built.
+if [ -z "${BIN:-}" ]; then
+    settings=$(deploy/cargo-env.sh)
+    eval "$settings"
+    deploy/cargo.sh build
+fi
 bin=${BIN:-$CARGO_TARGET_DIR/release}
-[ -n "${BIN:-}" ] || deploy/cargo.sh build
 deploy/refuse-quick.sh "$bin/postino"
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(office|neighbours|providers|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(office|year|neighbours|providers|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

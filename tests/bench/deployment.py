@@ -29,7 +29,7 @@ class Process:
         return int(Path(f"/proc/{self.pid}/status").read_text().split("RssAnon:")[1].split()[0])
 
     def metrics_page(self) -> str:
-        with urllib.request.urlopen(f"http://{self.addresses['http']}/metrics") as page:
+        with urllib.request.urlopen(f"http://{self.addresses['http']}/metrics", timeout=60) as page:
             return str(page.read().decode())
 
     def metrics(self) -> dict[str, float]:
@@ -80,7 +80,8 @@ class Deployment:
         return self.processes(role)[0].addresses[listener]
 
     def ask(self, *command: str) -> Any:
-        return json.loads(run(self.lab.programs / "postino", *command, "--json", *self.target))
+        program = self.lab.programs / "postino"
+        return json.loads(run("env", *self.environment, program, *command, "--json", *self.target))
 
     def counters(self) -> dict[str, float]:
         """Each metric, summed over the stores."""

@@ -60,6 +60,12 @@ class Lab(contextlib.ExitStack):
         path.write_text(text)
         return path
 
+    def library(self, name: str) -> Path:
+        """Compiles tests/bench/NAME.c, for LD_PRELOAD."""
+        library = self.directory / f"{name}.so"
+        run("cc", "-O1", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c"))
+        return library
+
     def start(self, name: str, *command: str | Path) -> int:
         """Starts a process whose output goes to NAME.log. Returns its pid."""
         with open(self.directory / f"{name}.log", "wb") as log:

@@ -62,6 +62,19 @@ def pods_of(chart: Path) -> dict[str, Pod]:
     return pods
 
 
+def confine(lab: Lab, pods: dict[str, Pod], names: list[str], settings: list[str]) -> Path:
+    """Returns a hosts file that starts these processes as their pods. `settings` override those of a pod."""
+    caps, lines = MemoryCaps(lab), ""
+    chosen = {setting.partition("=")[0] for setting in settings}
+    for name in names:
+        pod = pods[name.partition("-")[0]]
+        flags = shlex.join(f"--set={each}" for each in pod.settings if each.partition("=")[0] not in chosen)
+        # A process joins before it starts: memory that it already has would not move with it.
+        script = f'set -e\necho $$ >{shlex.quote(str(caps.add(name, pod.limit)))}\nexec "$@" {flags}\n'
+        lines += f"{name} 127.0.0.1 sh {lab.write(f'{name}.sh', script)}\n"
+    return lab.write("hosts", lines)
+
+
 def start(
     lab: Lab, settings: list[str], accounts: int, hosts: Path | None = None, queues: int = 1
 ) -> tuple[Deployment, Site]:
@@ -77,15 +90,8 @@ class Pods:
     """Starts a process again when it has been killed, as the kubelet does."""
 
     def __init__(self, lab: Lab, pods: dict[str, Pod], settings: list[str], accounts: int, queues: int = 1) -> None:
-        caps, lines = MemoryCaps(lab), ""
-        chosen = {setting.partition("=")[0] for setting in settings}
-        for name in (*NODES, *(f"queue-{n + 1}" for n in range(queues))):
-            pod = pods[name.partition("-")[0]]
-            flags = shlex.join(f"--set={each}" for each in pod.settings if each.partition("=")[0] not in chosen)
-            # A process joins before it starts: memory that it already has would not move with it.
-            script = f'set -e\necho $$ >{shlex.quote(str(caps.add(name, pod.limit)))}\nexec "$@" {flags}\n'
-            lines += f"{name} 127.0.0.1 sh {lab.write(f'{name}.sh', script)}\n"
-        self.cluster, self.site = start(lab, settings, accounts, lab.write("hosts", lines), queues)
+        hosts = confine(lab, pods, [*NODES, *(f"queue-{n + 1}" for n in range(queues))], settings)
+        self.cluster, self.site = start(lab, settings, accounts, hosts, queues)
         self.processes = self.cluster.processes()
         self.killed: list[str] = []
         self.peak_mib: Counter[str] = Counter()
