@@ -27,6 +27,8 @@ pub mod groups;
 #[doc(hidden)]
 pub mod keywords;
 mod legacy;
+#[doc(hidden)]
+pub mod level_hold;
 pub mod login;
 mod options;
 #[doc(hidden)]

@@ -117,7 +117,8 @@ fn tell(obstacles: &[Problem], order: &[Store], is_missed: bool) {
     }
     output::line(
         &"Once all stores run this build, the shards rise to its feature level, and older builds \
-            no longer start.",
+            no longer start. To keep a rollback possible, start this build with upgrade.hold_level set \
+            to the present level.",
     );
 }
 

@@ -26,8 +26,8 @@ use postino_net::NetConfig;
 use postino_queue::QueueSection;
 use postino_routing::RoutingConfig;
 use postino_store::{
-    ArchiveConfig, BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
-    RecoveryConfig, StoreConfig,
+    ArchiveConfig, BalancerConfig, BodiesConfig, EncryptionConfig, ObjectStorageConfig,
+    QuotaConfig, ReadsConfig, RecoveryConfig, StoreConfig, UpgradeConfig,
 };
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
@@ -56,6 +56,8 @@ pub(crate) struct Config {
     pub(crate) listen: ListenConfig,
     pub(crate) store: StoreConfig,
     pub(crate) store_reads: ReadsConfig,
+    pub(crate) store_bodies: BodiesConfig,
+    pub(crate) upgrade: UpgradeConfig,
     pub(crate) object_storage: ObjectStorageConfig,
     pub(crate) archive: ArchiveConfig,
     pub(crate) encryption: EncryptionConfig,

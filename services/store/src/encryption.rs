@@ -85,6 +85,7 @@ impl Converter {
             rate: self.rate,
             resumed: Instant::now(),
             warned: None,
+            has_awaited_layout: false,
         };
         loop {
             let pause = match self.remove_plaintext(&mut pacer) {
@@ -142,6 +143,7 @@ struct Pacer<'a> {
     rate: u64,
     resumed: Instant,
     warned: Option<Instant>,
+    has_awaited_layout: bool,
 }
 
 impl Pacer<'_> {
@@ -157,6 +159,14 @@ impl Pacer<'_> {
                     );
                 }
                 WAIT
+            }
+            Conversion::NeedsLayout => {
+                if !std::mem::replace(&mut self.has_awaited_layout, true) {
+                    tracing::info!(
+                        "encrypting the existing data waits until the message bodies are converted"
+                    );
+                }
+                LOOK
             }
             _ => LOOK,
         };

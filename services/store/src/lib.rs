@@ -34,8 +34,8 @@ pub use postino_store_admin_console::AdminConsole;
 pub use postino_store_archive::ArchiveConfig;
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
-    DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, RecoveryConfig, StoreConfig,
-    TrackingConfig,
+    BodiesConfig, DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, RecoveryConfig,
+    StoreConfig, TrackingConfig, UpgradeConfig,
 };
 pub use postino_store_collections::RecipientLimits;
 pub use postino_store_db::identity;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use postino_clock::now_ms;
-use postino_store_db::{Db, Family};
+use postino_store_db::{BodyStatus, Db, Family};
 use postino_store_raft::{GroupStatus, RaftNode, label};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::{Rows, restored};
@@ -23,6 +23,12 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
     let context = &services.jobs;
     let db = context.shards.db();
     disk(context, db, to);
+    bodies(db.body_status(), now_ms() / 1000, to);
+    to.gauge(
+        "postino_store_hold_level",
+        "This store's upgrade.hold_level; 0 if it has none",
+    )
+    .put(&[], context.placement.hold_level());
     services.search.write_metrics(to);
     services.filter.write_metrics(to);
     context.packs.write_metrics(to);
@@ -375,9 +381,63 @@ fn erasure(context: &Jobs, to: &mut Exposition) {
     }
 }
 
+/// The stored bodies and their upkeep. `now` is in Unix seconds.
+fn bodies(status: BodyStatus, now: u64, to: &mut Exposition) {
+    let garbage_age = match status.oldest_garbage {
+        0 => 0,
+        since => now.saturating_sub(since),
+    };
+    gauges(
+        to,
+        &[
+            (
+                "postino_store_body_bytes",
+                "Stored size of the message bodies, including garbage",
+                status.stored,
+            ),
+            (
+                "postino_store_body_garbage_bytes",
+                "Size of the purged bodies that are still on the disk",
+                status.garbage,
+            ),
+            (
+                "postino_store_body_oldest_garbage_seconds",
+                "Time since the oldest garbage was purged; 0 if there is none",
+                garbage_age,
+            ),
+            (
+                "postino_store_body_unconverted_bytes",
+                "Size of the bodies that a running conversion has yet to copy",
+                status.unconverted,
+            ),
+            (
+                "postino_store_body_lacking_bytes",
+                "Additional free space that converting or reclaiming waits for",
+                status.lacking,
+            ),
+        ],
+    );
+    counters(
+        to,
+        &[
+            (
+                "postino_store_body_reclaim_jobs",
+                "Jobs that reclaimed the space of purged bodies",
+                status.jobs,
+            ),
+            (
+                "postino_store_body_reclaimed_bytes",
+                "Space that was reclaimed from purged bodies",
+                status.reclaimed,
+            ),
+        ],
+    );
+}
+
 /// The disk, and what RocksDB does with it.
 fn disk(context: &Jobs, db: &Db, to: &mut Exposition) {
-    if let Ok(disk) = db.disk() {
+    // Measuring the disk can read the metadata of every table file.
+    if let Some(disk) = db.last_disk().or_else(|| db.disk().ok()) {
         let room = *db.room().borrow();
         let needed = disk.needed(room, context.config.database.reserve.get());
         gauges(

@@ -63,6 +63,7 @@ impl Services {
         shards.configure_reads(&options.reads);
         let everywhere = shards.client_with(&options.directory);
         let (reaper, placement) = (Arc::<Notify>::default(), Arc::<Placement>::default());
+        placement.hold_at(options.upgrade.hold_level);
         if let Some(balancer) = &options.balancer {
             placement.configure(balancer.clone());
         }

@@ -8,8 +8,8 @@ use postino_seal::Keyring;
 use postino_store_db::KeyError;
 
 use crate::{
-    ArchiveConfig, BalancerConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig, RecipientLimits,
-    RecoveryConfig, StoreError,
+    ArchiveConfig, BalancerConfig, BodiesConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
+    RecipientLimits, RecoveryConfig, StoreError, UpgradeConfig,
 };
 
 /// What a store starts with, beside its [`crate::StoreConfig`].
@@ -36,6 +36,10 @@ pub struct StartOptions {
     pub quota: Option<QuotaConfig>,
     /// The sending limits for invitations; `None`: no limits.
     pub invitation_limits: Option<RecipientLimits>,
+    /// How the files of message bodies are rewritten.
+    pub bodies: BodiesConfig,
+    /// Whether the feature level is held.
+    pub upgrade: UpgradeConfig,
 }
 
 // Earlier releases had these traits, which `routing` does not have.

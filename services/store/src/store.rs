@@ -106,7 +106,7 @@ pub enum Readiness {
     /// These shards have no leader that this node knows of.
     NoLeader(Vec<u32>),
     /// This node's replicas of these shards have not caught up yet, or go no further. After a start,
-    /// all shards are behind until they have reached the feature level that all nodes support.
+    /// all shards are behind until they have reached the feature level that all nodes support and allow.
     Behind(Vec<u32>),
     /// It has joined, and shards lack replicas that are still to come.
     Newcomer,
@@ -236,8 +236,8 @@ impl Store {
         }
         let room = RoomWatch::new(db.clone(), config.database.room());
         postino_task::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
-        let least = config.database.deleted_size.get();
-        postino_task::spawn(disk::reclaim(db.clone(), least, stop.clone()));
+        let upkeep = options.bodies.upkeep(&config.database);
+        postino_task::spawn(disk::maintain(db.clone(), upkeep, stop.clone()));
         postino_task::spawn(end_with_damage(db.damage(), db.path().to_owned()));
         postino_task::spawn(end_with_failure(db.failure()));
         let clearing = damage::clear(

@@ -4,6 +4,7 @@ mod demote;
 mod discard_lost;
 mod lost;
 pub(crate) mod node_health;
+mod notes;
 mod objects;
 mod promote;
 pub(crate) mod reach;

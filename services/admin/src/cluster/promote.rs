@@ -203,7 +203,7 @@ fn sentences(promoted: &Promoted) -> Vec<String> {
 }
 
 /// `postino cluster status` on a standby.
-pub(crate) fn show(status: &StandbyStatus, is_json: bool) {
+pub(super) fn describe(status: &StandbyStatus) -> (Vec<String>, serde_json::Value) {
     let reach_ms = status.shards.iter().map(|shard| shard.reach_ms).min();
     let (phase, what) = match status.phase() {
         Phase::Unspecified | Phase::Waiting => ("waiting", "waits for a base backup"),
@@ -250,5 +250,5 @@ pub(crate) fn show(status: &StandbyStatus, is_json: bool) {
         "shards": shards.collect::<Vec<_>>(),
     });
     let all = json!({ "identity": null, "groups": [], "standby": standby });
-    output::done(is_json, &lines.join("\n"), &all);
+    (lines, all)
 }

@@ -13,7 +13,7 @@ use postino_proto::store::v1::{MoveCause, NodeState};
 use serde::Serialize;
 use serde_json::json;
 
-use super::{node_health, reach, roles};
+use super::{node_health, notes, reach, roles};
 use crate::queue::HELD;
 use crate::target::{Target, patiently};
 use crate::{AdminError, output};
@@ -39,6 +39,10 @@ struct NodeRow {
     /// The feature levels that its build supports, "1-2".
     levels: String,
     version: String,
+    /// Its `upgrade.hold_level`; 0: none.
+    hold_level: u32,
+    bodies: Option<serde_json::Value>,
+    certificate_expires_ms: Option<u64>,
 }
 
 /// A shard.
@@ -103,9 +107,15 @@ struct GroupRow {
 
 pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     let answer = reach::own_status(target).await?;
+    let now_ms = crate::time::unix_ms(jiff::Timestamp::now());
     let Some(identity) = &answer.identity else {
         if let Some(standby) = &answer.standby {
-            super::promote::show(standby, target.json);
+            let (mut lines, mut all) = super::promote::describe(standby);
+            let notes = notes::of_store(&answer, now_ms);
+            all["bodies"] = json!(answer.bodies.map(notes::bodies_json));
+            all["notes"] = json!(notes);
+            lines.extend(notes);
+            output::done(target.json, &lines.join("\n"), &all);
             return Ok(());
         }
         let sentence = "this node belongs to no cluster: postino cluster init, or cluster join. If it \
@@ -123,6 +133,10 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
         true => crate::log_archive::summary(target).await,
         false => None,
     };
+    let notes = match &overview {
+        Ok(overview) => notes::of_cluster(overview, now_ms),
+        Err(_) => notes::of_store(&answer, now_ms),
+    };
     let groups: Vec<GroupRow> = answer.groups.into_iter().map(group_row).collect();
     if target.json {
         let mut all = json!({
@@ -132,6 +146,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
                 "mail_shards": identity.shard_count,
             },
             "groups": groups,
+            "notes": notes,
         });
         if let Some((_, figures)) = archive {
             all["archive"] = figures;
@@ -139,6 +154,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
         switch.add_to(&mut all);
         match overview {
             Ok(overview) => {
+                all["level_hold"] = notes::hold_json(&overview);
                 all["nodes"] = json!(rows(overview.nodes, node_row));
                 all["shards"] = json!(rows(overview.shards, shard_row));
                 all["roles"] = roles::to_json(&overview.roles);
@@ -183,6 +199,9 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
             output::rows(false, &columns, &groups);
             output::line(&format_args!("\n{}", outage.problem()));
         }
+    }
+    if !notes.is_empty() {
+        output::line(&format_args!("\n{}", notes.join("\n")));
     }
     Ok(())
 }
@@ -306,6 +325,9 @@ fn node_row(node: NodeOverview) -> NodeRow {
             highest => format!("{}-{highest}", node.lowest_level),
         },
         version: node.version,
+        hold_level: node.hold_level,
+        bodies: node.bodies.map(notes::bodies_json),
+        certificate_expires_ms: node.certificate.map(|it| it.expires_ms),
         node: node.node,
         endpoint: node.endpoint,
         zone: node.zone,

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use postino_config::GrpcConfig;
 use postino_proto::Fault;
+use postino_proto::cluster::v1::CertificateExpiry;
 use postino_telemetry::Role;
 use postino_tls::MutualTls;
 use postino_types::Opaque;
@@ -148,6 +149,17 @@ impl Channels {
     /// the audit log. It must do as a header: visible ASCII and blanks.
     pub fn of_program(config: GrpcConfig, tls: Option<MutualTls>, program: String) -> Self {
         Self::made(config, tls, Some(program))
+    }
+
+    /// When this process's certificate expires; `None` without mutual TLS.
+    #[doc(hidden)]
+    pub fn certificate_expiry(&self) -> Option<CertificateExpiry> {
+        let expiry = self.shared.tls.as_ref()?.expiry()?;
+        Some(CertificateExpiry {
+            expires_ms: expiry.at.saturating_mul(1000),
+            is_ca: expiry.is_ca,
+            is_soon: expiry.is_soon(std::time::SystemTime::now()),
+        })
     }
 
     fn made(config: GrpcConfig, tls: Option<MutualTls>, program: Option<String>) -> Self {

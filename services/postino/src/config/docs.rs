@@ -9,6 +9,8 @@ const SOURCES: &[&str] = &[
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../store/cluster/src/config/reads.rs"),
+    include_str!("../../../store/cluster/src/config/bodies.rs"),
+    include_str!("../../../store/cluster/src/config/upgrade.rs"),
     include_str!("../../../store/cluster/src/config/recovery.rs"),
     include_str!("../../../store/cluster/src/balancer.rs"),
     include_str!("../../../store/packs/src/config.rs"),

@@ -48,6 +48,8 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     options.archive = process.config.archive.clone();
     options.object_storage = process.config.object_storage.clone();
     options.reads = process.config.store_reads.clone();
+    options.bodies = process.config.store_bodies.clone();
+    options.upgrade = process.config.upgrade.clone();
     options.directory = process.config.directory.clone();
     options.routing = Some(process.routing.clone());
     options.balancer = Some(process.config.balancer.clone());

@@ -5,11 +5,15 @@ use postino_store_db::{DbSettings, RoomSettings};
 use postino_store_raft::RaftSettings;
 use serde::{Deserialize, Serialize};
 
+mod bodies;
 mod reads;
 mod recovery;
+mod upgrade;
 
+pub use bodies::BodiesConfig;
 pub use reads::ReadsConfig;
 pub use recovery::RecoveryConfig;
+pub use upgrade::UpgradeConfig;
 
 /// Intervals after which a node that does not report is taken for dead.
 const SILENT: u32 = 5;
@@ -531,19 +535,21 @@ pub struct DatabaseConfig {
     pub block_cache: ByteSize,
     /// Memory for writes that are not yet flushed to files.
     pub write_buffer: ByteSize,
-    /// Threads for flushes and compactions.
+    /// Threads for flushes and compactions. The store adds one, so that rewriting bodies does not delay
+    /// the others.
     pub background_jobs: u32,
     /// Maximum open database files.
     pub open_files: u32,
-    /// Disk space to keep free, in addition to the eighth of all mail that compaction needs. Below
-    /// it, new data is refused until a quarter more is free. 0 turns both reserves off. Otherwise
-    /// it must be at least twice `write_buffer`, which must still be flushed.
+    /// Disk space to keep free, in addition to what one compaction needs: an eighth of the bodies
+    /// that are not yet in arrival order, or some hundred MiB. Below it, new data is refused until a
+    /// quarter more is free. 0 turns both reserves off. Otherwise it must be at least twice
+    /// `write_buffer`, which must still be flushed.
     pub reserve: ByteSize,
     /// Size of a ballast file that is deleted when less than a quarter of the reserve is free.
     pub ballast: ByteSize,
-    /// Files are compacted, an eighth at a time, when deleted mail is half of all data and at least
-    /// this size. Compaction starts sooner when free space is low. 0 leaves it to RocksDB, which
-    /// takes up to a month.
+    /// Space is reclaimed when purged mail is at least this size and about 15 % of all bodies (half,
+    /// below feature level 12). Reclaiming starts sooner when free space is low. 0 leaves it to
+    /// `store_bodies.erase_within`.
     pub deleted_size: ByteSize,
 }
 

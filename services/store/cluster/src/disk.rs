@@ -1,17 +1,21 @@
 //! What a node does about its disk: it looks how much room there is, gives leads up while there is too
 //! little, and gets back the room of deleted mail.
 
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime};
 
-use postino_store_db::{Db, DbError, Room, RoomWatch};
+use postino_store_db::{Db, DbError, Room, RoomWatch, Upkeep, UpkeepSettings, Work};
 use postino_store_raft::RaftNode;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+use crate::config::{BodiesConfig, DatabaseConfig};
 
 /// How often the disk is looked at.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// How often it is looked whether there is much deleted mail in the files.
+/// How often deleted rows are checked and freed space is logged; also the pause after an error.
 const RECLAIM: Duration = Duration::from_secs(30);
 
 /// How often a full node tries to give its leads up, and how long that may take.
@@ -44,34 +48,68 @@ pub async fn watch(
     giving_up.abort();
 }
 
-/// Gets the room of deleted mail back from time to time, until the node stops.
+/// Gets the room of deleted mail back from time to time, until the node stops. `least` is
+/// `store.database.deleted_size`; the other settings have their defaults.
 #[postino_boxed::boxed]
 pub async fn reclaim(db: Db, least: u64, stop: CancellationToken) {
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(RECLAIM) => {}
-        }
-        let merging = db.clone();
-        let merge = move || -> Result<Option<u64>, DbError> {
-            let bodies = merging.merge_deleted(least)?;
-            let rows = merging.merge_deleted_rows(least)?;
-            Ok(bodies.into_iter().chain(rows).reduce(u64::saturating_add))
+    let defaults = BodiesConfig::default().upkeep(&DatabaseConfig::default());
+    maintain(db, UpkeepSettings { least, ..defaults }, stop).await;
+}
+
+/// Converts old bodies and reclaims the space of deleted mail, one job at a time, until the node stops.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn maintain(db: Db, settings: UpkeepSettings, stop: CancellationToken) {
+    let upkeep = Arc::new(Mutex::new(Upkeep::new(db.clone(), settings)));
+    let mut rows_due = Instant::now() + RECLAIM;
+    // Bytes freed since the last log line; `None` if no job has run.
+    let mut freed: Option<u64> = None;
+    while !stop.is_cancelled() {
+        let upkeep = Arc::clone(&upkeep);
+        let step = move || {
+            let mut upkeep = upkeep.lock().unwrap_or_else(PoisonError::into_inner);
+            upkeep.step(SystemTime::now())
         };
-        match postino_task::blocking(merge).await {
-            Ok(Ok(None)) => {}
-            Ok(Ok(Some(back))) => {
+        let pause = match run_job(step, &stop).await {
+            None => RECLAIM,
+            Some(Work::Idle) => LOOK,
+            Some(Work::Converted) => Duration::ZERO,
+            Some(Work::Reclaimed(bytes)) => {
+                *freed.get_or_insert(0) += bytes;
+                Duration::ZERO
+            }
+        };
+        if Instant::now() >= rows_due && !stop.is_cancelled() {
+            let db = db.clone();
+            let rows = run_job(move || db.merge_deleted_rows(settings.least), &stop).await;
+            let both = freed.take().into_iter().chain(rows.flatten());
+            if let Some(back) = both.reduce(u64::saturating_add) {
                 tracing::info!(
                     back_mib = back >> 20,
                     "the space of deleted mail was reclaimed"
                 );
             }
-            Ok(Err(error)) => {
-                tracing::error!(%error, "the space of deleted mail could not be reclaimed")
-            }
-            Err(error) => tracing::error!(%error, "compaction failed"),
+            rows_due = Instant::now() + RECLAIM;
         }
+        stop.run_until_cancelled(tokio::time::sleep(pause)).await;
     }
+}
+
+/// Runs a job on a blocking thread. Returns `None` if it fails, and logs why.
+async fn run_job<T: Send + 'static>(
+    job: impl FnOnce() -> Result<T, DbError> + Send + 'static,
+    stop: &CancellationToken,
+) -> Option<T> {
+    match postino_task::blocking(job).await {
+        Ok(Ok(done)) => return Some(done),
+        // A node that stops aborts its job.
+        _ if stop.is_cancelled() => {}
+        Ok(Err(error)) => {
+            tracing::error!(%error, "the space of deleted mail could not be reclaimed");
+        }
+        Err(error) => tracing::error!(%error, "compaction failed"),
+    }
+    None
 }
 
 /// While there is too little room, others should lead: only they can take anything new.

@@ -49,8 +49,8 @@ pub async fn form(
     Ok(identity)
 }
 
-/// Waits for a while until the shards have the feature level that all nodes support, so that the next
-/// admin command can use every feature.
+/// Waits for a while until the shards have the feature level that all nodes support and allow, so that
+/// the next admin command can use every feature.
 pub(crate) async fn await_levels(channels: &Channels, endpoint: &str) {
     settle(Duration::from_millis(50), async || {
         has_risen(channels, endpoint).await
@@ -84,7 +84,8 @@ async fn has_risen(channels: &Channels, endpoint: &str) -> Result<bool, Status> 
             .iter()
             .all(|shard| shard.level.max(1) >= level)
     };
-    Ok(supported.is_some_and(has))
+    let allowed = supported.map(|level| level.min(overview.level_ceiling()));
+    Ok(allowed.is_some_and(has))
 }
 
 /// Waits until every node leads as many shards as the others, for a while: a cluster serves before

@@ -18,6 +18,7 @@ pub mod announce;
 mod ask;
 pub mod backup;
 mod balancer;
+mod body_layout;
 mod closure;
 pub mod config;
 mod count;
@@ -155,6 +156,9 @@ impl Cluster {
     /// Opens the node: starts its groups if it belongs to a cluster.
     #[postino_boxed::boxed]
     pub async fn open(parts: ClusterParts) -> Result<Self, ClusterError> {
+        let machine = body_layout::LayoutSwitch::new(parts.db.clone(), Arc::clone(&parts.machine));
+        let machine = Arc::new(machine);
+        let parts = ClusterParts { machine, ..parts };
         let identity = Identity::load(&parts.db, &parts.directory)?;
         let peers = Peers::load(parts.db.clone());
         let newcomer = Newcomer::load(parts.db.clone()).map_err(IdentityError::from)?;
@@ -288,7 +292,8 @@ impl Cluster {
     }
 
     /// Connections to other nodes.
-    fn channels(&self) -> &Channels {
+    #[doc(hidden)]
+    pub fn channels(&self) -> &Channels {
         &self.inner.parts.channels
     }
 

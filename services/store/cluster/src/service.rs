@@ -141,6 +141,8 @@ impl Cluster {
             highest_level: levels.highest,
             volume: self.inner.parts.db.volume().id,
             standby: self.standby_status(),
+            bodies: Some(self.body_storage()),
+            certificate: self.channels().certificate_expiry(),
             ..proto::StatusResponse::default()
         };
         let Some(node) = self.node() else {

@@ -10,7 +10,7 @@
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
 //! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetForward`, `SetDomainAlias`; `SetDisabled`; `SetWebLogins`, `SetGrant`; imported password hashes; `ImportMailbox`, `AppendImported`; `AppendAll`; mailbox names with `%` and `*`; the catalog of emails, with threads: `BackfillCatalog`; save dates; `SetMetadata`; `WriteBlob`; `ChangeScripts`, and deliveries with a `FilterPlan` |
-//! | 9-11  | the constants below that name them                               |
+//! | 9-12  | the constants below that name them                               |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -194,6 +194,9 @@ pub const PENDING_EVENTS: u32 = 11;
 /// The level that brings API keys, and the records and webhooks of mail that applications send.
 #[doc(hidden)]
 pub const APPLICATIONS: u32 = 11;
+/// The level at which a node stores bodies in arrival order. Older builds cannot open its volume then.
+#[doc(hidden)]
+pub const ARRIVAL_ORDER: u32 = 12;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;

@@ -1,7 +1,8 @@
-//! To which feature level shards can be raised: the highest that every node supports.
+//! To which feature level shards can be raised: the highest that every node supports and allows.
 
 use std::time::Duration;
 
+use postino_proto::level_hold;
 use postino_proto::store::v1::NodeState;
 use postino_store_state::levels::MARKS;
 use postino_types::{NodeId, ShardId};
@@ -53,8 +54,9 @@ fn next(facts: &Facts, heard: &Heard) -> Option<Raise> {
         let report = heard.nodes.get(node).filter(|_| heard.is_alive(*node));
         report.map_or(0, |report| report.highest_level)
     });
+    let allowed = supported.min().map(|it| it.min(ceiling(facts, heard)));
     // The command that raises is itself of the first level that there is anything to raise to.
-    let level = supported.min().filter(|level| *level >= MARKS)?;
+    let level = allowed.filter(|level| *level >= MARKS)?;
     let below = |shard: &ShardId| {
         let leader = heard.leader(*shard);
         leader.is_some_and(|(_, group)| group.level < level)
@@ -66,17 +68,26 @@ fn next(facts: &Facts, heard: &Heard) -> Option<Raise> {
     (!shards.is_empty()).then_some(Raise { level, shards })
 }
 
+/// The highest level that the nodes' `upgrade.hold_level` allows.
+fn ceiling(facts: &Facts, heard: &Heard) -> u32 {
+    let reports = heard.nodes.iter();
+    let members = reports.filter(|(node, _)| facts.state(**node) != NodeState::Removed);
+    let holds = members.map(|(_, report)| report.hold_level);
+    level_hold::ceiling(holds, heard.reached_level())
+}
+
 /// Whether some shard is about to rise. A silent node holds the levels where they are, and nobody waits
 /// for that; but in a new cluster a silent node is one that is just joining.
 pub(super) fn is_rise_pending(facts: &Facts, heard: &Heard) -> bool {
     let supported = heard.nodes.values().map(|node| node.highest_level).min();
-    let Some(supported) = supported.filter(|level| *level >= MARKS) else {
+    let allowed = supported.map(|it| it.min(ceiling(facts, heard)));
+    let Some(allowed) = allowed.filter(|level| *level >= MARKS) else {
         return false;
     };
     let is_there =
         |node: &NodeId| facts.state(*node) == NodeState::Removed || heard.is_alive(*node);
     let wanted = match facts.nodes.keys().all(is_there) {
-        true => supported,
+        true => allowed,
         false => MARKS,
     };
     heard.lowest_level().is_some_and(|level| level < wanted)
@@ -138,6 +149,53 @@ mod tests {
         assert_eq!(raised(&[2, 3, 2], &[1, 1, 1]), Some((2, vec![0])));
         assert_eq!(raised(&[2, 3, 2], &[2, 1, 2, 0]), Some((2, vec![1, 3])));
         assert_eq!(raised(&[2, 2, 2], &[2, 2]), None);
+    }
+
+    /// Nodes that support level 12, and have these holds.
+    fn held(holds: [u32; 3], shards: &[u32]) -> (Facts, Heard) {
+        let (facts, mut heard) = cluster(&[12; 3], shards);
+        for (report, hold) in heard.nodes.values_mut().zip(holds) {
+            std::sync::Arc::make_mut(report).hold_level = hold;
+        }
+        (facts, heard)
+    }
+
+    #[test]
+    fn the_lowest_hold_limits_a_rise_and_no_node_waits_for_more() {
+        for (case, holds, shards, expected) in [
+            ("held by all", [11, 11, 11], [11, 11], None),
+            ("held by one", [0, 0, 11], [11, 11], None),
+            ("released", [0, 0, 0], [11, 11], Some((12, 0))),
+            ("above the build", [13, 0, 0], [11, 11], Some((12, 0))),
+            ("new cluster", [11, 11, 11], [1, 0], Some((11, 0))),
+            ("the first level", [1, 0, 0], [1, 0], None),
+            ("old backup", [12, 11, 0], [10, 10], Some((11, 0))),
+            ("added shard", [11, 11, 11], [11, 0], Some((11, 1))),
+            ("below the cluster", [5, 0, 0], [11, 11], None),
+            ("below, added shard", [5, 0, 0], [11, 0], Some((11, 1))),
+            ("set during a rise", [11, 0, 0], [12, 11], Some((12, 1))),
+            ("backup of a rise", [11, 0, 0], [11, 12], Some((12, 0))),
+        ] {
+            let (facts, heard) = held(holds, &shards);
+            let expected = expected.map(|(level, shard)| Raise {
+                level,
+                shards: vec![ShardId::new(shard)],
+            });
+            assert_eq!(next(&facts, &heard), expected, "{case}");
+            assert_eq!(
+                is_rise_pending(&facts, &heard),
+                expected.is_some(),
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_hold_ends_when_its_node_is_removed() {
+        let (mut facts, heard) = held([0, 0, 11], &[11]);
+        let removed = facts.nodes.get_mut(&NodeId::new(3)).unwrap();
+        removed.state = NodeState::Removed.into();
+        assert_eq!(next(&facts, &heard).unwrap().level, 12);
     }
 
     #[test]

@@ -114,6 +114,7 @@ pub struct Placement {
     /// Shards whose last move got nowhere, and until when the others have their turn.
     resting: Mutex<BTreeMap<ShardId, Instant>>,
     balancer: OnceLock<BalancerConfig>,
+    hold_level: OnceLock<u32>,
     /// The activity of accounts on the shards that this node leads.
     meters: balancer::Meters,
     /// Nodes whose replicas are to be rebuilt, while this node leads the control group.
@@ -132,6 +133,18 @@ impl Placement {
     pub fn configure(&self, config: BalancerConfig) {
         let _ = self.balancer.set(config);
         self.configured.notify_one();
+    }
+
+    /// Sets `upgrade.hold_level`, before the first report. A second call is ignored.
+    #[doc(hidden)]
+    pub fn hold_at(&self, level: u32) {
+        let _ = self.hold_level.set(level);
+    }
+
+    /// This node's `upgrade.hold_level`; 0: none.
+    #[doc(hidden)]
+    pub fn hold_level(&self) -> u32 {
+        self.hold_level.get().copied().unwrap_or(0)
     }
 
     fn balancer(&self) -> BalancerConfig {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use postino_proto::cluster::v1 as proto;
 use postino_proto::cluster::v1::{ReportRequest, ReportResponse};
-use postino_proto::{Fault, FaultKind};
+use postino_proto::{Fault, FaultKind, level_hold};
 use postino_store_cluster::{group_out, node_in, node_out};
 use postino_store_raft::{Group, GroupStatus, NodeAddress, RaftNode};
 use postino_store_state::levels::SHORT_REPORTS;
@@ -27,7 +27,9 @@ const TRIES: usize = 6;
 pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
     let interval = context.config.placement.interval.get();
     // A restart does not wait for an answer.
-    if context.shards.level(ShardId::CONTROL) >= context.shards.cluster().levels().highest {
+    let level = context.shards.level(ShardId::CONTROL);
+    let allowed = level_hold::ceiling([context.placement.hold_level()], level);
+    if level >= allowed.min(context.shards.cluster().levels().highest) {
         context.placement.rise();
     }
     let mut outvoted = Outvoted::default();
@@ -170,6 +172,9 @@ fn report(context: &Context, node: &RaftNode, leaders_digest: u64) -> ReportRequ
         disk_free: disk.map_or(0, |disk| disk.free),
         lowest_level: levels.lowest,
         highest_level: levels.highest,
+        hold_level: context.placement.hold_level(),
+        bodies: Some(cluster.body_storage()),
+        certificate: cluster.channels().certificate_expiry(),
         clock_ms: postino_clock::wall_ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         newcomer: cluster.newcomer().is_one(),

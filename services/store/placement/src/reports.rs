@@ -34,6 +34,7 @@ struct Summary {
     claimants: BTreeMap<ShardId, Vec<NodeId>>,
     /// The lowest feature level of any shard, by its most advanced replica.
     lowest_level: Option<u32>,
+    reached_level: u32,
 }
 
 #[derive(Clone)]
@@ -95,6 +96,7 @@ impl Summary {
             digest: hasher.finish().max(1),
             claimants,
             lowest_level: levels.values().copied().min(),
+            reached_level: levels.values().copied().max().unwrap_or(0),
         }
     }
 
@@ -216,6 +218,11 @@ impl Heard {
     /// The lowest feature level of any shard; `None` if no shard is known.
     pub(super) fn lowest_level(&self) -> Option<u32> {
         self.summary().lowest_level
+    }
+
+    /// The highest feature level of any shard.
+    pub(super) fn reached_level(&self) -> u32 {
+        self.summary().reached_level
     }
 
     /// The leader of a shard and what it said of it: of the nodes that live and say that they

@@ -176,6 +176,9 @@ async fn a_loaded_node_follows_the_first_one_that_starts() {
     assert_eq!(first.begin(&plan, 2).await, [0, 1]);
     assert_eq!(second.begin(&plan, 3).await, [2]);
     first.load(&plan, &source, 0).await.unwrap();
+    // The bodies of its next shard need no conversion.
+    assert!(first.store.cluster().db().has_arrival_order());
+    assert!(!second.store.cluster().db().has_arrival_order());
     for shard in [0, 2] {
         let refused = first.load(&plan, &source, shard).await.unwrap_err();
         assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");

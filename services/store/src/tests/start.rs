@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use postino_client::{Channels, RoutingClient, RoutingClientConfig};
 use postino_config::GrpcConfig;
+use postino_store_state::levels::ARRIVAL_ORDER;
+use postino_types::ShardId;
 
 use crate::store::DATABASE;
 use crate::{StartError, StartOptions, Store, StoreConfig};
@@ -34,6 +36,23 @@ async fn the_routing_client_comes_from_the_options_or_from_the_setter() {
         assert_eq!(store.services.identity.routing().is_ok(), is_option);
         store.use_routing(routing());
         assert!(store.services.identity.routing().is_ok());
+        store.shutdown(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_held_store_gets_ready_and_changes_its_layout_only_at_the_level() {
+    for (hold, has_arrival_order) in [(ARRIVAL_ORDER - 1, false), (ARRIVAL_ORDER, true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let mut options = StartOptions::default();
+        options.upgrade.hold_level = hold;
+        let store = start(directory.path(), options).await.unwrap();
+        let cluster = store.cluster();
+        assert!(!cluster.db().has_arrival_order());
+        cluster.init(1).await.unwrap();
+        store.ready().await;
+        assert_eq!([0, 1].map(|it| cluster.level(ShardId::new(it))), [hold; 2]);
+        assert_eq!(cluster.db().has_arrival_order(), has_arrival_order);
         store.shutdown(Duration::from_millis(100)).await;
     }
 }

@@ -39,6 +39,7 @@ impl ProcessReporter {
             name: dns_lookup::get_hostname().unwrap_or_default(),
             pid: std::process::id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            certificate: None,
         };
         let report = ReportProcessRequest {
             instance: getrandom::u64().unwrap_or_else(|_| fastrand::u64(..)),
@@ -97,6 +98,10 @@ impl ProcessReporter {
         report: &ReportProcessRequest,
         limit: Duration,
     ) -> Result<(), Verdict> {
+        let mut report = report.clone();
+        // The certificate may have been renewed since the last report.
+        let process = report.process.get_or_insert_default();
+        process.certificate = self.store.channels().certificate_expiry();
         let send = |channel: Channel, limit: Duration| {
             let request = timed(report.clone(), limit);
             async move {

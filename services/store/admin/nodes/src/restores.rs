@@ -104,7 +104,7 @@ impl RestoreAdmin {
             zone: self.config.zone.clone(),
             encrypted: self.cluster.db().is_encrypted(),
             replicas: self.config.placement.replicas,
-            // Compaction needs an eighth on top.
+            // A backup below feature level 12 needs an eighth on top, for compaction or conversion.
             capacity: usable / 9 * 8,
             ..self.cluster.restore_target()?
         })

@@ -7,6 +7,7 @@
 //!
 //! These rows are no part of the state, so the shard stays equal to the primary's.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -27,6 +28,7 @@ use tokio::time::{Instant, timeout_at};
 use super::broken;
 use super::follow::Follower;
 use crate::backup::BackupError;
+use crate::body_layout::LayoutSwitch;
 
 const KEPT: u8 = 254;
 const BODY: u8 = 0;
@@ -46,7 +48,7 @@ fn key(space: Space, pack: u64, id: BodyId) -> Key {
 /// The state machine of a standby.
 pub(super) struct Keeper {
     db: Db,
-    applier: Applier,
+    applier: LayoutSwitch,
 }
 
 impl Keeper {
@@ -54,6 +56,7 @@ impl Keeper {
         let applier = Applier::new(db.clone(), Default::default(), levels, 0);
         // The primary's comparisons of replicas would each read a whole shard here.
         applier.checksummer().close();
+        let applier = LayoutSwitch::new(db.clone(), Arc::new(applier));
         Self { db, applier }
     }
 

@@ -1,0 +1,255 @@
+//! The notes of `postino cluster status`: a held feature level, the conversion of bodies, and certificates
+//! that expire. None of them makes a node unhealthy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use postino_proto::cluster::v1::body_storage::Layout;
+use postino_proto::cluster::v1::{
+    BodyStorage, CertificateExpiry, NodeOverview, Overview, StatusResponse,
+};
+use serde_json::{Value, json};
+
+use super::node_health::name;
+use crate::output;
+
+/// The notes on all stores and processes.
+pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
+    let mut notes = hold_notes(overview);
+    // The progress of a silent node is outdated, but its certificate may be the cause.
+    for node in overview.nodes.iter().filter(|node| node.alive) {
+        notes.extend(body_notes(name(node), node.bodies.unwrap_or_default()));
+    }
+    let stores = overview.nodes.iter().map(|it| (name(it), it.certificate));
+    let processes = overview.roles.iter().flat_map(|role| &role.processes);
+    let processes = processes.map(|it| (it.name.as_str(), it.certificate));
+    notes.extend(certificate_notes(stores.chain(processes), now_ms));
+    notes.iter().map(|note| output::harmless(note)).collect()
+}
+
+/// The notes on one store: a standby, or a member that reaches no leader.
+pub(super) fn of_store(status: &StatusResponse, now_ms: u64) -> Vec<String> {
+    let name = "this store";
+    let mut notes = body_notes(name, status.bodies.unwrap_or_default());
+    notes.extend(certificate_notes([(name, status.certificate)], now_ms));
+    notes
+}
+
+/// The value of `level_hold` in the status.
+pub(super) fn hold_json(overview: &Overview) -> Value {
+    let nodes: Vec<u64> = holders(overview).map(|it| it.node).collect();
+    match nodes.is_empty() {
+        true => Value::Null,
+        false => json!({ "level": overview.level_ceiling(), "nodes": nodes }),
+    }
+}
+
+/// The value of `bodies` in the status.
+pub(super) fn bodies_json(bodies: BodyStorage) -> Value {
+    let layout = match bodies.layout() {
+        Layout::Unspecified => "unknown",
+        Layout::Old => "old",
+        Layout::Converting => "converting",
+        Layout::ArrivalOrder => "arrival-order",
+    };
+    json!({
+        "layout": layout,
+        "converted_percent": bodies.converted_percent,
+        "unconverted_bytes": bodies.unconverted_bytes,
+        "lacking_bytes": bodies.lacking_bytes,
+    })
+}
+
+/// The stores whose setting keeps the level below that of their build.
+fn holders(overview: &Overview) -> impl Iterator<Item = &NodeOverview> {
+    let ceiling = overview.level_ceiling();
+    let nodes = overview.nodes.iter();
+    nodes.filter(move |it| (1..=ceiling).contains(&it.hold_level) && ceiling < it.highest_level)
+}
+
+fn hold_notes(overview: &Overview) -> Vec<String> {
+    let (ceiling, reached) = (overview.level_ceiling(), overview.reached_level());
+    let held = listed(holders(overview).map(name)).map(|names| {
+        format!(
+            "the feature level is held at {ceiling} by upgrade.hold_level on {names}; to let it \
+             rise, remove the setting and restart those stores"
+        )
+    });
+    let nodes = overview.nodes.iter();
+    let below = nodes.filter(|it| (1..reached).contains(&it.hold_level));
+    let below = listed(below.map(name)).map(|names| {
+        format!(
+            "upgrade.hold_level on {names} is below the cluster's feature level {reached}; a level \
+             never falls"
+        )
+    });
+    held.into_iter().chain(below).collect()
+}
+
+fn body_notes(name: &str, bodies: BodyStorage) -> Vec<String> {
+    let mib = |bytes: u64| bytes.div_ceil(1 << 20);
+    let is_converting = bodies.layout() == Layout::Converting;
+    let mut notes = Vec::new();
+    if is_converting {
+        let (percent, left) = (bodies.converted_percent, mib(bodies.unconverted_bytes));
+        notes.push(format!(
+            "{name} is converting its message bodies: {percent} % done, {left} MiB left"
+        ));
+    }
+    if bodies.lacking_bytes > 0 {
+        let job = match is_converting {
+            true => "convert its message bodies",
+            false => "reclaim the space of deleted mail",
+        };
+        let lacking = mib(bodies.lacking_bytes);
+        notes.push(format!(
+            "{name} needs {lacking} MiB more free space to {job}"
+        ));
+    }
+    notes
+}
+
+/// One note for each date, the earliest first.
+fn certificate_notes<'a>(
+    owners: impl IntoIterator<Item = (&'a str, Option<CertificateExpiry>)>,
+    now_ms: u64,
+) -> Vec<String> {
+    let mut due: BTreeMap<(u64, bool), BTreeSet<&str>> = BTreeMap::new();
+    for (name, expiry) in owners {
+        if let Some(it) = expiry.filter(|it| it.is_soon) {
+            due.entry((it.expires_ms, it.is_ca))
+                .or_default()
+                .insert(name);
+        }
+    }
+    let notes = due.into_iter().filter_map(|((expires_ms, is_ca), names)| {
+        let kind = if is_ca {
+            "CA certificate"
+        } else {
+            "certificate"
+        };
+        let verb = if expires_ms < now_ms {
+            "expired"
+        } else {
+            "expires"
+        };
+        let (names, date) = (listed(names)?, output::time(expires_ms));
+        Some(format!(
+            "the gRPC {kind} of {names} {verb} on {date}; renew it"
+        ))
+    });
+    notes.collect()
+}
+
+/// The names with commas; `None` if there are none.
+fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let names: Vec<&str> = names.into_iter().collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::cluster::v1::{ProcessOverview, RoleOverview, ShardOverview};
+
+    use super::*;
+
+    /// Stores that support level 12 and have these holds, with a shard at `level`.
+    fn cluster(holds: [u32; 3], level: u32) -> Overview {
+        let node = |(node, hold_level): (u64, u32)| NodeOverview {
+            node,
+            name: format!("store-{node}"),
+            alive: true,
+            highest_level: 12,
+            hold_level,
+            ..NodeOverview::default()
+        };
+        Overview {
+            nodes: (1..).zip(holds).map(node).collect(),
+            shards: vec![ShardOverview {
+                level,
+                ..ShardOverview::default()
+            }],
+            ..Overview::default()
+        }
+    }
+
+    #[test]
+    fn a_hold_is_shown_with_its_stores_only_while_it_has_an_effect() {
+        let held = cluster([11, 12, 11], 11);
+        assert_eq!(hold_json(&held), json!({ "level": 11, "nodes": [1, 3] }));
+        let note = "the feature level is held at 11 by upgrade.hold_level on store-1, store-3; to \
+            let it rise, remove the setting and restart those stores";
+        assert_eq!(of_cluster(&held, 0), [note]);
+        for free in [cluster([0; 3], 11), cluster([12, 13, 0], 12)] {
+            assert_eq!(hold_json(&free), Value::Null);
+            assert!(of_cluster(&free, 0).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_hold_below_the_level_promises_no_rollback() {
+        let late = cluster([0, 11, 0], 12);
+        assert_eq!(hold_json(&late), Value::Null);
+        let note = "upgrade.hold_level on store-2 is below the cluster's feature level 12; a level \
+            never falls";
+        assert_eq!(of_cluster(&late, 0), [note]);
+        let low = cluster([0, 5, 0], 11);
+        assert_eq!(hold_json(&low), json!({ "level": 11, "nodes": [2] }));
+    }
+
+    #[test]
+    fn running_stores_show_their_progress_and_lack_of_space() {
+        let mut overview = cluster([0; 3], 12);
+        let layouts = [Layout::Converting, Layout::ArrivalOrder, Layout::Converting];
+        for (node, layout) in overview.nodes.iter_mut().zip(layouts) {
+            node.bodies = Some(BodyStorage {
+                layout: layout.into(),
+                converted_percent: 37,
+                unconverted_bytes: 1200 << 20,
+                lacking_bytes: 1,
+            });
+        }
+        overview.nodes[2].alive = false;
+        let expected = [
+            "store-1 is converting its message bodies: 37 % done, 1200 MiB left",
+            "store-1 needs 1 MiB more free space to convert its message bodies",
+            "store-2 needs 1 MiB more free space to reclaim the space of deleted mail",
+        ];
+        assert_eq!(of_cluster(&overview, 0), expected);
+    }
+
+    #[test]
+    fn certificates_that_are_due_are_named_once_with_their_date() {
+        const DAY_MS: u64 = 86_400_000;
+        let due = CertificateExpiry {
+            expires_ms: 3 * DAY_MS,
+            is_ca: false,
+            is_soon: true,
+        };
+        let mut overview = cluster([0; 3], 12);
+        overview.nodes[0].certificate = Some(due);
+        overview.nodes[1].certificate = Some(CertificateExpiry {
+            is_soon: false,
+            ..due
+        });
+        overview.nodes[2].certificate = Some(CertificateExpiry {
+            expires_ms: DAY_MS,
+            is_ca: true,
+            ..due
+        });
+        let process = ProcessOverview {
+            name: "edge\n1".to_owned(),
+            certificate: Some(due),
+            ..ProcessOverview::default()
+        };
+        let role = RoleOverview {
+            processes: vec![process],
+            ..RoleOverview::default()
+        };
+        overview.roles = vec![role; 2];
+        let expected = [
+            "the gRPC CA certificate of store-3 expired on 1970-01-02T00:00:00Z; renew it",
+            "the gRPC certificate of edge 1, store-1 expires on 1970-01-04T00:00:00Z; renew it",
+        ];
+        assert_eq!(of_cluster(&overview, 2 * DAY_MS), expected);
+    }
+}
