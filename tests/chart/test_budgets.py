@@ -1,4 +1,4 @@
-"""Memory budgets follow a pod's limit, and the tracking history and the reserve follow the size of the store volumes."""
+"""Memory budgets follow a pod's limit. The tracking history and the reserve follow the size of the store volumes."""
 
 import copy
 import re
