@@ -1,6 +1,7 @@
 //! `postino certificates`: an authority of one's own, and what the processes of a system need of it.
 
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use clap::Args;
 use postino_config::GrpcTlsConfig;
@@ -78,8 +79,11 @@ pub fn run(arguments: &CertificatesArgs) -> Result<(), AdminError> {
 /// The authority in the directory; a new one, if there is none.
 fn authority(directory: &Path, rows: &mut Vec<Row>) -> Result<Authority, MutualTlsError> {
     if Authority::is_in(directory) {
-        let authority = Authority::read(directory)?;
+        let mut authority = Authority::read(directory)?;
         authority.check()?;
+        if let Some(renewed) = authority.renew(directory, SystemTime::now())? {
+            rows.push(Row::new(&renewed, "the renewed CA: for all".to_owned()));
+        }
         return Ok(authority);
     }
     let authority = Authority::generate()?;

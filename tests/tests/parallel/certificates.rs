@@ -1,6 +1,8 @@
 //! Processes that show each other certificates, and what somebody with none, or with another one,
 //! can do.
 
+use std::time::SystemTime;
+
 use anyhow::Result;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::process::binary;
@@ -8,12 +10,29 @@ use postino_tests::program::run;
 use postino_tests::smtp::Smtp;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, imap};
+use postino_tls::{Authority, Subject, Validity};
 
 const LIST: [&str; 2] = ["account", "list"];
 
+/// Gives store-2's next start a one-year certificate that was issued `days` ago.
+fn age_store_certificate(cluster: &Cluster, days: u32) -> Result<()> {
+    let (folder, day) = (cluster.certificates(), seconds(24 * 3600));
+    let subject = Subject {
+        uris: vec!["spiffe://postino.internal/store".to_owned()],
+        ..Subject::default()
+    };
+    let from = SystemTime::now() - day * days;
+    let until = from + day * 365;
+    let issued = Authority::read(&folder)?.issue(&subject, Validity { from, until })?;
+    issued.write(&folder, "store")?;
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_cluster_carries_mail_under_tls_and_refuses_everybody_else() -> Result<()> {
-    let cluster = Cluster::builder().stores(3).tls().start().await?;
+    // The stores share one file. Those that keep running must not load the expired certificate below.
+    let builder = Cluster::builder().set("grpc.tls.reload", "1h");
+    let cluster = builder.stores(3).tls().start().await?;
     // Accepted, filed and read: every pair of roles that speaks has spoken.
     let id = fresh_id();
     let mut smtp = Smtp::greet(cluster.smtp()?).await?;
@@ -62,7 +81,26 @@ async fn a_cluster_carries_mail_under_tls_and_refuses_everybody_else() -> Result
 
     // A process that comes again is let in again.
     cluster.kill("store-2").await?;
+    // Not on day 367 of its certificate, and on day 363 with a warning.
+    assert!(!cluster.logs().contains("certificate expires"));
+    age_store_certificate(&cluster, 367)?;
+    assert!(cluster.start("store-2").await.is_err());
+    let log = cluster.log("store-2");
+    assert!(
+        log.contains("store.pem: the certificate expired on 2"),
+        "{log}"
+    );
+    assert!(!log.contains("--roles"), "{log}");
+    age_store_certificate(&cluster, 363)?;
     cluster.start("store-2").await?;
+    until("the log warns", seconds(20), async || {
+        let log = cluster.log("store-2");
+        log.contains("grpc.tls: the certificate expires on 2")
+            .then_some(())
+    })
+    .await?;
+    let folder = cluster.certificates().display().to_string();
+    run(&program, &["certificates", &folder]).await?.success()?;
     cluster.command(&LIST).await?.success()?;
     cluster.down().await
 }

@@ -11,7 +11,7 @@ use rcgen::{
 use rustls_pki_types::{CertificateDer, UnixTime};
 use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
-use crate::{MutualTlsError, Parties, files};
+use crate::{Expiry, MutualTlsError, Parties, files};
 
 /// What an authority's name begins with; the rest is made of its key.
 const NAME: &str = "Postino authority";
@@ -74,11 +74,7 @@ impl Authority {
     /// A new one.
     pub fn generate() -> Result<Self, MutualTlsError> {
         let key = KeyPair::generate().map_err(wrong)?;
-        let mut params = params(&key);
-        let validity = Validity::days(AUTHORITY_DAYS);
-        params.not_before = validity.from.into();
-        params.not_after = validity.until.into();
-        let certificate = params.self_signed(&key).map_err(wrong)?;
+        let certificate = self_signed(&key, SystemTime::now())?;
         Ok(Self {
             pem: certificate.pem(),
             certificate: certificate.into(),
@@ -112,6 +108,30 @@ impl Authority {
         files::write_private(&key_path, &self.key.serialize_pem())?;
         files::write_public(&path, &self.pem)?;
         Ok(path)
+    }
+
+    /// If its certificate expires soon, replaces that in `folder`, and returns the file. Name and key
+    /// stay, so processes with the old file and with the new one accept each other.
+    #[doc(hidden)]
+    pub fn renew(
+        &mut self,
+        folder: &Path,
+        now: SystemTime,
+    ) -> Result<Option<PathBuf>, MutualTlsError> {
+        if !Expiry::of(&self.certificate).is_some_and(|it| it.is_soon(now)) {
+            return Ok(None);
+        }
+        let certificate = self_signed(&self.key, now)?;
+        // Other CAs may follow in the file.
+        let (_, others) = self
+            .pem
+            .split_once("-----END CERTIFICATE-----")
+            .unwrap_or_default();
+        self.pem = certificate.pem() + others.trim_start();
+        self.certificate = certificate.into();
+        let (path, _) = paths(folder);
+        files::write_public(&path, &self.pem)?;
+        Ok(Some(path))
     }
 
     /// Its certificate, as text.
@@ -222,6 +242,13 @@ fn params(key: &KeyPair) -> CertificateParams {
     params
 }
 
+fn self_signed(key: &KeyPair, now: SystemTime) -> Result<rcgen::Certificate, MutualTlsError> {
+    let mut params = params(key);
+    params.not_before = (now - SKEW).into();
+    params.not_after = (now + DAY * AUTHORITY_DAYS).into();
+    params.self_signed(key).map_err(wrong)
+}
+
 fn wrong(error: rcgen::Error) -> MutualTlsError {
     MutualTlsError::Issue(error.to_string())
 }
@@ -245,6 +272,22 @@ mod tests {
         let key = folder.path().join("authority.key");
         let mode = std::fs::metadata(key).expect("there").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
+    }
+
+    #[test]
+    fn an_expiring_ca_is_renewed_with_its_key() -> Result<(), MutualTlsError> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (mut ca, other) = (Authority::generate()?, Authority::generate()?);
+        ca.pem.push_str(other.pem());
+        let path = ca.write(folder.path())?;
+        let day = |day: u32| SystemTime::now() + DAY * day;
+        assert_eq!(ca.renew(folder.path(), day(3600))?, None);
+        assert_eq!(ca.renew(folder.path(), day(3640))?, Some(path));
+        let mut renewed = Authority::read(folder.path())?;
+        assert_eq!(renewed.renew(folder.path(), day(7200))?, None);
+        assert_eq!(renewed.pem().matches("BEGIN").count(), 2);
+        assert!(renewed.pem().ends_with(other.pem()));
+        renewed.check()
     }
 
     #[test]

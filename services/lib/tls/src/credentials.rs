@@ -11,9 +11,9 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use webpki::{EndEntityCert, KeyUsage};
 
-use crate::Parties;
 use crate::files::{self, FileError};
 use crate::verifier::RoleVerifier;
+use crate::{Expiry, Parties};
 
 /// What gRPC speaks (RFC 9113 section 3.2).
 const ALPN: &[u8] = b"h2";
@@ -34,6 +34,8 @@ pub(crate) struct Credentials {
     clients: [Arc<ClientConfig>; Role::ALL.len()],
     /// What our certificate names.
     pub(crate) own: Parties,
+    /// Of our certificate, and then of its issuers.
+    pub(crate) expiries: Vec<Expiry>,
     chain: Vec<CertificateDer<'static>>,
     authorities: Arc<RootCertStore>,
     provider: Arc<CryptoProvider>,
@@ -47,6 +49,8 @@ impl Credentials {
         };
         let chain = files::chain(&source.certificate, certificate)?;
         let key = files::key(&source.key, key)?;
+        let authorities = files::certificates(&source.authorities, authorities)?;
+        let expiries = Expiry::of_chain(&chain, &authorities);
         let authorities = Arc::new(trusted(source, authorities)?);
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let own = Parties::of_certificate(&chain[0], &source.trust_domain)
@@ -74,6 +78,7 @@ impl Credentials {
             server,
             clients,
             own,
+            expiries,
             chain,
             authorities,
             provider,
@@ -104,10 +109,13 @@ impl Credentials {
     }
 }
 
-fn trusted(source: &Source, pem: &[u8]) -> Result<RootCertStore, FileError> {
+fn trusted(
+    source: &Source,
+    authorities: Vec<CertificateDer<'_>>,
+) -> Result<RootCertStore, FileError> {
     let path = &source.authorities;
     let mut store = RootCertStore::empty();
-    for authority in files::certificates(path, pem)? {
+    for authority in authorities {
         let added = store.add(authority);
         added.map_err(|error| files::content(path, error))?;
     }

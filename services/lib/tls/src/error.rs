@@ -26,11 +26,11 @@ pub enum MutualTlsError {
         trust_domain: String,
     },
     /// Our own certificate would be refused by everybody who trusts the same authorities.
-    #[error("{path}: the certificate is not valid for the configured CAs: {reason}")]
+    #[error("{path}: {reason}")]
     Refused {
         /// The file of the certificate.
         path: PathBuf,
-        /// Why not.
+        /// Why, and what to do.
         reason: String,
     },
     /// A certificate cannot be made.

@@ -21,6 +21,7 @@ mod mutual;
 mod party;
 mod peer;
 mod reload;
+mod renewal;
 mod table;
 mod verifier;
 
@@ -36,4 +37,6 @@ pub use mutual::{Accepted, MutualTls, ServerStream};
 pub use party::{Parties, Party, PartyError};
 pub use peer::Peer;
 pub use reload::Reloaded;
+#[doc(hidden)]
+pub use renewal::{Expiry, RENEWAL_ADVICE};
 pub use table::{may_call, methods};

@@ -4,7 +4,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use postino_config::GrpcTlsConfig;
 use postino_telemetry::Role;
@@ -16,7 +16,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tonic::transport::server::Connected;
 
 use crate::credentials::{Credentials, Source};
-use crate::{MutualTlsError, Parties, Party, Peer, Reloaded};
+use crate::{Expiry, MutualTlsError, Parties, Party, Peer, Reloaded, renewal};
 
 /// A connection whose server has shown who it is.
 pub type ServerStream = client::TlsStream<TcpStream>;
@@ -93,8 +93,22 @@ impl MutualTls {
         let verified = credentials.verify();
         verified.map_err(|error| MutualTlsError::Refused {
             path: source.certificate.clone(),
-            reason: error.to_string(),
+            reason: renewal::refusal(&error, credentials.expiries.first()),
         })
+    }
+
+    /// The expiry of our certificate, and then of each of its issuers.
+    #[doc(hidden)]
+    pub fn expiries(&self) -> Vec<Expiry> {
+        self.0.credentials.get().expiries.clone()
+    }
+
+    /// The first of [`Self::expiries`] that is soon, or else the one that will be soon next.
+    #[doc(hidden)]
+    pub fn expiry(&self) -> Option<Expiry> {
+        let (all, now) = (self.expiries(), SystemTime::now());
+        let soon = all.iter().copied().find(|it| it.is_soon(now));
+        soon.or_else(|| all.into_iter().min_by_key(|it| it.warn_from))
     }
 
     /// How many handshakes a server may have under way at once.

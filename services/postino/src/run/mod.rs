@@ -1,6 +1,7 @@
 //! Running roles: `postino dev` and `postino serve`.
 
 mod access;
+mod certificate_watch;
 mod descriptors;
 mod directory;
 mod grpc;

@@ -13,8 +13,9 @@ pub(crate) fn next_step(error: &anyhow::Error) -> Option<&'static str> {
     if error.is::<ConfigError>() || error.is::<SettingError>() {
         return Some(NEXT_STEP);
     }
-    if error.is::<MutualTlsError>() {
-        return Some(
+    if let Some(error) = error.downcast_ref::<MutualTlsError>() {
+        // A refusal includes its own advice.
+        return (!matches!(error, MutualTlsError::Refused { .. })).then_some(
             "postino certificates DIR --roles ROLE,… creates one certificate for all roles of a \
              process; set it in grpc.tls",
         );

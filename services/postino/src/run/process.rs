@@ -20,7 +20,10 @@ use tokio::sync::oneshot;
 use super::directory::DataDirectory;
 use super::grpc::Grpc;
 use super::tiers::{Place, Tiers};
-use super::{access, descriptors, grpc, ingress, process_metrics, queue, routing, store, web};
+use super::{
+    access, certificate_watch, descriptors, grpc, ingress, process_metrics, queue, routing, store,
+    web,
+};
 use crate::config::Config;
 use crate::listen::Listen;
 
@@ -203,6 +206,7 @@ impl Process {
         self.report_process(store_reached);
         self.report_unreachable_stores();
         self.end_with_cluster();
+        certificate_watch::start(self);
         process_metrics::register(self);
         self.serve_http();
         Ok(())

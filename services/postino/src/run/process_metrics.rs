@@ -2,16 +2,16 @@
 //! which build it is, and until when its certificates are good.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use postino_client::credential::Authenticator;
 use postino_telemetry::metric::Exposition;
 use postino_telemetry::{Registry, Role};
-use postino_tls::{expiry, files};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
+use super::certificate_watch::expiry_of;
 use super::process::Process;
 
 /// Has `/metrics` show them.
@@ -36,7 +36,7 @@ pub(super) fn register(process: &Process) {
         for (name, path) in &certificates {
             let mail = tls.as_ref().filter(|_| *name == "mail");
             let by_acme = mail.and_then(|tls| tls.replacement_expiry());
-            if let Some(expiry) = by_acme.or_else(|| end_of(path)) {
+            if let Some(expiry) = by_acme.or_else(|| Some(expiry_of(path)?.at)) {
                 expiries.put(&[("certificate", name)], expiry);
             }
         }
@@ -96,12 +96,6 @@ fn certificates(process: &Process) -> Vec<(&'static str, PathBuf)> {
         ("mail", config.tls.certificate.clone().unwrap_or(own))
     });
     grpc.into_iter().chain(mail).collect()
-}
-
-/// When the certificate in a file ends, in Unix seconds; `None` if there is none.
-fn end_of(path: &Path) -> Option<u64> {
-    let chain = files::certificates(path, &files::read(path).ok()?).ok()?;
-    Some(expiry(chain.first()?)?.as_secs())
 }
 
 fn usage(started: SystemTime, to: &mut Exposition) {

@@ -121,6 +121,26 @@ async fn certificates_count_from_their_first_to_their_last_moment_only() {
     }
 }
 
+#[test]
+fn a_refusal_gives_the_date_and_a_renewal_ends_it() {
+    let home = Home::new();
+    for (from, said) in [
+        (1_577_836_800, "expired on 2020-01-01 01:00:00 UTC: renew"),
+        (7_258_118_400, "not valid before 2200-01-01 00:00:00 UTC"),
+    ] {
+        let from = SystemTime::UNIX_EPOCH + Duration::from_secs(from);
+        let until = from + HOUR;
+        let tls = home.tls_of_validity("store", STORE, Validity { from, until });
+        let error = tls.check(STORE).unwrap_err().to_string();
+        assert!(error.contains(said), "{error}");
+    }
+    let tls = home.tls_of_validity("store", STORE, past());
+    assert!(tls.expiry().unwrap().is_soon(SystemTime::now()));
+    home.tls("store", STORE);
+    assert!(!tls.expiry().unwrap().is_soon(SystemTime::now()));
+    tls.check(STORE).unwrap();
+}
+
 #[tokio::test]
 async fn a_certificate_says_what_it_lacks() {
     let home = Home::new();
