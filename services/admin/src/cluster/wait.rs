@@ -11,6 +11,7 @@ use postino_proto::cluster::v1::{
     ShardOverview,
 };
 use postino_proto::store::v1::NodeState;
+use postino_types::CopyProgress;
 
 use super::status::overview;
 use super::{LOOK, STANDSTILL, node_health};
@@ -133,8 +134,8 @@ async fn finish(look: impl AsyncFn() -> Result<Left, AdminError>) -> Result<(), 
 /// Whether some work goes on.
 struct Watch {
     last: Left,
-    /// The most that has come of each replica: one that is given up and begun again gets no further.
-    furthest: Sent,
+    /// By shard.
+    copies: BTreeMap<u32, CopyProgress>,
     /// Since when nothing has changed.
     since: Instant,
 }
@@ -143,7 +144,7 @@ impl Watch {
     fn new(now: Instant) -> Self {
         Self {
             last: Left::default(),
-            furthest: Sent::new(),
+            copies: BTreeMap::new(),
             since: now,
         }
     }
@@ -152,9 +153,8 @@ impl Watch {
     fn see(&mut self, left: Left, now: Instant) -> Result<(), AdminError> {
         let mut goes_on = left.said != self.last.said || left.over != self.last.over;
         for (shard, (entries, octets)) in &left.sent {
-            let most = self.furthest.entry(*shard).or_default();
-            goes_on |= *entries > most.0 || *octets > most.1;
-            *most = (most.0.max(*entries), most.1.max(*octets));
+            let copy = self.copies.entry(*shard).or_default();
+            goes_on |= copy.advances(*entries, *octets);
         }
         if goes_on {
             self.since = now;
@@ -418,6 +418,22 @@ mod tests {
     }
 
     #[test]
+    fn the_wait_goes_on_while_a_restarted_copy_advances() {
+        let begun = Instant::now();
+        let mut watch = Watch::new(begun);
+        for (step, bytes) in (0..).zip([900, 100, 200, 300]) {
+            let left = Left {
+                sent: [(7, (0, bytes))].into(),
+                ..Left::default()
+            };
+            assert!(
+                watch.see(left, begun + STANDSTILL * step).is_ok(),
+                "{bytes}"
+            );
+        }
+    }
+
+    #[test]
     fn who_waits_in_vain_is_told_what_to_do() {
         let begun = Instant::now();
         let mut watch = Watch::new(begun);
@@ -434,7 +450,7 @@ mod tests {
         assert_eq!(see(0, (0, 10), None), Ok(()));
         assert_eq!(see(14, (0, 20), None), Ok(()));
         assert_eq!(see(28, (5, 0), None), Ok(()));
-        // Begun again, and not as far as it was.
+        // The same bytes as before.
         assert_eq!(see(42, (0, 20), None), Ok(()));
         let (why, next) = see(44, (5, 0), None).expect_err("it stands still");
         assert!(why.starts_with("shard 7 is moving; nothing"), "{why}");

@@ -4,6 +4,7 @@
 //! This crate is pure: no clock, no socket, no random source of its own.
 
 mod address;
+mod copy_progress;
 mod credential;
 mod flag;
 mod hex;
@@ -18,6 +19,8 @@ pub mod sasl;
 pub mod shell;
 
 pub use address::{AddressError, Domain, EmailAddress, LocalPart, Recipient, ReversePath};
+#[doc(hidden)]
+pub use copy_progress::CopyProgress;
 pub use credential::Secret;
 pub use flag::{Flag, FlagError, FlagSet, Keyword};
 #[doc(hidden)]

@@ -11,7 +11,7 @@ use postino_store_cluster::node_out;
 use postino_store_cluster::shards::elsewhere;
 use postino_store_raft::{Group, NodeAddress};
 use postino_store_state::model::directory::MoveRow;
-use postino_types::{NodeId, ShardId};
+use postino_types::{CopyProgress, NodeId, ShardId};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Status};
@@ -149,7 +149,7 @@ impl Driver {
     /// Has the move taken further until it is done, makes no sense, or gets nowhere.
     async fn finish(&self) -> Option<RecordReplicasCommand> {
         let patience = self.context.config.placement.move_patience.get();
-        let (mut furthest, mut since) = (Progress::default(), Instant::now());
+        let (mut copy, mut since) = (CopyProgress::default(), Instant::now());
         loop {
             let give_up = since.elapsed() > patience;
             if give_up {
@@ -158,7 +158,22 @@ impl Driver {
                 self.context.placement.rest(self.shard, until);
             }
             match self.advance(give_up).await {
-                Ok(answer) if answer.done => return answer.replicas,
+                Ok(answer) if answer.done => {
+                    // Cancelling completes a membership change that has begun.
+                    if give_up
+                        && !answer
+                            .replicas
+                            .as_ref()
+                            .is_some_and(|it| self.has_moved(it))
+                    {
+                        tracing::warn!(
+                            shard = %self.shard, from = self.row.from, to = self.row.to,
+                            "a replica move was aborted: it stalled or kept restarting for \
+                             store.placement.move_timeout"
+                        );
+                    }
+                    return answer.replicas;
+                }
                 Ok(_) => {}
                 Err(status) if is_senseless(&status) => {
                     tracing::warn!(%status, shard = %self.shard, "a replica move was cancelled");
@@ -175,12 +190,15 @@ impl Driver {
                 }
             }
             let now = self.progress();
-            if now.matched > furthest.matched || now.snapshot_bytes > furthest.snapshot_bytes {
-                furthest.matched = furthest.matched.max(now.matched);
-                furthest.snapshot_bytes = furthest.snapshot_bytes.max(now.snapshot_bytes);
+            if copy.advances(now.matched, now.snapshot_bytes) {
                 since = Instant::now();
             }
         }
+    }
+
+    fn has_moved(&self, replicas: &RecordReplicasCommand) -> bool {
+        let (from, to) = (self.row.from, self.row.to);
+        (to == 0 || replicas.voters.contains(&to)) && !replicas.voters.contains(&from)
     }
 
     async fn advance(&self, give_up: bool) -> Result<AdvanceMoveResponse, Status> {
