@@ -18,6 +18,9 @@ const CACHE: u64 = 64 << 20;
 /// The index of a node with a key lies in this subdirectory, apart from what it wrote without one.
 const ENCRYPTED: &str = "encrypted";
 
+/// A segment has this name while it is written.
+const PARTIAL: &str = "partial";
+
 /// A mailbox in which a UID never changes its content. A restore changes the cluster, and a snapshot
 /// changes the space. With the mailbox 0, it is the account's pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -82,7 +85,7 @@ pub(super) struct Name {
     pub(super) first: u32,
     pub(super) last: u32,
     pub(super) messages: u32,
-    /// Octets of indexed text.
+    /// Octets of indexed text; an estimate once messages were removed.
     pub(super) text: u64,
 }
 
@@ -109,6 +112,13 @@ impl Name {
 /// A sealed segment opens only under this name, so it cannot answer for another mailbox.
 fn sealed_name(source: Source, name: Name) -> String {
     format!("search/{}/{}", source.directory(), name.file())
+}
+
+fn unless_missing(removal: io::Result<()>) -> io::Result<()> {
+    match removal {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        outcome => outcome,
+    }
 }
 
 /// Octets of segment files, and of the text that they index.
@@ -188,7 +198,7 @@ impl Files {
     pub(super) fn write(&self, source: Source, name: Name, content: &[u8]) -> io::Result<()> {
         let directory = self.directory(source);
         fs::create_dir_all(&directory)?;
-        let partial = directory.join("partial");
+        let partial = directory.join(PARTIAL);
         let stored = self.db.seal_file(&sealed_name(source, name), content);
         fs::write(&partial, stored)?;
         fs::rename(partial, self.path(source, name))?;
@@ -205,10 +215,17 @@ impl Files {
 
     pub(super) fn remove(&self, source: Source, name: Name) -> io::Result<()> {
         self.cache.invalidate(&(source, name));
-        match fs::remove_file(self.path(source, name)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            outcome => outcome,
-        }
+        unless_missing(fs::remove_file(self.path(source, name)))
+    }
+
+    /// Deletes what an interrupted write has left, and a directory without segments. Not during a write.
+    pub(super) fn tidy(&self, source: Source) -> io::Result<()> {
+        self.measure(source);
+        let directory = self.directory(source);
+        unless_missing(match self.list(source).is_empty() {
+            true => fs::remove_dir_all(directory),
+            false => fs::remove_file(directory.join(PARTIAL)),
+        })
     }
 
     /// With a key: the directories that were written without one.

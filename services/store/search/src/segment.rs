@@ -153,6 +153,30 @@ impl Segment {
         }
     }
 
+    /// The segment with only some of its messages. `kept` has one value per message.
+    pub(super) fn retain(self, kept: &[bool]) -> SegmentWriter {
+        let (mut writer, mut numbers) = (SegmentWriter::default(), Vec::new());
+        let is_pool = !self.members.is_empty();
+        for (&uid, &is_kept) in self.uids.iter().zip(kept) {
+            let number = writer.messages();
+            numbers.push(is_kept.then_some(number));
+            if is_kept {
+                writer.end_message(if is_pool { number } else { uid });
+            }
+        }
+        for (new, old) in writer.sections.iter_mut().zip(self.sections) {
+            *new = old.renumber(&numbers);
+        }
+        let mut kept = kept.iter();
+        for mut member in self.members {
+            member.uids.retain(|_| kept.next() == Some(&true));
+            if !member.uids.is_empty() {
+                writer.members.push(member);
+            }
+        }
+        writer
+    }
+
     /// Octets of memory, approximately.
     pub(super) fn weight(&self) -> usize {
         let section = |section: &Section| {
@@ -218,20 +242,50 @@ impl Section {
         while let Some(at) = word.find(&dictionary[from..]) {
             let entry = ends.partition_point(|end| *end as usize <= from + at);
             from = ends[entry] as usize;
-            let start = entry
-                .checked_sub(1)
-                .map_or(0, |before| self.posting_ends[before]);
-            let mut postings = &self.postings[start as usize..self.posting_ends[entry] as usize];
-            let mut message = 0_usize;
-            while !postings.is_empty()
-                && let Ok(difference) = decode_varint(&mut postings)
-            {
-                message = message.saturating_add(difference as usize);
+            for message in self.messages(entry) {
                 if let Some(verdict) = verdicts.get_mut(message) {
                     *verdict = Verdict::Yes;
                 }
             }
         }
+    }
+
+    /// The numbers of the messages that contain the word at position `entry`, ascending.
+    fn messages(&self, entry: usize) -> impl Iterator<Item = usize> {
+        let start = entry
+            .checked_sub(1)
+            .map_or(0, |before| self.posting_ends[before]);
+        let mut postings = &self.postings[start as usize..self.posting_ends[entry] as usize];
+        let mut message = 0_usize;
+        std::iter::from_fn(move || {
+            if postings.is_empty() {
+                return None;
+            }
+            message = message.saturating_add(decode_varint(&mut postings).ok()? as usize);
+            Some(message)
+        })
+    }
+
+    /// The words and filters of the messages that have a new number.
+    fn renumber(self, numbers: &[Option<u32>]) -> SectionWriter {
+        let number = |old: usize| *numbers.get(old)?;
+        let mut writer = SectionWriter::default();
+        let words = self.dictionary.split(|octet| *octet == b'\n');
+        for (entry, word) in words.take(self.word_ends.len()).enumerate() {
+            let mut postings = Postings::default();
+            for message in self.messages(entry).filter_map(number) {
+                postings.push(message);
+            }
+            if !postings.differences.is_empty() {
+                writer.postings.insert(word.into(), postings);
+            }
+        }
+        for Filter { message, bits } in self.filters {
+            if let Some(message) = number(message as usize) {
+                writer.filters.push(Filter { message, bits });
+            }
+        }
+        writer
     }
 }
 
@@ -254,9 +308,17 @@ struct SectionWriter {
     long_words: Vec<u8>,
 }
 
+#[derive(Default)]
 struct Postings {
     last: u32,
     differences: Vec<u8>,
+}
+
+impl Postings {
+    fn push(&mut self, message: u32) {
+        encode_varint(u64::from(message - self.last), &mut self.differences);
+        self.last = message;
+    }
 }
 
 impl SegmentWriter {
@@ -286,19 +348,12 @@ impl SegmentWriter {
                 }
             } else if let Some(postings) = section.postings.get_mut(word) {
                 if postings.last != message {
-                    encode_varint(
-                        u64::from(message - postings.last),
-                        &mut postings.differences,
-                    );
-                    postings.last = message;
+                    postings.push(message);
                 }
             } else {
-                let mut differences = Vec::new();
-                encode_varint(u64::from(message), &mut differences);
-                let last = message;
-                section
-                    .postings
-                    .insert(word.into(), Postings { last, differences });
+                let mut postings = Postings::default();
+                postings.push(message);
+                section.postings.insert(word.into(), postings);
             }
         }
     }

@@ -1,23 +1,25 @@
-//! Deletes the index of mail that is gone.
+//! Removes mail that is gone from the index. It rewrites one segment per turn, and reads no bodies.
 
-use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use postino_store_db::identity::ClusterId;
-use postino_store_db::{DbError, Family, Snapshot};
+use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_raft::RaftNode;
-use postino_store_state::model::{Flow, Rows, message};
+use postino_store_state::model::{Flow, Rows, last_u32, message};
 use tokio::sync::watch;
 
 use super::build;
 use super::files::{Name, Source};
 use super::indexer::{IndexError, Indexer};
+use super::segment::Segment;
 
 const INTERVAL: Duration = Duration::from_secs(3600);
 
-/// A younger segment keeps its expunged messages, so that none is rebuilt more often than this.
+/// A younger segment keeps its expunged messages, so that none is rewritten more often than this.
 const MIN_AGE: Duration = Duration::from_secs(23 * 3600);
 
 impl Indexer {
@@ -41,12 +43,11 @@ impl Indexer {
             return;
         };
         while !self.stop.is_cancelled() {
+            let next = tokio::time::sleep(INTERVAL);
             if let Err(error) = self.sweep(cluster, MIN_AGE).await {
-                tracing::warn!(%error, "cannot delete outdated parts of the search index");
+                tracing::warn!(%error, "cannot sweep the search index");
             }
-            self.stop
-                .run_until_cancelled(tokio::time::sleep(INTERVAL))
-                .await;
+            self.stop.run_until_cancelled(next).await;
         }
     }
 
@@ -67,76 +68,129 @@ impl Indexer {
         for directory in directories.await?.unwrap_or_default() {
             let swept =
                 self.in_turn(move |indexer| indexer.sweep_directory(&directory, cluster, min_age));
-            let swept = swept.await.map(drop);
-            outcome = outcome.and(swept);
+            match swept.await {
+                Ok(old) => {
+                    for (source, name) in old.unwrap_or_default() {
+                        let swept =
+                            self.in_turn(move |indexer| indexer.sweep_segment(source, name));
+                        outcome = outcome.and(swept.await.map(drop));
+                    }
+                }
+                Err(error) => outcome = outcome.and(Err(error)),
+            }
         }
         outcome
     }
 
+    /// Deletes the index of a mailbox that is gone. Otherwise returns its segments of at least `min_age`.
     fn sweep_directory(
         &self,
         directory: &Path,
         cluster: ClusterId,
         min_age: Duration,
-    ) -> Result<(), IndexError> {
+    ) -> Result<Vec<(Source, Name)>, IndexError> {
         let source = directory
             .file_name()
             .and_then(|name| Source::parse(name.to_str()?));
         let Some(source) = source.filter(|source| source.cluster == cluster) else {
-            return Ok(fs::remove_dir_all(directory)?);
+            fs::remove_dir_all(directory)?;
+            return Ok(Vec::new());
         };
         let (snapshot, space) = self.db.view(source.space.shard())?;
         let is_gone = build::uid_next(&snapshot, space, source)?.is_none();
+        let mut old = Vec::new();
         for name in self.files.list(source) {
             let written =
                 fs::metadata(self.files.path(source, name)).and_then(|file| file.modified());
             // An unknown age, or a time in the future, counts as old.
             let age = written.ok().and_then(|at| at.elapsed().ok());
-            let is_old = age.is_none_or(|age| age >= min_age);
-            if is_gone || (is_old && self.remaining(&snapshot, source, name)? < name.messages) {
+            if is_gone {
                 self.files.remove(source, name)?;
+            } else if age.is_none_or(|age| age >= min_age) {
+                old.push((source, name));
             }
         }
-        self.files.measure(source);
-        if self.files.list(source).is_empty() {
-            fs::remove_dir_all(directory)?;
-        }
-        Ok(())
+        self.files.tidy(source)?;
+        Ok(old)
     }
 
-    /// How many messages of a segment are still in their mailbox.
-    fn remaining(
-        &self,
-        snapshot: &Snapshot<'_>,
-        source: Source,
-        name: Name,
-    ) -> Result<u32, DbError> {
-        if !source.is_pool() {
-            return count(snapshot, source, name.first, name.last);
-        }
-        let members = self.files.read(source, name).map(|it| it.members);
-        let mut remaining = 0;
-        for member in members.unwrap_or_default() {
-            let own = Source {
-                mailbox: u64::from(member.mailbox),
-                uid_validity: member.uid_validity,
-                ..source
-            };
-            if build::uid_next(snapshot, source.space, own)?.is_some() {
-                remaining += count(snapshot, own, 1, member.uid_next.saturating_sub(1))?;
+    /// Removes the expunged messages from a segment. If it cannot be rewritten, it is deleted.
+    fn sweep_segment(&self, source: Source, name: Name) -> Result<(), IndexError> {
+        let (snapshot, space) = self.db.view(source.space.shard())?;
+        let mut kept = Vec::new();
+        let mut keep = |indexed: &[u32], present: &[u32]| {
+            kept.extend(indexed.iter().map(|uid| present.binary_search(uid).is_ok()));
+        };
+        let segment;
+        if source.is_pool() {
+            segment = self.files.read(source, name);
+            for member in segment.iter().flat_map(|it| &it.members) {
+                let own = Source {
+                    mailbox: u64::from(member.mailbox),
+                    uid_validity: member.uid_validity,
+                    ..source
+                };
+                let uids = 1..=member.uid_next.saturating_sub(1);
+                keep(&member.uids, &present(&snapshot, space, own, uids)?);
+            }
+        } else {
+            let present = present(&snapshot, space, source, name.first..=name.last)?;
+            if present.len() >= name.messages as usize {
+                return Ok(());
+            }
+            segment = self.files.read(source, name);
+            if let Some(segment) = &segment {
+                keep(&segment.uids, &present);
             }
         }
-        Ok(remaining)
+        drop(snapshot);
+        let has_room = self.db.room().borrow().is_ample();
+        let written = match segment {
+            Some(_) if !kept.contains(&false) => return Ok(()),
+            Some(segment) if has_room && kept.contains(&true) => {
+                self.rewrite(source, name, segment, &kept)
+            }
+            _ => Ok(()),
+        };
+        self.files.remove(source, name)?;
+        self.files.tidy(source)?;
+        Ok(written?)
+    }
+
+    fn rewrite(
+        &self,
+        source: Source,
+        old: Name,
+        segment: Segment,
+        kept: &[bool],
+    ) -> io::Result<()> {
+        let writer = segment.retain(kept);
+        let messages = writer.messages();
+        let name = Name {
+            messages,
+            text: old.text.saturating_mul(u64::from(messages)) / kept.len() as u64,
+            ..old
+        };
+        self.files.write(source, name, &writer.finish()?)
     }
 }
 
-/// The number of a mailbox's messages with UIDs from `first` to `last`.
-fn count(snapshot: &Snapshot<'_>, source: Source, first: u32, last: u32) -> Result<u32, DbError> {
-    let range = message::between(source.space, source.account, source.mailbox, first, last);
-    let mut count = 0;
-    snapshot.visit(Family::Mailbox, &range, &mut |_, _| {
-        count += 1;
-        Ok(Flow::Continue(()))
-    })?;
-    Ok(count)
+/// The UIDs of a mailbox's messages in a range, ascending. Empty unless the replica has reached the end of
+/// the range: after a crash it can be behind its index, and a rewrite would then hide messages for good.
+fn present(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    source: Source,
+    uids: RangeInclusive<u32>,
+) -> Result<Vec<u32>, DbError> {
+    let (first, last) = uids.into_inner();
+    let mut present = Vec::new();
+    if build::uid_next(snapshot, space, source)?.is_some_and(|next| next > last) {
+        let range = message::between(space, source.account, source.mailbox, first, last);
+        snapshot.visit(Family::Mailbox, &range, &mut |key, _| {
+            present.push(last_u32(key)?);
+            Ok(Flow::Continue(()))
+        })?;
+    }
+    Ok(present)
 }

@@ -140,6 +140,45 @@ fn signed_data_in_an_older_segment_is_scanned() {
         verdicts(&older),
         [Verdict::Possibly, Verdict::No, Verdict::No]
     );
+    let rewritten = Segment::read(&older).unwrap().retain(&[true, false, true]);
+    assert_eq!(
+        verdicts(&rewritten.finish().unwrap()),
+        [Verdict::Possibly, Verdict::No]
+    );
+}
+
+#[test]
+fn a_rewritten_segment_equals_one_built_without_the_expunged_messages() {
+    let mut random = fastrand::Rng::with_seed(5);
+    let texts = Vec::from_iter((0..200).map(|_| casemap(&random_text(&mut random, 20))));
+    let build = |kept: &[bool], is_pool: bool| {
+        let mut writer = SegmentWriter::default();
+        for (uid, text) in (1_u32..)
+            .zip(&texts)
+            .filter(|(uid, _)| kept[*uid as usize - 1])
+        {
+            writer.add(uid as usize % 7, text);
+            if uid.is_multiple_of(9) {
+                writer.add_unknown_text();
+            }
+            writer.end_message(if is_pool { writer.messages() } else { uid });
+            match writer.members.last_mut() {
+                Some(member) if member.mailbox == uid / 4 => member.uids.push(uid),
+                _ if is_pool => writer.members.push(segment::Member {
+                    mailbox: uid / 4,
+                    uids: vec![uid],
+                    ..segment::Member::default()
+                }),
+                _ => {}
+            }
+        }
+        writer.finish().unwrap()
+    };
+    for (percent, is_pool) in [(10, false), (90, false), (10, true), (90, true)] {
+        let kept = [(); 200].map(|()| random.u8(..100) < percent);
+        let whole = Segment::read(&build(&[true; 200], is_pool)).unwrap();
+        assert_eq!(whole.retain(&kept).finish().unwrap(), build(&kept, is_pool));
+    }
 }
 
 #[test]
@@ -380,7 +419,7 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
     assert_eq!(find(&search, "needle").await, ((1..=264).collect(), vec![]));
     assert_eq!(find(&search, "needle").await, (vec![1, 2, 3], vec![1, 2]));
 
-    // The sweep deletes the index of other mailboxes and versions, and old segments with expunged mail.
+    // The sweep deletes the index of other mailboxes and versions, and expunged mail from old segments.
     let gone = Source {
         account: 8,
         ..source
@@ -394,7 +433,23 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
         .sweep(source.cluster, Duration::from_secs(3600))
         .await
         .unwrap();
-    assert_eq!(indexer.files.list(source).len(), 1);
+    assert_eq!(find(&search, "needle").await, (vec![1, 2, 3], vec![1, 2]));
+    indexer.sweep(source.cluster, Duration::ZERO).await.unwrap();
+    let names = indexer.files.list(source);
+    let covered = names.iter().map(|it| (it.first, it.last, it.messages));
+    assert_eq!(Vec::from_iter(covered), [(1, 264, 263)]);
+    assert_eq!(find(&search, "needle").await, (vec![2, 3], vec![2]));
+
+    // An interrupted write leaves no words behind.
+    let partial = folder.path().join("partial");
+    fs::write(&partial, &content).unwrap();
+    indexer.sweep(source.cluster, Duration::ZERO).await.unwrap();
+    assert!(!partial.exists());
+    assert_eq!(indexer.files.list(source), names);
+
+    // A segment that is ahead of the replica is deleted.
+    let ahead = Name { last: 265, ..name };
+    indexer.files.write(source, ahead, &content).unwrap();
     indexer.sweep(source.cluster, Duration::ZERO).await.unwrap();
     assert_eq!(fs::read_dir(&root).unwrap().count(), 0);
     assert_eq!(indexer.files.size().files, 0);
@@ -450,7 +505,7 @@ async fn outdated_parts_of_a_pool_are_ignored_and_swept() {
     assert_eq!(pooled(&search).await, [1, 2]);
     expunge_first(&store).await;
     indexer.sweep(cluster, Duration::ZERO).await.unwrap();
-    assert!(indexer.files.list(source).is_empty());
+    assert_eq!(pooled(&search).await, [2]);
     store.shutdown(Duration::from_millis(100)).await;
 }
 
