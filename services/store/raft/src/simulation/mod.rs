@@ -8,6 +8,8 @@
 //! snapshot. Now and then a new node takes the place of one that lives, or that lost its disk, or a
 //! replica lets its rows go and begins anew under its id.
 //!
+//! Nodes adopt the arrival order of bodies at once, midway or never, and convert and reclaim between entries.
+//!
 //! Leaders read under leases, on clocks that drift, and are suspended or cut off meanwhile.
 //!
 //! Simulated: the clock, which task goes on next, the network, when a sync is made and told of, and

@@ -1,8 +1,8 @@
 //! One replica of a shard: openraft, the log, the state and the commands are the real ones, on a real
 //! database; its syncs are made when the simulation says so.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -34,6 +34,7 @@ use crate::release::{Alive, Place, forget, log_end, removed_at};
 use crate::retention::{Extent, Retention};
 use crate::snapshot::applied_index;
 use crate::sync::SyncQueue;
+use crate::tests::upkeep::EagerUpkeep;
 use crate::types::Raft;
 use crate::{ApplyHalt, CommittedEntry, Machine, Progress, RaftSettings, rows};
 
@@ -42,6 +43,11 @@ const KEPT: Extent = Extent {
     entries: 32,
     bytes: u64::MAX,
 };
+
+/// The index at which a node adopts the arrival order of bodies, by its id modulo 3: never, at once, or midway.
+const ADOPTION: [u64; 3] = [u64::MAX, 0, 40];
+/// Entries between two steps of the upkeep of bodies, once the old ones are converted.
+const UPKEEP_EVERY: u64 = 64;
 
 /// What a node's disk holds.
 pub(super) struct Volume {
@@ -143,6 +149,10 @@ impl Replica {
         executor::enter(node).await;
         let db = Db::open_still(volume.directory.path()).unwrap();
         db.clear_sorted_files().unwrap();
+        // Mutants get no upkeep, whose syncs would hide some. This layout is the cheaper one to open.
+        if around.mutant.is_some() {
+            db.adopt_arrival_order().unwrap();
+        }
         // What is durable is taken down from now on.
         db.watch(|_, _| {});
         match around.mutant {
@@ -184,6 +194,7 @@ impl Replica {
         let applier = Applier::new(db.clone(), Arc::new(Notifier::default()), levels(), 0);
         let machine = Observed {
             applier,
+            upkeep: Mutex::new(EagerUpkeep::new(&db)),
             db: db.clone(),
             node,
             ended: Arc::clone(&ended),
@@ -318,11 +329,26 @@ async fn attend(sync: SyncQueue, db: Db, ended: Arc<AtomicBool>, slowness: Arc<A
 /// The real state of a shard, and somebody who watches it.
 struct Observed {
     applier: Applier,
+    upkeep: Mutex<EagerUpkeep>,
     db: Db,
     node: u64,
     ended: Arc<AtomicBool>,
     recorder: Recorder,
     mutant: Option<Mutant>,
+}
+
+impl Observed {
+    /// Converts and reclaims bodies. Indexes decide when, so that a seed repeats its run.
+    fn keep_up(&self, index: u64) {
+        if index < ADOPTION[usize::try_from(self.node % 3).unwrap()] {
+            return;
+        }
+        self.db.adopt_arrival_order().unwrap();
+        let is_converting = self.db.body_status().is_converting;
+        if index.is_multiple_of(if is_converting { 4 } else { UPKEEP_EVERY }) {
+            self.upkeep.lock().unwrap().step();
+        }
+    }
 }
 
 impl Machine for Observed {
@@ -347,6 +373,9 @@ impl Machine for Observed {
                     .map(|c| number_of(&c.command))
                     .collect(),
             });
+            if self.mutant.is_none() {
+                self.keep_up(entry.index);
+            }
             if self.mutant == Some(Mutant::ImpureApply) {
                 entry.time_ms += self.node;
             }

@@ -13,13 +13,14 @@ use futures::stream;
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use postino_store_db::{
-    Db, DbSettings, Family, Image, Key, KeyRange, Point, Read, ShareId, Space, Step,
+    Bodies, BodyId, Db, DbSettings, Family, Image, Key, KeyRange, Point, Read, ShareId, Space, Step,
 };
 use tempfile::TempDir;
 
 use super::sharing::stored_once;
 use super::storage::{Guard, SHARD, bodies, build, build_on};
 use super::toy;
+use super::upkeep::EagerUpkeep;
 use crate::apply::StateMachine;
 use crate::log::LogStore;
 use crate::release::{Place, forget, removed_at};
@@ -37,6 +38,15 @@ const STEPS: [Step; 9] = [
     Step::Drop,
     Step::Sweep,
 ];
+
+/// When a replica begins to store its bodies in arrival order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Adoption {
+    Never,
+    AtStart,
+    /// Before its log is truncated. It then converts the old bodies, and reclaims garbage.
+    Midway,
+}
 
 /// What a replica has been asked to do, and has said to have done.
 #[derive(Clone, Default)]
@@ -98,13 +108,19 @@ fn command(term: u64, index: u64) -> String {
     format!("{index} of term {term}")
 }
 
+/// Lines of Base64. A body that is not shared differs from the one that had its key in another term.
+fn body(term: u64, index: u64) -> Bytes {
+    let term = if index.is_multiple_of(3) { term } else { 0 };
+    format!("{term:038}{:038}\r\n", index / 3).repeat(16).into()
+}
+
 fn entry(term: u64, index: u64) -> Entry {
     // Every third body is its entry's own. The others share their bytes with their neighbour.
     let group = u8::try_from(index / 3).unwrap();
     let share = ShareId::parse(&[group; 16]).filter(|_| !index.is_multiple_of(3));
     let command = Command {
         command: command(term, index).into(),
-        body: Body::of(Bytes::from(vec![group; 300]), share),
+        body: Body::of(body(term, index), share),
     };
     Entry {
         log_id: log_id(term, index),
@@ -199,6 +215,17 @@ impl Scene {
         self.purge(upto).await;
     }
 
+    /// Converts all old bodies, and reclaims all garbage.
+    fn keep_up(&self) {
+        let mut upkeep = EagerUpkeep::new(&self.guard.db);
+        let status = || self.guard.db.body_status();
+        let is_done = (0..100).any(|_| {
+            upkeep.step();
+            !status().is_converting && status().garbage == 0
+        });
+        assert!(is_done, "{:?}", status());
+    }
+
     /// Lets go of everything but the vote.
     fn forget(&self, place: Place) {
         self.recorder.know(|known| {
@@ -213,8 +240,11 @@ impl Scene {
 }
 
 /// Everything that a storage does, some of it twice. Returns the crashes.
-async fn live(sync: bool) -> Vec<Crash> {
+async fn live(sync: bool, adoption: Adoption) -> Vec<Crash> {
     let mut scene = Scene::new();
+    if adoption == Adoption::AtStart {
+        scene.guard.db.adopt_arrival_order().unwrap();
+    }
     scene.watch();
     if !sync {
         scene.guard.db.lose_syncs();
@@ -223,16 +253,26 @@ async fn live(sync: bool) -> Vec<Crash> {
     scene.append(1, 0..=3).await;
     scene.apply(2).await;
     scene.append(1, 4..=6).await;
+    if adoption == Adoption::Midway {
+        scene.guard.db.adopt_arrival_order().unwrap();
+    }
     // What a leader of term 2 does not have.
     scene.vote(2).await;
     scene.truncate_after(4).await;
     scene.append(2, 5..=7).await;
     scene.apply(6).await;
+    if adoption == Adoption::Midway {
+        scene.keep_up();
+    }
     scene.purge(3).await;
     scene.append(2, 8..=8).await;
     scene.install(12).await;
     scene.append(2, 13..=14).await;
     assert_eq!(scene.guard.db.sweep().unwrap(), 1);
+    if adoption == Adoption::Midway {
+        scene.keep_up();
+        assert_ne!(scene.guard.db.body_status().jobs, 0);
+    }
     scene.apply(14).await;
     scene.purge(13).await;
     scene.append(2, 15..=15).await;
@@ -267,6 +307,13 @@ fn rows_in(db: &Db, space: Space) -> usize {
     let families = Family::ALL.into_iter();
     let count = |family| db.scan(family, KeyRange::prefix(space.key())).count();
     families.map(count).sum()
+}
+
+/// Whether the body of the committed entry at an index is there, byte for byte.
+fn has_body(db: &Db, index: u64) -> bool {
+    let (view, space) = db.view(SHARD).unwrap();
+    let found = Bodies::of(space).get(&view, BodyId::new(index, 0));
+    found.is_ok_and(|found| found == Some(body(term(index), index)))
 }
 
 /// Whether it knows where its log must be again before it votes: if its rows are gone, and not before.
@@ -331,7 +378,7 @@ async fn broken(left: TempDir, known: &Known) -> Vec<String> {
     let there = toy::applied(&guard.db, SHARD);
     hold(there == wanted, format!("state of {applied}: {there:?}"));
     let stored = bodies(&guard.db);
-    let whole = (0..applied).all(|index| stored.contains(&index));
+    let whole = (0..applied).all(|index| stored.contains(&index) && has_body(&guard.db, index));
     hold(whole, format!("bodies of {applied}: {stored:?}"));
 
     guard.db.sweep().unwrap();
@@ -368,9 +415,8 @@ async fn verdicts(crashes: Vec<Crash>) -> [Vec<String>; 2] {
     [killed, power_cut]
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn no_crash_at_any_point_breaks_what_was_acknowledged() {
-    let crashes = live(true).await;
+async fn survives_every_crash(adoption: Adoption) {
+    let crashes = live(true, adoption).await;
     let points: BTreeSet<Point> = crashes.iter().map(|crash| crash.point).collect();
     for step in STEPS {
         for taken in [false, true] {
@@ -383,8 +429,18 @@ async fn no_crash_at_any_point_breaks_what_was_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_crash_at_any_point_breaks_what_was_acknowledged() {
+    survives_every_crash(Adoption::Never).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_crash_breaks_a_replica_that_converts_and_reclaims_its_bodies() {
+    survives_every_crash(Adoption::Midway).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_build_that_does_not_sync_is_caught_by_a_power_cut() {
-    let [killed, power_cut] = verdicts(live(false).await).await;
+    let [killed, power_cut] = verdicts(live(false, Adoption::AtStart).await).await;
     assert!(killed.is_empty(), "{killed:#?}");
     for what in ["vote taken back", "entry lost", "snapshot lost"] {
         let seen = power_cut.iter().any(|broken| broken.contains(what));

@@ -15,3 +15,4 @@ mod sharing;
 mod snapshots;
 mod storage;
 mod toy;
+pub(crate) mod upkeep;

@@ -83,6 +83,10 @@ impl Volume {
 
     async fn start_at(&self, address: SocketAddr, proxy: Option<SocketAddr>) -> Node {
         let db = Db::open(self.directory.path(), &DbSettings::default()).unwrap();
+        // Entries and snapshots pass between both layouts of bodies.
+        if self.identity.node != NodeId::new(2) {
+            db.adopt_arrival_order().unwrap();
+        }
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
         *self.address.lock().unwrap() = address;

@@ -146,7 +146,9 @@ async fn a_snapshot_is_of_one_moment() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_agrees_with_the_snapshot_keeps_its_tail() {
     let (_sender, _log, mut from) = storage(4, 4).await;
-    let (_receiver, mut log, mut to) = storage(6, 1).await;
+    let (receiver, mut log, mut to) = storage(6, 1).await;
+    // The tail's bodies are copied from the old layout to the new one.
+    receiver.db.adopt_arrival_order().unwrap();
     let built = snapshot_of(&mut from).await;
     to.install_snapshot(&built.meta, built.snapshot)
         .await
