@@ -2,6 +2,7 @@
 # Injects faults into a cluster under load, with mutual TLS and encryption at rest. Checks that nothing
 # acknowledged is lost, that no account is without service for over 10 s while a quorum is healthy, and
 # that "cluster status" shows a store's fault within 20 s.
+# The messages consist of Base64, and the stores reclaim the space of deleted bodies within 20 s.
 # Needs root: each store gets a network namespace of its own, one of them a disk in memory.
 # usage: faults.sh [--seed N] [--seconds N] [--kinds KIND,…] [--fault-seconds N] [--pairs] [--no-limits]
 #                  [--stores 3] [--accounts 30] [--senders 8] [--rate MESSAGES-A-SECOND] [--bucket]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stores of an older build and of this one side by side, rolled from the one to the other under load:
+# Stores of an older build and of this one side by side, upgraded, rolled back and upgraded again under load:
 # tests/tests/heavy/upgrade.rs, where otherwise this build stands in for the older one.
 # usage: upgrade.sh [COMMIT]      the older build; left out, the latest release
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.

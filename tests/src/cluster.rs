@@ -358,11 +358,18 @@ impl Cluster {
 
     /// The same without what the others were given in an environment variable.
     pub async fn start_without(&self, name: &str, variable: &str) -> Result<()> {
+        self.start_replacing(name, variable, &[]).await
+    }
+
+    /// The same, with other variables (`NAME=VALUE`) in its place.
+    #[doc(hidden)]
+    pub async fn start_replacing(&self, name: &str, variable: &str, others: &[&str]) -> Result<()> {
         let mut environment = self.environment.clone();
         let is_it = |set: &String| set.split('=').next() == Some(variable);
         if let Some(place) = environment.iter().rposition(is_it) {
             environment.remove(place);
         }
+        environment.extend(others.iter().copied().map(str::to_owned));
         let started = self.script_in(&environment, "start", &[name]).await;
         started.map(drop)
     }

@@ -133,6 +133,9 @@ impl Arena {
             .set("store.reap_interval", "1s")
             // A long run sends more redirects and replies than the default allows.
             .set("store.sieve_hourly_limit", 0)
+            // So that faults meet stores that reclaim the space of deleted bodies.
+            .set("store.database.deleted_size", "1MiB")
+            .set("store_bodies.erase_within", "20s")
             .set("store.database.reserve", format!("{RESERVE}B"))
             .set("store.database.ballast", format!("{BALLAST}B"))
             .set("store.database.write_buffer", format!("{WRITES}B"))
@@ -265,6 +268,12 @@ impl Arena {
             ensure!(bad.is_none(), "{}: {}", node.name, bad.unwrap_or_default());
         }
         Ok(())
+    }
+
+    /// Whether a store has reclaimed the space of deleted bodies.
+    pub(super) fn has_reclaimed(&self) -> bool {
+        let mut logs = (1..=self.stores).map(|n| self.cluster.log(&store_name(n)));
+        logs.any(|log| log.contains("the space of deleted mail was reclaimed"))
     }
 
     /// Keeps what each process said.

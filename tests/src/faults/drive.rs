@@ -1,8 +1,8 @@
-//! Slow syncs, hung syncs and read errors in a running process, by the library in `faulty_disk.c`.
+//! Slow syncs, hung syncs, read errors and blocked jobs in a running process, by the library in `faulty_disk.c`.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
+use std::fs::{File, Permissions, set_permissions};
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -21,6 +21,23 @@ pub enum Drive {
     Hung,
     /// Reads of files below a directory `store` fail with EIO.
     Unreadable,
+}
+
+/// A kind of RocksDB's background jobs.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum Job {
+    /// A compaction that reads a file with [`Drives::mark`].
+    Compaction = 1,
+    /// Any flush.
+    Flush,
+}
+
+impl Job {
+    /// The line that a process prints when a job begins to wait.
+    pub const BLOCKED: &str = "faulty_disk: a job is blocked";
+    /// The line for each table that other compactions write, while [`Job::Compaction`] is blocked.
+    pub const COMPACTED: &str = "faulty_disk: a compaction wrote a table";
 }
 
 /// The disks of all processes.
@@ -45,6 +62,7 @@ impl Drives {
         let control = self.directory.path().join(name);
         File::create(&control)?;
         self.set(name, Drive::Healthy)?;
+        self.block(name, None)?;
         let preload = format!(
             "FAULTY_DISK={} LD_PRELOAD={}",
             control.display(),
@@ -64,12 +82,28 @@ impl Drives {
             Drive::Hung => (u32::MAX, 0),
             Drive::Unreadable => (0, 1),
         };
+        let words = [sync_ms, fails_reads].map(u32::to_ne_bytes);
+        self.write(name, 0, words.as_flattened())
+    }
+
+    /// Makes the jobs of one kind wait, and lets the others continue.
+    #[doc(hidden)]
+    pub fn block(&self, name: &str, job: Option<Job>) -> Result<()> {
+        self.write(name, 8, &job.map_or(0, |job| job as u32).to_ne_bytes())
+    }
+
+    /// Marks a table file for [`Job::Compaction`], unless it has been deleted.
+    #[doc(hidden)]
+    pub fn mark(table: &Path) {
+        let _ = set_permissions(table, Permissions::from_mode(0o700));
+    }
+
+    fn write(&self, name: &str, offset: u64, bytes: &[u8]) -> Result<()> {
         // In place, since the process has mapped the file.
         let path = self.directory.path().join(name);
         let control = File::options().write(true).open(path);
         let control = control.with_context(|| format!("the disk of {name}"))?;
-        let words = [sync_ms, fails_reads].map(u32::to_ne_bytes);
-        Ok(control.write_all_at(words.as_flattened(), 0)?)
+        Ok(control.write_all_at(bytes, offset)?)
     }
 }
 

@@ -1,4 +1,5 @@
-/* Makes the disk of one process slow, hung or unreadable while it runs. To be preloaded.
+/* Makes the disk of one process slow, hung or unreadable while it runs, or blocks RocksDB's background
+ * jobs. To be preloaded.
  *
  * $FAULTY_DISK names the control file, which drive.rs writes and this library maps. Nothing here
  * allocates or looks up a symbol, so it works before jemalloc and libfaketime have started.
@@ -11,13 +12,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+enum job { COMPACTION = 1, FLUSH };
+
 struct control {
     uint32_t sync_ms;
     uint32_t fails_reads;
+    uint32_t blocked_job;
 };
 
 static const struct control healthy;
@@ -36,33 +42,63 @@ __attribute__((constructor)) static void map_control(void) {
     control = mapped;
 }
 
-/* Sleeps in steps, so that a sync continues as soon as the fault ends. */
-static void delay_sync(void) {
-    enum { STEP_MS = 20 };
-    const struct timespec step = {0, STEP_MS * 1000000L};
+static int path_contains(int file, const char *part) {
+    char link[32], path[1024];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    ssize_t length = readlink(link, path, sizeof path - 1);
+    path[length < 0 ? 0 : length] = 0;
+    return strstr(path, part) != NULL;
+}
+
+static int is_thread(const char *prefix) {
+    char name[16] = "";
+    prctl(PR_GET_NAME, name);
+    return !strncmp(name, prefix, strlen(prefix));
+}
+
+/* Threads sleep in steps, so that they continue as soon as the fault ends. */
+enum { STEP_MS = 20 };
+static const struct timespec step = {0, STEP_MS * 1000000L};
+
+static void print(const char *line) {
+    syscall(SYS_write, STDERR_FILENO, line, strlen(line));
+}
+
+static void block(enum job job) {
+    print("faulty_disk: a job is blocked\n");
+    while (control->blocked_job == job)
+        syscall(SYS_nanosleep, &step, NULL);
+}
+
+static void delay_read(int file) {
+    struct stat status;
+    if (control->blocked_job == COMPACTION && (is_thread("rocksdb:low") || is_thread("rocksdb:bottom")) &&
+        !fstat(file, &status) && status.st_mode & S_IXUSR)
+        block(COMPACTION);
+}
+
+static void delay_sync(int file) {
+    if (control->blocked_job == FLUSH && is_thread("rocksdb:high") && path_contains(file, ".sst"))
+        block(FLUSH);
+    if (control->blocked_job == COMPACTION && is_thread("rocksdb:low") && path_contains(file, ".sst"))
+        print("faulty_disk: a compaction wrote a table\n");
     for (uint64_t waited = 0; waited < control->sync_ms; waited += STEP_MS)
         syscall(SYS_nanosleep, &step, NULL);
 }
 
 int fsync(int file) {
-    delay_sync();
+    delay_sync(file);
     return (int)syscall(SYS_fsync, file);
 }
 
 int fdatasync(int file) {
-    delay_sync();
+    delay_sync(file);
     return (int)syscall(SYS_fdatasync, file);
 }
 
 /* Only files below a directory "store" fail: certificates and keys are on other volumes. */
 static int read_fails(int file) {
-    if (!control->fails_reads)
-        return 0;
-    char link[32], path[1024];
-    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
-    ssize_t length = readlink(link, path, sizeof path - 1);
-    path[length < 0 ? 0 : length] = 0;
-    if (!strstr(path, "/store/"))
+    if (!control->fails_reads || !path_contains(file, "/store/"))
         return 0;
     errno = EIO;
     return 1;
@@ -73,9 +109,11 @@ ssize_t read(int file, void *buffer, size_t size) {
 }
 
 ssize_t pread(int file, void *buffer, size_t size, off_t offset) {
+    delay_read(file);
     return read_fails(file) ? -1 : syscall(SYS_pread64, file, buffer, size, offset);
 }
 
 ssize_t pread64(int file, void *buffer, size_t size, off64_t offset) {
+    delay_read(file);
     return read_fails(file) ? -1 : syscall(SYS_pread64, file, buffer, size, offset);
 }

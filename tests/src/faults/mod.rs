@@ -328,6 +328,8 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     // A few faults of a given length may leave no time for anything else.
     if plan.pace.fixed.is_none() {
         report.check(plan.length, schedule::needed(&plan.kinds, plan.pace))?;
+        let is_short = plan.length < Duration::from_secs(60);
+        ensure!(arena.has_reclaimed() || is_short, "no space was reclaimed");
     }
     Ok(report)
 }

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -18,6 +18,23 @@ const STRIDE: usize = 16 << 10;
 
 fn directory(cluster: &Cluster, store: &str) -> PathBuf {
     cluster.path().join(store).join("store")
+}
+
+/// The table files of a store.
+#[doc(hidden)]
+pub fn tables(cluster: &Cluster, store: &str) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(directory(cluster, store).join("db"))?;
+    let paths = entries.flatten().map(|entry| entry.path());
+    Ok(paths
+        .filter(|path| path.extension().is_some_and(|it| it == "sst"))
+        .collect())
+}
+
+/// Whether a table file is complete and holds bodies, in either layout.
+#[doc(hidden)]
+pub fn has_bodies(table: &Path) -> bool {
+    // The end of the property "rocksdb.column.family.name", and the start of its value.
+    fs::read(table).is_ok_and(|bytes| memchr::memmem::rfind(&bytes, b"namebodies").is_some())
 }
 
 /// A crash-consistent copy of a store's directory.
@@ -87,11 +104,7 @@ impl Corruption {
     /// has tables once it has been restarted, or has filled its write buffer.
     pub fn inflict(cluster: &Cluster, store: &str) -> Result<Self> {
         let mut tables = Vec::new();
-        for entry in fs::read_dir(directory(cluster, store).join("db"))? {
-            let path = entry?.path();
-            if path.extension().is_none_or(|extension| extension != "sst") {
-                continue;
-            }
+        for path in self::tables(cluster, store)? {
             // A compaction may have deleted it.
             let Ok(table) = File::options().read(true).write(true).open(&path) else {
                 continue;

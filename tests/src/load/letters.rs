@@ -135,13 +135,16 @@ impl Letters {
     }
 }
 
-/// Each of the team's messages is in Alice's mailbox once, and has its text there and in Bob's.
+/// Each of the team's messages is in Alice's mailbox once, and in Bob's. All their messages have their text.
 async fn check_team(cluster: &Cluster, sent: BTreeMap<String, Fate>) -> Result<()> {
     let wanted = [(ALICE.to_owned(), sent.clone())].into();
     verify(cluster.imap()?, PASSWORD, &wanted).await?.check()?;
     let members = [ALICE, BOB].map(str::to_owned);
     for (member, found) in texts::read_with(cluster.imap()?, PASSWORD, members.iter()).await? {
-        let changed = sent.keys().find(|id| found.get(*id) != Some(*id));
+        let changed = sent
+            .keys()
+            .chain(found.keys())
+            .find(|id| found.get(*id) != Some(*id));
         ensure!(changed.is_none(), "{member}: {changed:?} has another text");
     }
     Ok(())

@@ -136,6 +136,7 @@ pub async fn check(archive: &Path, origin: Origin) -> Result<()> {
     then.level10
         .check(&running.cluster, &postfix, &old_server)
         .await?;
+    system.until_converted().await?;
     if has_level(archive, 11) {
         let level11 = then.level11.as_ref().context("level 11 is missing")?;
         level11.check(system, origin, &postfix).await?;

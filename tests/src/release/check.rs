@@ -106,6 +106,7 @@ pub async fn backup(archive: &Path, stores: usize) -> Result<bool> {
             "ed25519",
         ])
         .await?;
+    system.until_converted().await?;
     same(system, &then).await?;
 
     // A restore holds remote delivery.
@@ -132,6 +133,7 @@ pub async fn data(archive: &Path) -> Result<()> {
     })
     .await?;
     drop(carol);
+    System::Single(&postino).until_converted().await?;
     same(System::Single(&postino), &then).await?;
 
     works(
@@ -165,6 +167,8 @@ pub async fn cluster(archive: &Path, origin: Origin) -> Result<()> {
     let cluster = &running.cluster;
     let system = System::Cluster(cluster);
     same(system, &then).await?;
+    system.until_converted().await?;
+    assert_eq!(see(system).await?.mail, then.mail);
     if origin == Origin::Backup {
         system.admin(&["queue", "release"]).await?;
     }

@@ -160,5 +160,7 @@ pub async fn check(archive: &Path, origin: Origin, s3: &S3) -> Result<()> {
         }
     }
     until_moved(system, then.bodies).await?;
+    system.until_converted().await?;
+    assert_eq!(mailboxes(system.address("imap")?, BOB).await?, then.mail);
     running.cluster.down().await
 }

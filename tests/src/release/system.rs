@@ -13,7 +13,7 @@ use crate::jmap::{Jmap, basic};
 use crate::postfix::Postfix;
 use crate::process::binary;
 use crate::program::run_with;
-use crate::status::list;
+use crate::status::{ARRIVAL_ORDER, has_layout, list};
 use crate::wait::{seconds, until};
 use crate::{Cluster, PASSWORD, Postino, smtp};
 
@@ -58,13 +58,22 @@ impl System<'_> {
     pub(super) async fn until_risen(self) -> Result<()> {
         let risen = async || {
             let status = self.json("cluster status").await.ok()?;
-            let levels = status["nodes"][0]["levels"].as_str()?;
-            let highest: u64 = levels.split_once('-')?.1.parse().ok()?;
+            let highest = highest_level(&status)?;
             let shards = list(&status, "shards");
             let is_risen = shards.iter().all(|shard| shard["level"] == highest);
             (!shards.is_empty() && is_risen).then_some(())
         };
         until("the shards have the highest level", seconds(60), risen).await
+    }
+
+    /// Waits until all stores have converted their bodies, unless the running binary is too old for that.
+    pub(super) async fn until_converted(self) -> Result<()> {
+        let converted = async || {
+            let status = self.json("cluster status").await.ok()?;
+            let is_older = highest_level(&status)? < ARRIVAL_ORDER;
+            (is_older || has_layout(&status, "arrival-order")).then_some(())
+        };
+        until("the bodies are in arrival order", seconds(90), converted).await
     }
 
     pub(super) async fn admin_with(self, arguments: &[&str], input: &str) -> Result<String> {
@@ -135,6 +144,12 @@ impl System<'_> {
         let what = format!("{subject} is in {mailbox} of {user}");
         Ok(String::from_utf8(until(&what, seconds(60), found).await?)?)
     }
+}
+
+/// The highest feature level that the first store supports.
+fn highest_level(status: &Value) -> Option<u64> {
+    let levels = status["nodes"][0]["levels"].as_str()?;
+    levels.split_once('-')?.1.parse().ok()
 }
 
 /// Appends a [`message`]. `mailbox` may be followed by flags and a date.

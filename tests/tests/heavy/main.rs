@@ -3,6 +3,7 @@
 mod backup;
 mod backups;
 mod cluster;
+mod conversion;
 mod crash;
 mod directory;
 mod encryption;
@@ -22,5 +23,6 @@ mod sendmail;
 mod servers;
 mod shards;
 mod spread;
+mod stalls;
 mod status;
 mod upgrade;

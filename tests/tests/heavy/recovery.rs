@@ -6,9 +6,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::faults::disk::Disk;
+use postino_tests::faults::volume::{has_bodies, tables};
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::process::is_alive;
-use postino_tests::status::{is_settled, list, node, number, until_status};
+use postino_tests::status::{has_layout, is_settled, list, node, number, until_status};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, imap, smtp};
 use tempfile::TempDir;
@@ -86,7 +87,9 @@ async fn comes_back(lose: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
 /// The same. `lose` finds store-2 killed, and leaves it ended.
 async fn comes_back_after(lose: impl AsyncFnOnce(&Cluster, &Path) -> Result<()>) -> Result<()> {
     let cluster = Cluster::builder().set("store.shards", 4).start().await?;
-    let settled = |status: &serde_json::Value| is_settled(status, 5, 3);
+    let settled = |status: &serde_json::Value| {
+        is_settled(status, 5, 3) && has_layout(status, "arrival-order")
+    };
     let status = until_status(&cluster, "store-1", "it is settled", settled).await?;
     let before = number(&cluster, &status, "store-2")?;
     let message = letter(&fresh_id(), ALICE, BOB, 3000);
@@ -163,18 +166,11 @@ async fn a_store_whose_log_lost_its_end_comes_back_as_a_new_node() -> Result<()>
 }
 
 /// Damages the first body in each of a store's files that hold some. Nobody reads them as it starts.
-fn damage_bodies(data: &Path) -> Result<()> {
-    // What such a file says of itself: the end of a property's name, since they share their beginning,
-    // and its value.
-    let mark = b"namebodies";
+fn damage_bodies(cluster: &Cluster, store: &str) -> Result<()> {
     let mut damaged = 0;
-    for entry in fs::read_dir(data.join("db"))? {
-        let path = entry?.path();
-        if path.extension().is_none_or(|extension| extension != "sst") {
-            continue;
-        }
-        let mut bytes = fs::read(&path)?;
-        if bytes.windows(mark.len()).any(|found| found == mark) {
+    for path in tables(cluster, store)? {
+        if has_bodies(&path) {
+            let mut bytes = fs::read(&path)?;
             bytes[100] ^= 0x40;
             fs::write(&path, bytes)?;
             damaged += 1;
@@ -187,11 +183,11 @@ fn damage_bodies(data: &Path) -> Result<()> {
 #[tokio::test]
 async fn a_store_that_finds_a_damaged_file_while_it_runs_ends_and_comes_back_as_a_new_node()
 -> Result<()> {
-    comes_back_after(async |cluster, data| {
+    comes_back_after(async |cluster, _| {
         // As it starts, it moves into files what it finds in its log.
         cluster.start("store-2").await?;
         cluster.kill("store-2").await?;
-        damage_bodies(data)?;
+        damage_bodies(cluster, "store-2")?;
         // Whoever asks it for a body early ends it before it is ready.
         let started = cluster.start("store-2").await;
         println!("started: {started:?}");

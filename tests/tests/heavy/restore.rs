@@ -38,7 +38,11 @@ async fn back_up(to: &Path, shards: usize, (messages, size): (usize, usize)) -> 
     for address in addresses {
         let mut client = Imap::login(old.imap()?, &address, PASSWORD).await?;
         for _ in 0..messages {
-            let message = letter(&fresh_id(), ALICE, &address, size);
+            let mut message = letter(&fresh_id(), ALICE, &address, size);
+            // Not Base64, so that it takes its whole size on a disk.
+            for byte in message.iter_mut().filter(|byte| b"/XYZ".contains(byte)) {
+                *byte = b'-';
+            }
             let appended = client.append("INBOX", &message).await?;
             ensure!(appended.tagged.contains("OK"), "{}", appended.tagged);
             mail.entry(address.clone()).or_default().push(message);

@@ -1,14 +1,18 @@
 //! Two builds side by side, of different feature levels if there are such: stores are rolled from the one
 //! to the other while letters come in, and their replicas stay equal. All other processes stay old.
+//! The stores first hold the level and are rolled back. After the rise, one is killed while it converts its bodies.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use postino_tests::Cluster;
 use postino_tests::load::letters::Letters;
 use postino_tests::load::smtp::TEAM_ONE_IN;
 use postino_tests::replicas::{Rounds, agree};
-use postino_tests::status::HIGHEST;
+use postino_tests::status::{
+    ARRIVAL_ORDER, HIGHEST, HOLD_LEVEL, has_layout, list, node, number, until_status,
+};
 use postino_tests::wait::{seconds, until};
 use serde_json::Value;
 
@@ -17,10 +21,14 @@ const OLDER: &str = "POSTINO_OLDER_BUILD";
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 /// Shards that hold mail.
 const SHARDS: u32 = 4;
+/// The feature level of the first release that a held cluster can return to.
+const FIRST_ROLLBACK: u64 = 11;
+/// Makes a conversion last long enough to be interrupted.
+const SLOW: &str = "POSTINO__STORE_BODIES__REWRITE_RATE=256KiB";
 
 /// The environment variable that makes a process an old one, and its value: another build, or a cap on
 /// the feature level that this one supports, if it has debug assertions. Old builds refuse settings that
-/// they do not know, so this test has none that is new.
+/// they do not know, so only new stores get new ones.
 fn older() -> (&'static str, String) {
     match std::env::var(OLDER) {
         Ok(build) => ("POSTINO_BIN", build),
@@ -93,23 +101,35 @@ async fn compare(cluster: &Cluster, stop: &AtomicBool, seen: &AtomicUsize) -> Re
         if comparison.agree {
             seen.fetch_add(1, Ordering::Relaxed);
         }
+        // Each comparison reads all mail, and must leave CPU time to other tests.
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
     Ok(())
 }
 
-/// Rolls the stores one by one to this build, from one that supports levels up to `level`.
+/// Stops a store, and lets it miss some mail.
+async fn take_out(cluster: &Cluster, letters: &Letters, name: &str) -> Result<()> {
+    cluster.stop(name).await?;
+    letters.grow(20).await
+}
+
+/// Starts a store with this build and these environment variables.
+async fn start_new(cluster: &Cluster, name: &str, variables: &[&str]) -> Result<()> {
+    cluster.start_replacing(name, older().0, variables).await?;
+    equal(cluster, name).await
+}
+
+/// Rolls the stores one by one to this build, from one that supports levels up to `level`. They hold that level.
 async fn roll(cluster: &Cluster, letters: &Letters, level: u64) -> Result<()> {
-    let (variable, _) = older();
+    let hold = format!("{HOLD_LEVEL}={level}");
     for name in STORES {
         letters.grow(20).await?;
         let levels = levels(cluster, name).await?;
         // 0: nobody leads the shard at the moment.
         let low = levels.iter().all(|now| *now <= level);
         ensure!(low, "raised before every store could follow: {levels:?}");
-        cluster.stop(name).await?;
-        letters.grow(20).await?;
-        cluster.start_without(name, variable).await?;
-        equal(cluster, name).await?;
+        take_out(cluster, letters, name).await?;
+        start_new(cluster, name, &[&hold]).await?;
         // A new store records a run of admin actions, while an old one may lead shard 0.
         for number in 0..3 {
             let add = ["domain", "add", &format!("{number}.{name}.test")];
@@ -117,6 +137,60 @@ async fn roll(cluster: &Cluster, letters: &Letters, level: u64) -> Result<()> {
         }
         equal(cluster, name).await?;
     }
+    Ok(())
+}
+
+/// All stores run this build, and this many keep the cluster at `level` while mail comes in.
+async fn is_held(cluster: &Cluster, letters: &Letters, level: u64, holders: usize) -> Result<()> {
+    assert_eq!(highest(cluster, "store-1").await?, HIGHEST);
+    letters.grow(TEAM_ONE_IN).await?;
+    let is_shown = |status: &Value| {
+        let hold = &status["level_hold"];
+        let is_named = hold["level"] == level && list(hold, "nodes").len() == holders;
+        (is_named || level == HIGHEST) && (has_layout(status, "old") || level >= ARRIVAL_ORDER)
+    };
+    until_status(cluster, "store-1", "the level is held", is_shown).await?;
+    risen(cluster, "store-1", level).await
+}
+
+async fn roll_back(cluster: &Cluster, letters: &Letters) -> Result<()> {
+    for name in STORES {
+        take_out(cluster, letters, name).await?;
+        cluster.start(name).await?;
+        equal(cluster, name).await?;
+    }
+    Ok(())
+}
+
+/// Rolls the stores to this build. The last one alone holds the level, until it restarts without the setting.
+async fn release(cluster: &Cluster, letters: &Letters, level: u64) -> Result<()> {
+    let hold = format!("{HOLD_LEVEL}={level}");
+    let variables: [&[&str]; 3] = [&[], &[], &[&hold]];
+    for (name, variables) in STORES.into_iter().zip(variables) {
+        take_out(cluster, letters, name).await?;
+        start_new(cluster, name, variables).await?;
+    }
+    is_held(cluster, letters, level, 1).await?;
+    take_out(cluster, letters, "store-3").await?;
+    cluster.start_replacing("store-3", older().0, &[SLOW]).await
+}
+
+/// Kills the slow store once the status shows its progress. It resumes, and all stores finish.
+async fn interrupt_conversion(cluster: &Cluster) -> Result<()> {
+    let is_midway = |status: &Value| {
+        let number = number(cluster, status, "store-3").unwrap_or_default();
+        let bodies = node(status, &number).map(|node| &node["bodies"]);
+        let mut notes = list(status, "notes").iter().filter_map(Value::as_str);
+        bodies.is_some_and(|it| {
+            let has_progress = matches!(it["converted_percent"].as_u64(), Some(1..100));
+            it["layout"] == "converting" && has_progress && it["unconverted_bytes"] != 0
+        }) && notes.any(|note| note.contains("is converting its message bodies"))
+    };
+    until_status(cluster, "store-1", "store-3 converts", is_midway).await?;
+    cluster.kill("store-3").await?;
+    start_new(cluster, "store-3", &[]).await?;
+    let is_done = |status: &Value| has_layout(status, "arrival-order");
+    until_status(cluster, "store-1", "all stores have converted", is_done).await?;
     Ok(())
 }
 
@@ -139,6 +213,14 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let (stop, seen) = (AtomicBool::new(false), AtomicUsize::new(0));
     let rolled = async {
         roll(&cluster, &letters, level).await?;
+        is_held(&cluster, &letters, level, STORES.len()).await?;
+        if !is_other || level >= FIRST_ROLLBACK {
+            roll_back(&cluster, &letters).await?;
+        }
+        release(&cluster, &letters, level).await?;
+        if level < ARRIVAL_ORDER {
+            interrupt_conversion(&cluster).await?;
+        }
         risen(&cluster, "store-3", HIGHEST).await?;
         // A new leader of the control group knows a store's levels only after its next report.
         assert_eq!(highest(&cluster, "store-1").await?, HIGHEST);
@@ -159,14 +241,16 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
         cluster.stop("store-2").await?;
         assert!(cluster.start("store-2").await.is_err());
         let log = cluster.log("store-2");
-        // Builds before feature level 8 word it differently.
-        let refusal = match is_other && level < 8 {
-            true => format!("knows levels up to {level} only"),
-            false => format!("supports only levels up to {level}"),
+        let refusal = match is_other && level < ARRIVAL_ORDER {
+            true => "Column families not opened".to_owned(),
+            false => format!(
+                "is at feature level {HIGHEST}, and this build supports only levels up to {level}"
+            ),
         };
-        assert!(log.contains(&format!(
-            "is at feature level {HIGHEST}, and this build {refusal}"
-        )));
+        assert!(
+            log.contains(&refusal) && !log.contains("set aside"),
+            "{log}"
+        );
         cluster.start_without("store-2", variable).await?;
         agree(&cluster, "store-2").await?;
     }

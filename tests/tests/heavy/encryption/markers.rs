@@ -19,6 +19,8 @@ use postino_tests::{ALICE, BOB, Cluster, DOMAIN, PASSWORD, search, smtp};
 const SUBJECT: &str = "QZJXSUBJWKVQ7193";
 const BODY: &str = "XQKZBODYJWVK4826";
 const ATTACHMENT: &str = "VJQXFILEKZWQ5037";
+/// The content of one line of Base64, which a store decodes.
+const ENCODED: &str = "ZQVKLINEWJXQ2759HGTRBNMPLDSFCYUA8403ewoiczkxvqjmbtrgnhdly";
 const SCRIPT: &str = "KWZQRULEXJVZ6148";
 const HASH: &str = "bYZdFW7pp86awPJxQeaoJqEOrwIUTZBZxrccEHJh58";
 /// Enough for a search index.
@@ -74,6 +76,8 @@ impl Markers {
         let forms = |text: &str| vec![text.into(), text.to_lowercase().into()];
         let mut markers = BTreeMap::from(texts.map(|(name, text)| (name, forms(text))));
         markers.insert("DKIM key", vec![seed, encoded.into()]);
+        let line = STANDARD.encode(ENCODED);
+        markers.insert("Base64", vec![ENCODED.into(), line.into()]);
         Ok(Self(markers))
     }
 
@@ -140,7 +144,8 @@ fn marked_message() -> Vec<u8> {
          Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n{BODY}\r\n--b\r\n\
          Content-Type: application/octet-stream\r\n\r\n"
     );
-    let tail = format!("{ATTACHMENT}\r\n--b--\r\n");
+    let lines = format!("{}\r\n", STANDARD.encode(ENCODED)).repeat(64);
+    let tail = format!("\r\n{lines}\r\n{ATTACHMENT}\r\n--b--\r\n");
     [head.as_bytes(), &filler, tail.as_bytes()].concat()
 }
 

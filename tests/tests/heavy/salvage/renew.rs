@@ -57,6 +57,7 @@ async fn a_store_that_was_rolled_back_is_renewed_also_after_an_interruption() ->
 #[tokio::test]
 async fn a_damaged_table_file_gives_a_valid_backup_and_a_report() -> Result<()> {
     let mut server = Postino::builder().set("store.shards", 1).start().await?;
+    server.until_risen().await?;
     append(server.imap(), ALICE).await?;
     // The second start writes the log to table files.
     server.stop().await?;
