@@ -84,7 +84,8 @@ class Build:
 
     def year(self, part: str, report: Report) -> None:
         with Lab(self.programs) as lab:
-            year = Year(lab, report, has_deadline=part != "no-deadline", is_encrypted=part == "encrypted")
+            buffer = self.options.buffer_mib * MIB
+            year = Year(lab, report, buffer, has_deadline=part != "no-deadline", is_encrypted=part == "encrypted")
             with year.site.explaining(report):
                 year.run(self.options.mib * MIB * (10 if part == "tenfold" else 1))
                 if part in ("small", "tenfold"):
@@ -114,6 +115,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("parts", nargs="*", metavar="PART")
     parser.add_argument("--baseline", type=Path, metavar="DIR", help="the directory with another postino")
     parser.add_argument("--mib", type=int, default=160, help="of mail in the small year")
+    parser.add_argument("--buffer-mib", type=int, default=8, help="store.database.write_buffer in the years")
     parser.add_argument("--cold-mib", type=int, default=400, help="of mail in cold")
     parser.add_argument("--rounds", type=int, default=3, help="of each row of cold")
     parser.add_argument("--messages", type=int, default=1_000_000, help="in large")
@@ -127,6 +129,8 @@ def parse() -> argparse.Namespace:
         parser.error("the part cold needs --baseline")
     if min(options.mib, options.cold_mib) < 16:
         parser.error("--mib and --cold-mib must be at least 16")
+    if not 2 <= options.buffer_mib <= 32:
+        parser.error("--buffer-mib must be from 2 to 32")
     if min(options.rounds, options.messages, options.fill_seconds, options.purge_seconds) < 1:
         parser.error("counts and times must be at least 1")
     options.parts = options.parts or [part for part in PARTS[:-1] if options.baseline or part != "cold"]

@@ -86,13 +86,18 @@ class Side:
     def verify(self) -> Round:
         return self.cold(self.mib, partial(self.site.cluster.ask, "cluster", "verify"))
 
+    def moves(self) -> int:
+        """Those that have begun. `cluster status` would show them up to a second late."""
+        return sum(log.read_bytes().count(b"a replica moves") for log in self.site.cluster.directory.glob("*/log"))
+
     def snapshot(self) -> Round:
         """From the first move to an empty store until that is ready. The CPU time is that of the senders."""
         self.site.erase_store()
         self.site.evict()
+        earlier = self.moves()
         with ThreadPoolExecutor(1) as pool:
             refill = pool.submit(self.site.refill_store)
-            until("the moves begin", lambda: refill.done() or self.site.cluster.ask("cluster", "status")["moves"])
+            until("the moves begin", lambda: refill.done() or self.moves() > earlier)
             result = self.timed(self.mib, refill.result, len(STORES) - 1)
         self.site.cluster.settle()
         return result

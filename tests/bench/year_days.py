@@ -19,12 +19,11 @@ from year_users import User, Users, concurrently
 
 DAYS, WEEK, DEADLINE = 400, 7, 30
 ACCOUNTS = 48
-WRITE_BUFFER, RESERVE = 8 * MIB, 64 * MIB
+RESERVE = 64 * MIB
 # Bytes per second at which compactions read old bodies.
 DISK_RATE = 60_000_000
 SETTINGS = [
     # An eighth of the defaults.
-    f"store.database.write_buffer={WRITE_BUFFER} B",
     f"store.database.reserve={RESERVE} B",
     "store.database.ballast=8 MiB",
     "store.raft.log_entries=2500",
@@ -56,10 +55,12 @@ def deletion_days(days: list[list[Message]]) -> dict[int, int]:
 
 
 class Year:
-    def __init__(self, lab: Lab, report: Report, *, has_deadline: bool, is_encrypted: bool) -> None:
+    def __init__(self, lab: Lab, report: Report, write_buffer: int, *, has_deadline: bool, is_encrypted: bool) -> None:
         self.report, self.has_deadline, self.old = report, has_deadline, OldStore(lab)
         self.meter = IoMeter(lab, STORES, self.old.store_library)
-        self.settings = SETTINGS if has_deadline else [*SETTINGS, "store_bodies.erase_within=0s"]
+        self.write_buffer, self.settings = write_buffer, [*SETTINGS, f"store.database.write_buffer={write_buffer} B"]
+        if not has_deadline:
+            self.settings.append("store_bodies.erase_within=0s")
         # A day passes in less than a second, so only DISK_RATE limits the jobs until the restart.
         has_rate = "rewrite_rate" in run(lab.programs / "postino", "config", "default")
         settings = self.settings + FAST_TIMERS + (["store_bodies.rewrite_rate=0 B"] if has_rate else [])
@@ -156,7 +157,7 @@ class Year:
             "repair": tables * max(shards.values()) // shards.total(),
         }
         what, volume = "volume per byte, three replicas", len(STORES) * sum(parts.values()) / kept
-        if kept >= 50 * WRITE_BUFFER:
+        if kept >= 32 * self.write_buffer:
             self.report.at_most(what, volume, 3.6)
         else:
             self.report.say(f"{what}: {volume:.3f}  [no target: one job is a large part of so small a store]")

@@ -4,7 +4,7 @@ import time
 import urllib.request
 
 from old_store import age
-from year_days import DEADLINE, WRITE_BUFFER, Year
+from year_days import DEADLINE, Year
 from year_mail import Mix
 from year_report import KIB, latencies, mib, percentile
 from year_site import STORES
@@ -74,7 +74,7 @@ def accept_as_if_large(year: Year) -> None:
     year.report.say(f"compacting an eighth of the old files now takes {EIGHTH_SECONDS // 60} minutes")
     try:
         for user in year.users.all[:16]:
-            times += year.users.receive(year.users.source.take(MEDIUM, WRITE_BUFFER))
+            times += year.users.receive(year.users.source.take(MEDIUM, year.write_buffer))
             user.search()
             probe(year)
     finally:
