@@ -86,6 +86,14 @@ async fn check(target: Target) -> Result<(), AdminError> {
             levels.lowest, levels.highest
         ));
         tell(&obstacles, &order, is_missed);
+        let level = overview.shards.iter().map(|shard| shard.level).max();
+        if let Some(level) = level.filter(|it| *it < levels.highest && obstacles.is_empty()) {
+            output::line(&format_args!(
+                "Once all stores run this build, the shards rise to its feature level, and older builds \
+                 no longer start. While a store runs with upgrade.hold_level = {level}, they do not \
+                 rise, and a rollback stays possible."
+            ));
+        }
     }
     match obstacles.is_empty() {
         true => Ok(()),
@@ -115,11 +123,6 @@ fn tell(obstacles: &[Problem], order: &[Store], is_missed: bool) {
             &"With fewer than three nodes, mail is deferred while one restarts; accepted mail is kept.",
         );
     }
-    output::line(
-        &"Once all stores run this build, the shards rise to its feature level, and older builds \
-            no longer start. To keep a rollback possible, start this build with upgrade.hold_level set \
-            to the present level.",
-    );
 }
 
 /// The nodes that hold replicas, or will.

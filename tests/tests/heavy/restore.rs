@@ -208,8 +208,14 @@ async fn an_interrupted_restore_serves_nothing_and_resumes_after_a_crash() -> Re
     let (backup, aside) = (TempDir::new()?, TempDir::new()?);
     let mail = back_up(backup.path(), 8, (2, 50_000)).await?;
     let mut stores = Stores::new(4).await?;
-    // The directory is the smallest shard, so it is sent last.
-    let (files, away) = (files_of(backup.path(), 0), aside.path().join("away"));
+    // The smallest mail shard is sent last.
+    let size = |files: &PathBuf| -> u64 {
+        let files = fs::read_dir(files).into_iter().flatten().flatten();
+        files.flat_map(|it| it.metadata()).map(|it| it.len()).sum()
+    };
+    let shards = (1..=8).rev().map(|shard| files_of(backup.path(), shard));
+    let files = shards.min_by_key(size).context("no shard")?;
+    let away = aside.path().join("away");
     fs::rename(&files, &away)?;
     let failed = stores.restore(backup.path()).await?;
     assert_eq!(failed.code, 1, "{}", failed.stderr);

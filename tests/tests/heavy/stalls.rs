@@ -34,7 +34,7 @@ impl Site {
             .stores(stores)
             .hosts(&hosts)
             .set("store.shards", 1)
-            .set("store.database.write_buffer", "2MiB")
+            .set("store.database.write_buffer", "512KiB")
             .start()
             .await?;
         let is_ready = |status: &Value| is_settled(status, 2, stores) && has_layout(status, layout);

@@ -56,6 +56,13 @@ pub(super) fn check(config: &Config) -> Result<(), SettingError> {
         ),
     ];
     postino_config::check("store", &rules)?;
+    // A typo would hold nothing, and cost the rollback.
+    let is_known = config.upgrade.hold_level <= postino_store::Levels::up_to(u32::MAX).highest;
+    let level = "hold_level is above the highest feature level of this build";
+    postino_config::check("upgrade", &[(is_known, level)])?;
+    let is_usable = !(1..1024).contains(&config.store_bodies.rewrite_rate.get());
+    let rate = "rewrite_rate must be 0 B or at least 1 KiB: give a unit, as in 32 MiB";
+    postino_config::check("store_bodies", &[(is_usable, rate)])?;
     let chunk = "chunk must leave 64 KiB of grpc.max_message";
     postino_config::check("ingress", &[(fits(config.ingress.chunk.get()), chunk)])?;
     let settle = "settle_size must leave 64 KiB of grpc.max_message";
@@ -88,6 +95,8 @@ mod tests {
             ("queue.settle_size=16MiB", "queue.settle_size"),
             ("telemetry.sampling=1.5", "telemetry.sampling"),
             ("telemetry.log=x=y=z", "telemetry.log"),
+            ("upgrade.hold_level=111", "upgrade.hold_level"),
+            ("store_bodies.rewrite_rate=32", "store_bodies.rewrite_rate"),
             ("net.connections=0", "net.connections"),
             ("auth.waiting=0", "auth.waiting"),
             ("access.imap.batch=0", "access.imap.batch"),

@@ -548,7 +548,7 @@ pub struct DatabaseConfig {
     /// Size of a ballast file that is deleted when less than a quarter of the reserve is free.
     pub ballast: ByteSize,
     /// Space is reclaimed when purged mail is at least this size and about 15 % of all bodies (half,
-    /// below feature level 12). Reclaiming starts sooner when free space is low. 0 leaves it to
+    /// in the layout of 0.4.0). Reclaiming starts sooner when free space is low. 0 leaves it to
     /// `store_bodies.erase_within`.
     pub deleted_size: ByteSize,
 }

@@ -46,6 +46,9 @@ impl ColumnOptions {
             CONTENTS => arrival::options(&self.cache, self.write_buffer, self.filter.clone()),
             _ => family.options(&self.cache),
         };
+        // Each memory table in use takes a block of the write buffer. With RocksDB's 1 MiB, a small
+        // buffer would be flushed after every write.
+        options.set_arena_block_size((self.write_buffer / 256).clamp(16 << 10, 1 << 20));
         options.set_disable_auto_compactions(self.merging != Merging::Automatic);
         if BODIES.contains(&column) {
             // Until `Db::rotate_eighths` gives it its turn.

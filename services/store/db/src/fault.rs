@@ -176,7 +176,8 @@ mod watched {
     fn logs(directory: &Path) -> HashMap<PathBuf, u64> {
         let entries = fs::read_dir(directory).unwrap().map(Result::unwrap);
         let logs = entries.filter(|entry| is_log(&entry.path()));
-        logs.map(|log| (log.path(), log.metadata().unwrap().len()))
+        // RocksDB deletes obsolete files in the background.
+        logs.filter_map(|log| Some((log.path(), log.metadata().ok()?.len())))
             .collect()
     }
 
@@ -196,7 +197,10 @@ mod watched {
                 fs::create_dir(&target).unwrap();
                 copy_into(&path, &target, length);
             } else if entry.file_name() != "LOCK" {
-                let copied = fs::copy(&path, &target).unwrap();
+                let copied = match fs::copy(&path, &target) {
+                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
+                    copied => copied.unwrap(),
+                };
                 if is_log(&path) {
                     let file = File::options().write(true).open(&target).unwrap();
                     file.set_len(length(&path, copied).min(copied)).unwrap();

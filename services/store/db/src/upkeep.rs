@@ -12,7 +12,7 @@ pub struct UpkeepSettings {
     pub least: u64,
     /// That of [`crate::RoomSettings`].
     pub reserve: u64,
-    /// Bytes per second; 0 is unlimited. A full disk ignores it.
+    /// Bytes per second; 0 is unlimited. A full disk ignores it, and so does a conversion at the deadline.
     pub rate: u64,
     /// The time in which deleted bodies leave the disk; zero is no deadline.
     pub erase_within: Duration,
@@ -103,12 +103,15 @@ impl Upkeep {
             salt: self.salt,
             now: unix_seconds(now),
         };
-        let outcomes = self.run(deadline);
-        if let Ok(outcomes) = outcomes {
-            self.count(outcomes);
-        }
+        self.db.note_deleted(deadline)?;
+        // Also before the job, which may be slow or fail.
         self.publish()?;
-        Ok(match outcomes? {
+        let outcomes = self.run(deadline)?;
+        if outcomes != [Outcome::Idle; 2] || self.status.lacking > 0 {
+            self.count(outcomes);
+            self.publish()?;
+        }
+        Ok(match outcomes {
             [Outcome::Done(freed), _] => Work::Reclaimed(freed),
             [_, Outcome::Done(_)] => Work::Converted,
             _ => Work::Idle,
@@ -125,7 +128,6 @@ impl Upkeep {
             self.flushed = Some(deadline.now);
         }
         let is_compacting = db.rotate_eighths(self.settings.reserve)?;
-        db.note_deleted(deadline)?;
         if !db.has_arrival_order() {
             let merged = match is_compacting {
                 true => Outcome::Idle,
@@ -144,6 +146,11 @@ impl Upkeep {
             Some(turn) => self.reclaimer.step(db, &turn, rules, rate)?,
             None => Outcome::Idle,
         };
+        // Only the conversion erases deleted mail in the eighths now.
+        let (_, since) = db.deleted_in_eighths()?;
+        let is_late = (1..=deadline.now.saturating_sub(since))
+            .contains(&(deadline.within - deadline.within / 20));
+        let rate = if is_late { 0 } else { rate };
         Ok([reclaimed, self.converter.step(db, rate)?])
     }
 

@@ -14,7 +14,7 @@ pub struct BodiesConfig {
     /// Purged bodies leave the disk within this time, if `rewrite_rate` and the free space allow. A
     /// shorter time causes more writes. 0s: no deadline.
     pub erase_within: Duration,
-    /// Bytes per second for reclaiming space and for converting an older volume; 0: no limit.
+    /// Bytes per second for reclaiming space and for converting an older volume; "0 B": no limit.
     pub rewrite_rate: ByteSize,
 }
 

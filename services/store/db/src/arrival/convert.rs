@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Origin;
 use super::format::cursor_key;
 use crate::columns::Column;
-use crate::deleted::{MEANWHILE, dirty_key, since_key};
+use crate::deleted::{dirty_key, since_key};
 use crate::family::BODIES;
 use crate::pace::Pace;
 use crate::read::once;
@@ -53,8 +53,10 @@ impl Converter {
                     batch.delete(Family::Meta, key(name));
                 }
                 db.write(batch)?;
-                let eighths_left = db.eighths().count();
-                tracing::info!(eighths_left, "an eighth of the bodies is converted");
+                match db.eighths().count() {
+                    0 => tracing::info!("all message bodies are converted"),
+                    eighths_left => tracing::info!(eighths_left, "converting the message bodies"),
+                }
                 Ok(Outcome::Done(0))
             }
         }
@@ -71,7 +73,8 @@ impl Converter {
         let opener = db.opener(Family::Bodies);
         let mut rows = db.inner.rocks.raw_iterator_cf_opt(eighth, once());
         rows.seek(&from);
-        let needed = db.octets_of(name)?.saturating_sub(db.copied_of_eighth()?) + MEANWHILE;
+        let needed =
+            db.octets_of(name)?.saturating_sub(db.copied_of_eighth()?) + db.slice_size() / 2;
         let lacking = needed.saturating_sub(db.free_space()?);
         if lacking > 0 && rows.valid() {
             return Ok(Outcome::Lacks(lacking));

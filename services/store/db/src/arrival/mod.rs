@@ -109,8 +109,8 @@ pub(crate) fn options(cache: &Cache, write_buffer: usize, filter: Filter) -> Opt
     let mut options = Options::default();
     // No Bloom filter: each lookup finds its row.
     options.set_block_based_table_factory(&family::table(cache, 16 << 10));
-    // The crate has no setters for these. A large body shares no block with a small one, no file spans two
-    // slices, and no file is rewritten only to clear its sequence numbers.
+    // The crate has no setters for these. A large body shares no block with a small one, a compaction cuts files
+    // between slices, and no file is rewritten only to clear its sequence numbers.
     let more = "block_based_table_factory={block_size_deviation=99};\
         sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=4};\
         bottommost_file_compaction_delay=4294967295";

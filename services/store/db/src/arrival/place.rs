@@ -7,8 +7,9 @@ use std::time::SystemTime;
 use rocksdb::{FlushOptions, ReadOptions};
 
 use super::format::{Content, Garbage, Number, Slice, Target};
-use super::{CONTENTS, LINKS, Turn};
+use super::{CONTENTS, FLUSH_BACKLOG, LINKS, Turn};
 use crate::deleted::dirty_key;
+use crate::family::FULL_TABLES;
 use crate::read::bounded;
 use crate::upkeep::unix_seconds;
 use crate::write::{LargeRow, off_runtime};
@@ -210,8 +211,10 @@ impl Db {
         turn.all.insert(id + 1, Slice::default());
         let (contents, mut options) = (self.column(CONTENTS), FlushOptions::default());
         options.set_wait(false);
-        // Without it, a file would span both slices, and a compaction would split it.
-        let _ = off_runtime(|| self.inner.rocks.flush_cf_opt(&contents, &options));
+        // Without it, a file spans both slices until a job splits it. Near a stall, RocksDB would wait here.
+        if self.column_property(CONTENTS, FULL_TABLES)? <= FLUSH_BACKLOG {
+            let _ = off_runtime(|| self.inner.rocks.flush_cf_opt(&contents, &options));
+        }
         Ok(())
     }
 

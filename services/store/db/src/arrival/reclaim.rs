@@ -6,19 +6,22 @@
 
 use std::collections::BTreeSet;
 use std::sync::MutexGuard;
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use super::CONTENTS;
 use super::format::{Garbage, Number, Slice};
 use super::schedule::{self, Reason, Rules};
+use crate::family::{FULL_TABLES, Merging};
 use crate::read::{bounded, once};
 use crate::upkeep::{Outcome, unix_seconds};
 use crate::{Db, DbError, Family, KeyRange, Read, Step};
 
 /// Records that one batch drops.
 const PAGE: usize = 1024;
+/// The longest wait for a flush before a job.
+const SETTLING: Duration = Duration::from_millis(500);
 
 /// The garbage of a slice that no view sees.
 pub(crate) struct Job {
@@ -127,6 +130,7 @@ impl Db {
         }
         self.close_slice(&mut self.body_turn()?, job.slice)?;
         self.sync_wal()?;
+        self.await_last_level()?;
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         let compact = || self.merge_range(CONTENTS, Some(start), Some(end), options);
@@ -146,6 +150,18 @@ impl Db {
         )?;
         self.step(Step::Sweep, |db| db.drop_records(job))?;
         Ok(Outcome::Done(freed))
+    }
+
+    /// While a job reads level 0, new files cannot move down, and RocksDB merges them again and again.
+    fn await_last_level(&self) -> Result<(), DbError> {
+        let deadline = Instant::now() + SETTLING;
+        while self.inner.options.merging == Merging::Automatic
+            && self.column_property(CONTENTS, FULL_TABLES)? + self.first_level_files(CONTENTS)? > 0
+            && Instant::now() < deadline
+        {
+            std::thread::sleep(SETTLING / 100);
+        }
+        Ok(())
     }
 
     fn drop_records(&self, job: &Job) -> Result<(), DbError> {
