@@ -242,10 +242,10 @@ impl Scene {
 /// Everything that a storage does, some of it twice. Returns the crashes.
 async fn live(sync: bool, adoption: Adoption) -> Vec<Crash> {
     let mut scene = Scene::new();
+    scene.watch();
     if adoption == Adoption::AtStart {
         scene.guard.db.adopt_arrival_order().unwrap();
     }
-    scene.watch();
     if !sync {
         scene.guard.db.lose_syncs();
     }

@@ -71,8 +71,11 @@ fn attachments_take_three_quarters_and_a_job_rewrites_one_slice() {
         let (directory, mut model) = (tempfile::tempdir().unwrap(), Model::new());
         let db = open(directory.path(), Merging::Automatic, keyring.as_ref());
         db.adopt_arrival_order().unwrap();
-        let mut rest = |indexes| {
-            put(&db, &mut model, indexes, 200_000);
+        let mut rest = |indexes: std::ops::Range<u64>| {
+            for index in indexes {
+                put(&db, &mut model, [index], 200_000);
+                until(|| db.column_property(CONTENTS, family::FULL_TABLES).unwrap() == 0);
+            }
             db.flush().unwrap();
             until(|| db.first_level_files(CONTENTS).unwrap() == 0);
             files(&db)
@@ -94,6 +97,24 @@ fn attachments_take_three_quarters_and_a_job_rewrites_one_slice() {
         assert!(read(&db) == model);
         audit(&db);
     }
+}
+
+/// Memory tables that wait together are flushed to one file, which can span slices.
+#[test]
+fn after_a_burst_a_job_rewrites_at_most_two_flushes_beside_its_slice() {
+    let (directory, mut model) = (tempfile::tempdir().unwrap(), Model::new());
+    let db = open(directory.path(), Merging::Automatic, None);
+    db.adopt_arrival_order().unwrap();
+    put(&db, &mut model, 0..160, 200_000);
+    db.flush().unwrap();
+    until(|| db.first_level_files(CONTENTS).unwrap() == 0);
+    let all = files(&db);
+    delete(&db, &mut model, [70]);
+    assert_eq!(settle(&mut upkeep(&db, 0), 30), 1);
+    let rewritten: u64 = all.difference(&files(&db)).map(|it| it.1).sum();
+    // Six memory tables, each of six such messages.
+    assert!(rewritten < 5 * MIB + 2 * 6 * 6 * 200_000, "{rewritten}");
+    audit(&db);
 }
 
 #[test]
