@@ -1,6 +1,6 @@
 //! Two builds side by side, of different feature levels if there are such: stores are rolled from the one
 //! to the other while letters come in, and their replicas stay equal. All other processes stay old.
-//! The stores first hold the level and are rolled back. After the rise, one is killed while it converts its bodies.
+//! The stores first hold the level, and return to another build. After the rise, one is killed while it converts its bodies.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -214,7 +214,8 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let rolled = async {
         roll(&cluster, &letters, level).await?;
         is_held(&cluster, &letters, level, STORES.len()).await?;
-        if !is_other || level >= FIRST_ROLLBACK {
+        // A rollback to this build with a cap would prove nothing.
+        if is_other && level >= FIRST_ROLLBACK {
             roll_back(&cluster, &letters).await?;
         }
         release(&cluster, &letters, level).await?;
