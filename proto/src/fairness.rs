@@ -1,17 +1,9 @@
 //! What the queue needs to give messages fair turns: whose they are, and where they go.
 
+use postino_types::Flow;
+
 use crate::mail::v1::Envelope;
 use crate::store::v1::{Letter, RecipientState, RecipientStatus};
-
-/// The messages of one sender in one class. Flows take turns at a site.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
-pub struct Flow {
-    /// A hash of the account's id, or else of the envelope sender's domain; 0 if it is not known.
-    pub sender: u64,
-    /// See `Envelope::bulk`.
-    pub bulk: bool,
-}
 
 /// The same in every process and release, and never 0.
 fn stable_hash(parts: &[&[u8]]) -> u64 {

@@ -63,11 +63,11 @@ pub mod uid_set;
 mod unary;
 
 pub use dkim::DKIM_PENDING;
-#[doc(hidden)]
-pub use fairness::Flow;
 pub use fault::{Fault, FaultKind};
 #[doc(hidden)]
 pub use legacy::{NOT_RELEASED, QUARANTINE_DELETED};
+#[doc(hidden)]
+pub use postino_types::Flow;
 #[doc(hidden)]
 pub use reason::Reason;
 pub use records::record_shard;

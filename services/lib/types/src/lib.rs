@@ -7,6 +7,7 @@ mod address;
 mod copy_progress;
 mod credential;
 mod flag;
+mod flow;
 mod hex;
 mod ids;
 mod mailbox_name;
@@ -15,6 +16,7 @@ mod queue_id;
 mod reply;
 mod reply_class;
 pub mod sasl;
+mod scope;
 #[doc(hidden)]
 pub mod shell;
 
@@ -23,6 +25,8 @@ pub use address::{AddressError, Domain, EmailAddress, LocalPart, Recipient, Reve
 pub use copy_progress::CopyProgress;
 pub use credential::Secret;
 pub use flag::{Flag, FlagError, FlagSet, Keyword};
+#[doc(hidden)]
+pub use flow::Flow;
 #[doc(hidden)]
 pub use hex::hex_escape;
 pub use ids::{
@@ -34,3 +38,5 @@ pub use queue_id::{QueueId, QueueIdError};
 pub use reply::{EnhancedStatus, EnhancedStatusError, Permanence, Reply, StatusClass};
 #[doc(hidden)]
 pub use reply_class::ReplyClass;
+#[doc(hidden)]
+pub use scope::Scope;

@@ -13,7 +13,7 @@ pub enum ReplyClass {
     SessionFull,
     /// The server takes no more connections from this client.
     TooManyConnections,
-    /// This client sends too fast. A limit on one sender or one recipient is not in this class.
+    /// Mail comes too fast. A reply that says that it limits one sender or one recipient is not in this class.
     Rate,
     /// The server accepts the message on a later attempt (RFC 6647).
     Greylisting,
@@ -48,6 +48,14 @@ const FULL: &str = "mailbox full|mailbox is full|over quota|overquota|out of sto
                     mailbox quota|mailbox size limit|disk quota";
 const POLICY: &str = "spam|blocked|blocklist|blacklist|block list|policy|reputation|access denied";
 
+/// Rate limits that are known to count the client's mail: those of Gmail, Microsoft, Yahoo and Postfix.
+const CLIENT_RATE: Rule = rule(
+    Rate,
+    &["4.7.28", "4.7.500", "4.7.650", "4.7.651"],
+    "unusual rate|unexpected volume|relay limit|tss0|ts01 |ts02 |error too much mail from|\
+     error too many recipients from",
+);
+
 /// For 4xx replies. The first match decides.
 const TEMPORARY: &[Rule] = &[
     rule(Greylisting, &[], "greylist|graylist|grey list|gray list"),
@@ -72,12 +80,7 @@ const TEMPORARY: &[Rule] = &[
         ],
         "",
     ),
-    // Gmail, Microsoft and Yahoo.
-    rule(
-        Rate,
-        &["4.7.28", "4.7.500", "4.7.650", "4.7.651"],
-        "unusual rate|unexpected volume|relay limit|tss0|ts01 |ts02 ",
-    ),
+    CLIENT_RATE,
     rule(FullMailbox, &["4.2.2"], FULL),
     // A limit on one recipient. RFC 3463 section 3.3: X.2.x is about the mailbox.
     rule(
@@ -126,12 +129,15 @@ impl ReplyClass {
             Some(b'5') => PERMANENT,
             _ => return Other,
         };
-        let second = reply.split_whitespace().nth(1);
-        let status = second.filter(|word| word.parse::<EnhancedStatus>().is_ok());
-        let words = words(reply);
+        let (status, words) = (status(reply), words(reply));
         let mut rules = rules.iter();
-        let found = rules.find(|rule| rule.matches(status.unwrap_or_default(), &words));
+        let found = rules.find(|rule| rule.matches(status, &words));
         found.map_or(Other, |rule| rule.class)
+    }
+
+    /// Whether a reply of the class `Rate` is known not to concern one recipient.
+    pub fn is_client_rate(reply: &str) -> bool {
+        CLIENT_RATE.matches(status(reply), &words(reply))
     }
 
     /// Whether a reply, or an enhanced status alone, says that the message has expired: X.4.7 of
@@ -165,6 +171,13 @@ impl Rule {
         };
         self.statuses.iter().any(is_status) || self.phrases.split_terminator('|').any(has_phrase)
     }
+}
+
+/// The enhanced status; empty if there is none.
+fn status(reply: &str) -> &str {
+    let second = reply.split_whitespace().nth(1);
+    let status = second.filter(|word| word.parse::<EnhancedStatus>().is_ok());
+    status.unwrap_or_default()
 }
 
 /// The words in lower case, each between spaces. Addresses, host names and URLs are left out.

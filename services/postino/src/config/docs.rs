@@ -18,7 +18,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../lib/seal/src/config.rs"),
     include_str!("../../../store/src/quota_warning/config.rs"),
     include_str!("../../../routing/src/config.rs"),
-    include_str!("../../../queue/src/config.rs"),
+    include_str!("../../../queue/src/config/mod.rs"),
     include_str!("../../../ingress/src/config.rs"),
     include_str!("../../../ingress/src/inbound.rs"),
     include_str!("../../../ingress/src/private.rs"),

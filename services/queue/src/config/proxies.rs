@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use toml::{Table, Value};
 
 use super::{DestinationConfig, LEASE_TTL, LONG_ANNOUNCE_TTL, LONG_LEASE_TTL, QueueConfig, SHORT};
-use crate::shaping::Shaping;
+use crate::remote::shaping::Shaping;
 
 /// The keys of [`ProxyConfig`].
 const KEYS: [&str; 3] = ["proxy", "username", "password_file"];

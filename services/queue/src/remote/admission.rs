@@ -11,9 +11,9 @@ use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
 use crate::asked::Asked;
-use crate::record::{is_wanted, state_of};
-use crate::shaping::{Destination, Pool};
-use crate::sites::{Configured, Connection, Postponed, Slot};
+use crate::work::record::{is_wanted, state_of};
+use crate::remote::shaping::{Destination, Pool};
+use crate::remote::sites::{Configured, Connection, Postponed, Slot};
 
 /// A message that waited longer is read again, since an operator may have stopped it meanwhile.
 const STALE: Duration = Duration::from_secs(1);

@@ -21,12 +21,12 @@ use super::transaction::Transacted;
 use super::{Parcel, Remote, source};
 use crate::asked::Asked;
 use crate::feedback::Signal;
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::outcome::Outcome;
-use crate::proxy::{Fault, Proxy, ProxyError};
-use crate::shaping::Source;
-use crate::sites::{Retry, Slot};
+use crate::remote::proxy::{Fault, Proxy, ProxyError};
+use crate::remote::shaping::Source;
+use crate::remote::sites::{Retry, Slot};
 
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;

@@ -14,7 +14,7 @@ use postino_types::{EmailAddress, EnhancedStatus, Reply};
 use super::attempt::Target;
 use super::pushback::Pushback;
 use crate::outcome::{Attempted, Outcome};
-use crate::sites::Refusal;
+use crate::remote::sites::Refusal;
 
 /// What a host's transaction means for one recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use super::peer_response::response_of;
 use super::security::smart_host_of;
 use super::{OldRouting, Parcel, Remote, Started};
 use crate::asked::Asked;
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 
 /// The attempts that this process makes for others.

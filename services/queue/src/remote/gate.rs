@@ -10,10 +10,10 @@ use tokio::time::sleep;
 
 use super::admission::Lane;
 use super::{Parcel, Remote};
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
-use crate::lines::{Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Verdict};
-use crate::record::history;
+use crate::shard::lines::{Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Verdict};
+use crate::work::record::history;
 use crate::schedule::millis;
 
 /// A message that is already late has this long to start before it is withdrawn from the site.

@@ -18,10 +18,10 @@ use tokio::time::sleep;
 use super::admission::Lane;
 use super::{OldRouting, Parcel, Remote, Session};
 use crate::asked::Asked;
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::peers::SiteOwner;
-use crate::sites::{Postponed, Slot};
+use crate::remote::sites::{Postponed, Slot};
 
 /// Time for content that is being sent. Most transfers end within it, and need not be repeated.
 const TRANSFER_GRACE: Duration = Duration::from_secs(1);

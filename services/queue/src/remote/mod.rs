@@ -1,5 +1,9 @@
 //! Sending letters to other servers: where to, from which process, and how it went.
 
+pub(crate) mod proxy;
+pub(crate) mod shaping;
+pub(crate) mod sites;
+pub(crate) mod smart_hosts;
 mod admission;
 mod attempt;
 mod conversion;
@@ -57,17 +61,17 @@ use self::options::SenderOptions;
 use crate::asked::Asked;
 use crate::config::RemoteConfig;
 use crate::dkim::{Sender, Signer};
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::{Tenure, Terms};
-use crate::lines::{Lines, Turn};
-use crate::metrics::Metrics;
+use crate::shard::lines::{Lines, Turn};
+use crate::telemetry::metrics::Metrics;
 use crate::outcome::Attempted;
 use crate::peers::{Peers, SiteOwner};
 use crate::ports::{CallError, Routing, Store};
 use crate::schedule::Schedule;
-use crate::shaping::Shaping;
-use crate::sites::{Postponed, Sites};
-use crate::smart_hosts::Configured;
+use self::shaping::Shaping;
+use self::sites::{Postponed, Sites};
+use self::smart_hosts::Configured;
 
 /// Sends letters to other servers.
 pub(crate) struct Remote {

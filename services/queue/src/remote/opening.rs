@@ -13,8 +13,8 @@ use super::session::{Session, SessionError, TlsUse};
 use super::unreachable::Outage;
 use super::{Parcel, Remote};
 use crate::config::Starttls;
-use crate::proxy::ProxyError;
-use crate::tracking;
+use crate::remote::proxy::ProxyError;
+use crate::telemetry::tracking;
 
 /// Why there is no session.
 pub(super) enum NotOpened {

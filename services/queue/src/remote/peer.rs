@@ -33,7 +33,7 @@ use super::input::Input;
 use super::peer_response::{end_of, unknown};
 use super::security::is_secured;
 use super::{Parcel, Remote};
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::peers::SiteOwner;
 use crate::schedule::millis;

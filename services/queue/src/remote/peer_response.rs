@@ -6,10 +6,10 @@ use postino_proto::queue::v1::{AttemptOutcome, AttemptResponse, AttemptResult};
 use postino_types::{EnhancedStatus, Reply};
 
 use super::Parcel;
-use crate::group::GroupEnd;
+use crate::work::group::GroupEnd;
 use crate::outcome::{Attempted, Outcome};
 use crate::schedule::millis;
-use crate::sites::Postponed;
+use crate::remote::sites::Postponed;
 
 pub(super) fn unknown() -> Reply {
     let text = "the delivering process was lost; the outcome is unknown";

@@ -4,7 +4,7 @@ use postino_smtp::client::{Outcome as Told, RecipientReport, Report, SessionFail
 use postino_types::{Permanence, Reply, ReplyClass, ReversePath};
 
 use super::session::SessionError;
-use crate::sites::Refusal;
+use crate::remote::sites::Refusal;
 
 /// A refusal that the site's feedback learns from.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use postino_proto::routing::v1::{Hop, Route, TlsLevel, Tlsa};
 use postino_types::sasl::Plain;
 use postino_types::{EnhancedStatus, Reply, Secret};
 
-use crate::smart_hosts::Configured;
+use crate::remote::smart_hosts::Configured;
 
 /// The largest password file, in bytes. Its base64 form fits a line of RFC 4954 section 4.
 const MAX_PASSWORD: u64 = 8192;

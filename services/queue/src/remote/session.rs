@@ -23,8 +23,8 @@ use super::pushback::Pushback;
 use super::security::Security;
 use super::source;
 use crate::config::{RemoteConfig, Starttls};
-use crate::proxy::{Fault, ProxyError};
-use crate::run::QueueError;
+use crate::remote::proxy::{Fault, ProxyError};
+use crate::process::run::QueueError;
 
 /// Settings of connections; clones share them.
 #[derive(Clone)]

@@ -12,8 +12,8 @@ use tokio::time::{Instant, timeout};
 use super::attempt::Target;
 use super::session::SessionError;
 use super::unreachable::Unreachable;
-use crate::proxy::{Fault, Proxy, ProxyError};
-use crate::shaping::{Pool, Source};
+use crate::remote::proxy::{Fault, Proxy, ProxyError};
+use crate::remote::shaping::{Pool, Source};
 
 /// For each address of a site, the target with each source that may be used, in order. No list is empty.
 #[derive(Debug, Clone)]
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
     use crate::config::QueueSection;
     use crate::remote::security::Security;
-    use crate::shaping::Shaping;
+    use crate::remote::shaping::Shaping;
 
     fn choices(sources: &str, addresses: &[&str], id: u64) -> Choices {
         let text = format!("remote.source_pools.a.sources = [{sources}]");

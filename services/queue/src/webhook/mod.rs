@@ -21,7 +21,7 @@ use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::config::WebhookConfig;
-use crate::run::QueueError;
+use crate::process::run::QueueError;
 use batch::Batch;
 pub(crate) use endpoint::Url;
 use endpoint::{Endpoint, SendError, TooLarge};

@@ -10,16 +10,16 @@ use postino_telemetry::mark;
 use tracing::Span;
 
 use super::{Desk, Job, Next};
-use crate::group::{GroupEnd, recipient};
-use crate::journal;
-use crate::notify::{NotNow, Reported};
+use crate::work::group::{GroupEnd, recipient};
+use crate::derived::journal;
+use crate::derived::notify::{NotNow, Reported};
 use crate::outcome::{Attempted, Decision, decide};
-use crate::record::{all_legal, history, is_reported, outcome_of};
+use crate::work::record::{all_legal, history, is_reported, outcome_of};
 use crate::schedule::{Notice, millis};
-use crate::settle::NotSettled;
-use crate::spans::{record_failure, record_outcome};
-use crate::tracking;
-use crate::treatment::{is_handed_on, is_reportable};
+use crate::shard::settle::NotSettled;
+use crate::telemetry::spans::{record_failure, record_outcome};
+use crate::telemetry::tracking;
+use crate::derived::treatment::{is_handed_on, is_reportable};
 
 impl Desk {
     /// Decides what the results mean and records it, and what is decided of others.

@@ -2,7 +2,7 @@
 //!
 //! A release adds recipients: a group's members in its pages, and archives in the released child. Each cluster
 //! gives those messages its own id. Two of them are twins if their ids differ only in the time. Twins have the same
-//! recipients in the same order, because `queue/src/derived.rs` derives the id from them. Other added recipients
+//! recipients in the same order, because `queue/src/derived/ids.rs` derives the id from them. Other added recipients
 //! cannot be paired, so they keep both copies.
 
 use std::collections::BTreeSet;

@@ -1,0 +1,254 @@
+//! The fair order of waiting messages.
+//!
+//! Senders take turns within a class, and each flow is first in, first out. While both classes wait, bulk mail
+//! gets one turn in five. A flow that starts to wait joins at the back, so it gains nothing by leaving.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use postino_types::Flow;
+
+/// The turns that other mail gets for each turn of bulk mail.
+const TURNS_PER_BULK: u8 = 4;
+
+/// Items that wait, by flow. Adding or removing one takes logarithmic time in the number of flows.
+#[derive(Debug)]
+pub struct Turns<T> {
+    /// Only flows that have items.
+    flows: BTreeMap<Flow, Line<T>>,
+    /// The flows by ticket, for other mail and for bulk mail. The lowest ticket is next.
+    rounds: [BTreeMap<u64, Flow>; 2],
+    last_ticket: u64,
+    /// The turns that bulk mail has waited through since its last one.
+    yielded: u8,
+    len: usize,
+}
+
+#[derive(Debug)]
+struct Line<T> {
+    ticket: u64,
+    items: VecDeque<T>,
+}
+
+impl<T> Default for Turns<T> {
+    fn default() -> Self {
+        Self {
+            flows: BTreeMap::new(),
+            rounds: Default::default(),
+            last_ticket: 0,
+            yielded: 0,
+            len: 0,
+        }
+    }
+}
+
+impl<T> Turns<T> {
+    /// Adds an item after the others of its flow.
+    pub fn push(&mut self, flow: Flow, item: T) {
+        self.edit(flow, |items| items.push_back(item));
+    }
+
+    /// Adds an item before the others of its flow. The flow gets no earlier turn by this.
+    pub fn push_front(&mut self, flow: Flow, item: T) {
+        self.edit(flow, |items| items.push_front(item));
+    }
+
+    /// Removes the item whose turn it is.
+    pub fn pop(&mut self) -> Option<(Flow, T)> {
+        self.pop_where(|_| true)
+    }
+
+    /// The same among the flows that `is_ready` accepts. A skipped flow keeps its position.
+    pub fn pop_where(&mut self, mut is_ready: impl FnMut(Flow) -> bool) -> Option<(Flow, T)> {
+        let [other, bulk] = &self.rounds;
+        let (first, second) = match self.yielded < TURNS_PER_BULK {
+            true => (other, bulk),
+            false => (bulk, other),
+        };
+        let mut flows = first.values().chain(second.values()).copied();
+        let flow = flows.find(|flow| is_ready(*flow))?;
+        if flow.bulk {
+            self.yielded = 0;
+        } else if !bulk.is_empty() {
+            self.yielded = self.yielded.saturating_add(1);
+        }
+        let item = self.edit(flow, VecDeque::pop_front)?;
+        if let Some(line) = self.flows.get_mut(&flow) {
+            let round = &mut self.rounds[usize::from(flow.bulk)];
+            round.remove(&line.ticket);
+            self.last_ticket += 1;
+            line.ticket = self.last_ticket;
+            round.insert(line.ticket, flow);
+        }
+        Some((flow, item))
+    }
+
+    /// Keeps the items that `keep` accepts, in their order. Visits every item.
+    pub fn retain(&mut self, mut keep: impl FnMut(Flow, &mut T) -> bool) {
+        let flows: Vec<Flow> = self.flows.keys().copied().collect();
+        for flow in flows {
+            self.edit(flow, |items| items.retain_mut(|item| keep(flow, item)));
+        }
+    }
+
+    /// All items, flow by flow. Only the order within a flow is that of their turns.
+    pub fn iter(&self) -> impl Iterator<Item = (Flow, &T)> {
+        let flows = self.flows.iter();
+        flows.flat_map(|(&flow, line)| line.items.iter().map(move |item| (flow, item)))
+    }
+
+    /// The number of items.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether no item waits.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// The number of items of one flow.
+    pub fn len_of(&self, flow: Flow) -> usize {
+        self.flows.get(&flow).map_or(0, |line| line.items.len())
+    }
+
+    /// Changes the items of a flow, updates the indexes, and frees unused memory.
+    fn edit<R>(&mut self, flow: Flow, change: impl FnOnce(&mut VecDeque<T>) -> R) -> R {
+        let round = &mut self.rounds[usize::from(flow.bulk)];
+        let last_ticket = &mut self.last_ticket;
+        let line = self.flows.entry(flow).or_insert_with(|| {
+            *last_ticket += 1;
+            round.insert(*last_ticket, flow);
+            Line {
+                ticket: *last_ticket,
+                items: VecDeque::with_capacity(1),
+            }
+        });
+        let before = line.items.len();
+        let result = change(&mut line.items);
+        let after = line.items.len();
+        self.len = self.len - before + after;
+        if after == 0 {
+            round.remove(&line.ticket);
+            self.flows.remove(&flow);
+            return result;
+        }
+        if after < line.items.capacity() / 4 {
+            line.items.shrink_to(2 * after);
+        }
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn flow(sender: u64, bulk: bool) -> Flow {
+        Flow { sender, bulk }
+    }
+
+    const ALICE: Flow = flow(1, false);
+    const BOB: Flow = flow(2, false);
+    const NEWS: Flow = flow(2, true);
+
+    fn waiting(flows: &[(Flow, &str)]) -> Turns<char> {
+        let mut turns = Turns::default();
+        for (flow, items) in flows {
+            items.chars().for_each(|item| turns.push(*flow, item));
+        }
+        turns
+    }
+
+    fn drained(mut turns: Turns<char>) -> String {
+        std::iter::from_fn(|| turns.pop().map(|(_, item)| item)).collect()
+    }
+
+    #[test]
+    fn senders_alternate_and_bulk_mail_gets_one_turn_in_five() {
+        let turns = waiting(&[(NEWS, "WXYZ"), (BOB, "1234567"), (ALICE, "abc")]);
+        assert_eq!(drained(turns), "1a2bW3c45X67YZ");
+    }
+
+    #[test]
+    fn a_skipped_flow_keeps_its_position() {
+        let mut turns = waiting(&[(ALICE, "ab"), (BOB, "123"), (NEWS, "XY")]);
+        assert_eq!(turns.pop_where(|_| false), None);
+        assert_eq!(turns.pop_where(|flow| flow != ALICE), Some((BOB, '1')));
+        assert_eq!(turns.pop_where(|flow| flow.bulk), Some((NEWS, 'X')));
+        assert_eq!(drained(turns), "a2b3Y");
+    }
+
+    #[test]
+    fn a_flow_that_empties_and_returns_gets_only_its_share() {
+        for (returning, backlog, share) in [(ALICE, BOB, 50), (ALICE, NEWS, 80), (NEWS, BOB, 20)] {
+            for push in [Turns::<char>::push, Turns::<char>::push_front] {
+                let mut turns = waiting(&[(returning, "r"), (backlog, &"b".repeat(100))]);
+                let mut served = 0;
+                for _ in 0..100 {
+                    if turns.pop() == Some((returning, 'r')) {
+                        served += 1;
+                        push(&mut turns, returning, 'r');
+                    }
+                }
+                assert_eq!(served, share, "{returning:?} beside {backlog:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn random_operations_keep_each_flow_in_order() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut turns = Turns::default();
+        let mut model: BTreeMap<Flow, VecDeque<u32>> = BTreeMap::new();
+        for item in 0..5_000 {
+            let chosen = flow(random.u64(..4), random.bool());
+            match random.u8(..100) {
+                0..45 => {
+                    turns.push(chosen, item);
+                    model.entry(chosen).or_default().push_back(item);
+                }
+                45..55 => {
+                    turns.push_front(chosen, item);
+                    model.entry(chosen).or_default().push_front(item);
+                }
+                55..99 => match turns.pop_where(|flow| flow != chosen) {
+                    Some((flow, item)) => {
+                        assert_ne!(flow, chosen);
+                        assert_eq!(model.entry(flow).or_default().pop_front(), Some(item));
+                    }
+                    None => assert_eq!(turns.len(), turns.len_of(chosen)),
+                },
+                _ => {
+                    turns.retain(|_, item| *item < 100 || *item & 1 == 0);
+                    for items in model.values_mut() {
+                        items.retain(|item| *item < 100 || *item & 1 == 0);
+                    }
+                }
+            }
+            model.retain(|_, items| !items.is_empty());
+            let items = turns.iter().map(|(_, item)| item);
+            assert!(items.eq(model.values().flatten()));
+            assert_eq!(
+                turns.len(),
+                model.values().map(VecDeque::len).sum::<usize>()
+            );
+            assert_eq!(turns.rounds[0].len() + turns.rounds[1].len(), model.len());
+        }
+    }
+
+    #[test]
+    fn a_backlog_gives_its_memory_back() {
+        let mut turns = Turns::default();
+        for item in 0..100_000_u64 {
+            let sender = if item < 90_000 { 0 } else { item % 5_000 + 1 };
+            turns.push(flow(sender, false), item);
+        }
+        while turns.len() > 10 {
+            turns.pop();
+        }
+        assert_eq!(turns.flows.len(), 1);
+        assert!(turns.flows[&flow(0, false)].items.capacity() < 50);
+        turns.retain(|_, _| false);
+        assert!(turns.is_empty() && turns.flows.is_empty());
+    }
+}

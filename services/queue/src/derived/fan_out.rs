@@ -1,0 +1,204 @@
+//! Delivery to groups. The queue submits the message again for each page of members, with the same body.
+//!
+//! Members are taken in the order of a key that never changes. The `Settle` that spools a page also
+//! records its last key in the groups' states. After a crash, the next attempt reads the members again
+//! and continues behind that key, so no member gets two copies even if the groups have changed.
+
+mod members;
+
+use bytes::Bytes;
+use postino_clock::now_ms;
+use postino_proto::child::GROUP_EXPANDED;
+use postino_proto::mail::v1::{Envelope, Recipient};
+use postino_proto::store::v1::recipient_outcome::Outcome;
+use postino_proto::store::v1::{
+    Deferred, Letter, LetterOutcome, NewLetter, RecipientOutcome, RecipientState, RecipientStatus,
+};
+use postino_rules::Stage;
+use postino_types::{EnhancedStatus, QueueId, Reply};
+
+pub(crate) use self::members::Members;
+use self::members::{Paths, Tally};
+use crate::derived::ids::Parent;
+use crate::derived::evaluation::{Evaluator, Source, has_rules};
+use crate::work::group::GroupEnd;
+use crate::outcome::Attempted;
+use crate::ports::CallError;
+use crate::work::record::state_of;
+use crate::derived::resubmit::{QUEUED_AS, resolved};
+use crate::shard::settle::Settler;
+use crate::remote::sites::Postponed;
+use crate::telemetry::tracking;
+use crate::derived::treatment::{child_id, clear_spam};
+use crate::work::Desk;
+
+/// The messages that one process expands at once.
+pub(crate) const AT_ONCE: usize = 16;
+/// The members of one page. Its envelope should fit into the delivery history.
+const PAGE: usize = 500;
+
+impl Desk {
+    /// Spools all pages of these group recipients but the last, which is settled with their results.
+    pub(crate) async fn fan_out(
+        &self,
+        id: QueueId,
+        letter: &Letter,
+        groups: &[u32],
+        settler: &Settler,
+    ) -> (GroupEnd, Option<NewLetter>) {
+        let _permit = self.expansions.acquire().await;
+        let paged = self.spool_pages(id, letter, groups, settler).await;
+        paged.unwrap_or_else(|error| {
+            tracing::debug!(queue_id = %id, %error, "a group cannot be expanded yet");
+            let later = Postponed::briefly(self.internal_retry);
+            (GroupEnd::postponed(later), None)
+        })
+    }
+
+    async fn spool_pages(
+        &self,
+        id: QueueId,
+        letter: &Letter,
+        groups: &[u32],
+        settler: &Settler,
+    ) -> Result<(GroupEnd, Option<NewLetter>), CallError> {
+        let paths = has_rules(&*self.store).await?.then_some(Paths);
+        let mut members = Members::read(&*self.notifier.routing, letter, paths).await?;
+        let mut states = states_of(letter, groups);
+        members.keep_remaining(&states);
+        let parent = self.parent(id, letter);
+        let email = self.spooled(parent).plain_email().await?;
+        let source = Source::Spooled(id, letter.size);
+        let mut evaluator = Evaluator::new(&*self.store, &self.metrics, source);
+        loop {
+            let (recipients, last_key) = members.take(PAGE.min(self.recipients_limit));
+            let page = match recipients.is_empty() {
+                true => None,
+                false => Some(NewLetter {
+                    email: email.clone(),
+                    ..page(parent, groups, recipients, &mut evaluator).await?
+                }),
+            };
+            match page {
+                Some(page) if !members.is_empty() => {
+                    self.spool_page(id, page, &states, &last_key, settler)
+                        .await?;
+                    states = self.unchanged_states(id, groups, &last_key).await?;
+                }
+                last => {
+                    let result = |state: &RecipientState| {
+                        let tally = members.tally(state.recipient);
+                        Attempted::ours(state.recipient, &reply(tally, last.as_ref()))
+                    };
+                    return Ok((GroupEnd::results(states.iter().map(result).collect()), last));
+                }
+            }
+        }
+    }
+
+    async fn spool_page(
+        &self,
+        id: QueueId,
+        page: NewLetter,
+        states: &[RecipientState],
+        last_key: &Bytes,
+        settler: &Settler,
+    ) -> Result<(), CallError> {
+        // The attempt's number makes a repeated `Settle` harmless.
+        let progress = |state: &RecipientState| RecipientOutcome {
+            recipient: state.recipient,
+            attempt: state.attempts.saturating_add(1),
+            cause: None,
+            outcome: Some(Outcome::Deferred(Deferred {
+                next_attempt_ms: state.next_attempt_ms,
+                reply: format!("more members follow; {QUEUED_AS}{}", page.queue_id),
+                expanded_to: last_key.max(&state.expanded_to).clone(),
+                ..Deferred::default()
+            })),
+        };
+        let outcome = LetterOutcome {
+            queue_id: id.to_string(),
+            recipients: states.iter().map(progress).collect(),
+            notifications: vec![page],
+            events: Vec::new(),
+        };
+        let settled = tracking::settle(settler, &self.remote.tracker, id, outcome, Vec::new());
+        settled
+            .await
+            .map_err(|error| CallError::Unavailable(error.to_string()))
+    }
+
+    /// The groups' states after a page. Fails if an operator has held, cancelled or removed the message.
+    async fn unchanged_states(
+        &self,
+        id: QueueId,
+        groups: &[u32],
+        last_key: &Bytes,
+    ) -> Result<Vec<RecipientState>, CallError> {
+        let states = states_of(&self.store.letter(id).await?.unwrap_or_default(), groups);
+        let continues = |it: &RecipientState| {
+            it.status() == RecipientStatus::Pending
+                && !it.cancelled
+                && !it.held
+                && !it.is_quarantined()
+                && it.expanded_to == *last_key
+        };
+        match !states.is_empty() && states.iter().all(continues) {
+            true => Ok(states),
+            false => Err(CallError::Unavailable("the message has changed".into())),
+        }
+    }
+}
+
+fn states_of(letter: &Letter, groups: &[u32]) -> Vec<RecipientState> {
+    let states = groups.iter().filter_map(|index| state_of(letter, *index));
+    states.cloned().collect()
+}
+
+/// The message for one page of members, without its `email`.
+async fn page(
+    parent: Parent<'_>,
+    groups: &[u32],
+    recipients: Vec<Recipient>,
+    evaluator: &mut Evaluator<'_>,
+) -> Result<NewLetter, CallError> {
+    let Parent { id, letter, .. } = parent;
+    let original = letter.envelope.clone().unwrap_or_default();
+    let mut envelope = Envelope {
+        expanded_from: id.to_string(),
+        first_queue_id: original.first_id(&id.to_string()),
+        // Time that the message was scheduled or held must not shorten the page's lifetime.
+        accepted_ms: now_ms(),
+        release_ms: 0,
+        ..resolved(original, recipients)
+    };
+    if states_of(letter, groups)
+        .iter()
+        .any(|it| it.released_ms != 0)
+    {
+        clear_spam(&mut envelope);
+    }
+    evaluator.annotate(&mut envelope, Stage::Page).await?;
+    Ok(NewLetter {
+        queue_id: child_id(parent, "page", groups, &envelope.recipients)?.to_string(),
+        envelope: Some(envelope),
+        trace: letter.trace.clone(),
+        shared_octets: letter.size,
+        ..NewLetter::default()
+    })
+}
+
+fn reply(tally: Tally, last: Option<&NewLetter>) -> Reply {
+    if !tally.is_reached {
+        let text = "no member of the group accepts this message";
+        return Reply::new(550, EnhancedStatus::permanent(2, 4), text);
+    }
+    let mut text = GROUP_EXPANDED.to_owned();
+    if tally.skipped > 0 {
+        text += &format!("; members skipped: {}", tally.skipped);
+    }
+    if let Some(page) = last {
+        text += &format!("; {QUEUED_AS}{}", page.queue_id);
+    }
+    Reply::new(250, EnhancedStatus::success(0, 0), text)
+}

@@ -1,0 +1,318 @@
+//! Redirects, vacation replies and scheduling messages. The store spools them with bare addresses, since it
+//! cannot call routing. The queue resolves those, and submits the message again in the commit that settles them.
+
+mod order;
+
+use bytes::Bytes;
+use postino_clock::now_ms;
+use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
+use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
+use postino_proto::outcome::REDIRECT_FAILED;
+use postino_proto::store::v1::NewLetter;
+use postino_rules::Stage;
+use postino_types::{EnhancedStatus, Reply, ReversePath};
+
+use crate::derived::ids::Parent;
+use crate::dkim::author;
+use crate::derived::evaluation::{Evaluator, Source};
+use crate::telemetry::metrics::Metrics;
+use crate::derived::notify::is_temporary;
+use crate::outcome::Attempted;
+use crate::ports::{CallError, Routing, Store};
+use crate::work::record::history;
+use crate::derived::splice::Spooled;
+use crate::derived::treatment::child_id;
+use crate::derived::whole::{self, Reserved};
+
+/// Precedes the new queue id in the result of a recipient that was submitted again.
+pub(crate) const QUEUED_AS: &str = "queued as ";
+
+/// Resolves some recipients of an unresolved message. Returns their results, and the new message
+/// unless routing refused them all. The store takes at most `recipients_limit` recipients in it.
+/// The caller keeps `memory` for as long as the new message.
+pub(crate) async fn resubmit(
+    (store, routing, metrics): (&dyn Store, &dyn Routing, &Metrics),
+    parent: Parent<'_>,
+    indexes: &[u32],
+    recipients_limit: usize,
+    memory: &mut Reserved,
+) -> Result<(Vec<Attempted>, Option<NewLetter>), CallError> {
+    let Parent { id, letter, .. } = parent;
+    let mut envelope = letter.envelope.clone().unwrap_or_default();
+    let script = envelope.script.clone().unwrap_or_default();
+    let is_redirect = !script.redirected_by.is_empty();
+    order::await_predecessors(store, id, &envelope).await;
+    let mut evaluator = Evaluator::new(store, metrics, Source::Spooled(id, letter.size));
+    // For each index, its reply; `None` if that names the new message.
+    let (mut replies, mut recipients) = (Vec::new(), Vec::<Recipient>::new());
+    for &index in indexes {
+        let bare = envelope.recipient(index).cloned().unwrap_or_default();
+        let mut resolved = match script.calendar {
+            Some(_) => {
+                routing
+                    .resolve_for(script.account, &bare.address, letter.size)
+                    .await?
+            }
+            None if script.only_copy => {
+                permitted(routing, &mut evaluator, &envelope, &bare.address).await?
+            }
+            None => routing.resolve(&bare.address).await?,
+        };
+        let mut success = None;
+        if script.only_copy
+            && let Some(refusal) = resolved.as_ref().err().filter(|it| !is_temporary(it))
+        {
+            success = Some(kept(&script, refusal));
+            if let Some(own) = keep(routing, &mut evaluator, &envelope, index).await? {
+                resolved = Ok(own);
+            }
+        }
+        // An alias may lead back to the account, which must not get a second copy.
+        if is_redirect
+            && !script.only_copy
+            && let Ok(targets) = &mut resolved
+        {
+            let held = targets.first_mut().map(|it| std::mem::take(&mut it.held));
+            targets.retain(|target| !is_own(&script, target));
+            if let Some(first) = targets.first_mut() {
+                first.held = held.unwrap_or_default();
+            }
+            if targets.is_empty() {
+                let status = EnhancedStatus::success(0, 0);
+                success = Some(Reply::new(250, status, "already delivered"));
+            }
+        }
+        // A redirect to a full mailbox is deferred, as mail to an alias of it is.
+        let is_other_account = |to: &Recipient| to.local.is_some() && !is_own(&script, to);
+        if is_redirect
+            && resolved
+                .as_ref()
+                .is_ok_and(|targets| targets.iter().any(is_other_account))
+        {
+            let refusal = routing.refusal(&bare.address, letter.size).await?;
+            if let Some(reply) = refusal.filter(is_temporary) {
+                resolved = Err(reply);
+            }
+        }
+        replies.push(resolved.as_ref().err().cloned().or(success));
+        for mut target in resolved.unwrap_or_default() {
+            target.notify = bare.notify;
+            // The next account may redirect too, and must know of an SRS address.
+            if is_redirect
+                && (target.local.is_none() || target.group().is_some() || bare.is_via_srs())
+            {
+                target.original.clone_from(&bare.original);
+            }
+            match recipients
+                .iter_mut()
+                .find(|known| known.address == target.address)
+            {
+                Some(known) => {
+                    known.held.append(&mut target.held);
+                    known.merge_paths(target.paths);
+                }
+                None => recipients.push(target),
+            }
+        }
+    }
+    if recipients.len() > recipients_limit {
+        let first = indexes.first().copied().unwrap_or(0);
+        let own = match script.only_copy {
+            true => keep(routing, &mut evaluator, &envelope, first).await?,
+            false => Some(Vec::new()),
+        };
+        let (reply, own) = over_limit(&script, own);
+        replies.fill(Some(reply));
+        recipients = own;
+    }
+    if recipients.is_empty() {
+        return Ok((results(indexes, &replies, "no recipient".to_owned()), None));
+    }
+    let mut new = NewLetter {
+        trace: letter.trace.clone(),
+        ..NewLetter::default()
+    };
+    if is_redirect {
+        new.shared_octets = letter.size;
+        new.email = Spooled { store, id, letter }.plain_email().await?;
+        let is_remote = recipients
+            .iter()
+            .any(|target| target.local.is_none() || target.group().is_some());
+        let keeps_sender = script.keep_sender
+            || indexes
+                .iter()
+                .any(|&index| envelope.recipient(index).is_some_and(involves_srs));
+        if is_remote && !keeps_sender && !envelope.reverse_path.is_empty() {
+            envelope.forward_path = routing
+                .rewrite(&envelope.reverse_path, &script.address)
+                .await?;
+        }
+    } else {
+        // It may hold a reservation.
+        drop(evaluator);
+        let (content, reserved) = whole::read(store, id, letter.size).await?;
+        *memory = reserved;
+        new.message = with_allowed_author(routing, &script, content).await?.into();
+        new.email = Some(describe(&mut envelope, &new.message));
+        evaluator = Evaluator::new(store, metrics, Source::Composed(new.message.clone()));
+    }
+    // Time on hold must not shorten the new message's lifetime.
+    if let Some(&index) = indexes.first() {
+        let aged_from_ms = history(letter, index).accepted_ms.min(now_ms());
+        envelope.accepted_ms = envelope.accepted_ms.max(aged_from_ms);
+    }
+    envelope.first_queue_id = envelope.first_id(&id.to_string());
+    let mut envelope = resolved(envelope, recipients);
+    evaluator.annotate(&mut envelope, Stage::Resolved).await?;
+    new.queue_id = child_id(parent, "resolved", indexes, &envelope.recipients)?.to_string();
+    new.envelope = Some(envelope);
+    let queued = format!("{QUEUED_AS}{}", new.queue_id);
+    Ok((results(indexes, &replies, queued), Some(new)))
+}
+
+/// The targets of one address of a redirect, or the refusal by routing or by a rule.
+async fn permitted(
+    routing: &dyn Routing,
+    evaluator: &mut Evaluator<'_>,
+    redirect: &Envelope,
+    address: &str,
+) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+    let targets = match routing.resolve(address).await? {
+        Ok(targets) => targets,
+        refused => return Ok(refused),
+    };
+    let trial = resolved(redirect.clone(), targets.clone());
+    Ok(evaluator.refusal(trial).await?.map_or(Ok(targets), Err))
+}
+
+/// The result of each index: its own reply, or else success with the text `queued`.
+fn results(indexes: &[u32], replies: &[Option<Reply>], queued: String) -> Vec<Attempted> {
+    let queued = Reply::new(250, EnhancedStatus::success(0, 0), queued);
+    let both = indexes.iter().zip(replies);
+    both.map(|(index, reply)| Attempted::ours(*index, reply.as_ref().unwrap_or(&queued)))
+        .collect()
+}
+
+/// Parses a message that an account has written, and completes its envelope.
+fn describe(envelope: &mut Envelope, message: &[u8]) -> EmailContent {
+    let mut scanner = Scanner::new(Limits::default());
+    scanner.feed(message);
+    let structure = scanner.finish();
+    envelope.message_id = structure.message_id().unwrap_or_default();
+    let mut path = ReversePath::Null;
+    if envelope.calendar_origin().is_some() {
+        path = envelope.reverse_path.parse().unwrap_or(path);
+        // `with_allowed_author` has checked the From field.
+        envelope.assessment = author(message).map(|author| Assessment {
+            author: author.to_string(),
+            authenticated: true,
+            ..Assessment::default()
+        });
+    }
+    deliver(&structure, b"", return_path_field(&path).as_bytes()).into()
+}
+
+/// Whether a redirected message came for an SRS address, or goes to one.
+fn involves_srs(bare: &Recipient) -> bool {
+    bare.is_via_srs() || bare.parsed_address().is_ok_and(|address| address.is_srs())
+}
+
+fn is_own(script: &ScriptOrigin, target: &Recipient) -> bool {
+    target.principal() == Some(script.account)
+}
+
+/// The result of a redirect that failed, when the account keeps the message.
+fn kept(script: &ScriptOrigin, refusal: &Reply) -> Reply {
+    let text = format!("kept by {}, {REDIRECT_FAILED}: {refusal}", script.address);
+    Reply::new(250, EnhancedStatus::success(0, 0), text)
+}
+
+/// The result and the targets of redirects that together expand to too many recipients. As after any
+/// exceeded limit, the account keeps the message.
+fn over_limit(script: &ScriptOrigin, own: Option<Vec<Recipient>>) -> (Reply, Vec<Recipient>) {
+    let why = "alias expansion exceeds store.recipients_limit";
+    let refusal = Reply::new(550, EnhancedStatus::permanent(5, 3), why);
+    match own {
+        Some(own) => (kept(script, &refusal), own),
+        None => (refusal, Vec::new()),
+    }
+}
+
+/// The targets that replace a refused one, so that the message is kept (RFC 5228 section 2.10.6): the
+/// account, or none if a recipient before `index` is refused too. `None` if the account takes no mail.
+async fn keep(
+    routing: &dyn Routing,
+    evaluator: &mut Evaluator<'_>,
+    redirect: &Envelope,
+    index: u32,
+) -> Result<Option<Vec<Recipient>>, CallError> {
+    let Some(script) = &redirect.script else {
+        return Ok(None);
+    };
+    let mut own = match routing.resolve(&script.address).await? {
+        Err(reply) if is_temporary(&reply) => {
+            return Err(CallError::Unavailable(reply.to_string()));
+        }
+        resolved => resolved.unwrap_or_default(),
+    };
+    own.retain(|target| is_own(script, target));
+    if own.is_empty() {
+        return Ok(None);
+    }
+    for recipient in &redirect.recipients[..index as usize] {
+        let resolved = permitted(routing, evaluator, redirect, &recipient.address).await?;
+        if resolved.is_err_and(|reply| !is_temporary(&reply)) {
+            return Ok(Some(Vec::new()));
+        }
+    }
+    Ok(Some(own))
+}
+
+/// The envelope with other recipients, and their header fields.
+pub(crate) fn resolved(mut envelope: Envelope, recipients: Vec<Recipient>) -> Envelope {
+    let earlier = envelope.redirect_fields();
+    let added = |to: &Recipient| match to.local {
+        Some(_) => [&to.delivery_fields(&[])[..], earlier.as_bytes()]
+            .concat()
+            .into(),
+        None => Bytes::new(),
+    };
+    envelope.delivery_fields = recipients.iter().map(added).collect();
+    envelope.recipients = recipients;
+    if let Some(script) = &mut envelope.script {
+        script.unresolved = false;
+    }
+    // A group member's redirect is no page of the group.
+    envelope.expanded_from.clear();
+    envelope.child_of.clear();
+    envelope
+}
+
+/// The reply, from the account's own address unless it may use the one in `:from`.
+async fn with_allowed_author(
+    routing: &dyn Routing,
+    script: &ScriptOrigin,
+    reply: Vec<u8>,
+) -> Result<Vec<u8>, CallError> {
+    if let Some(from) = author(&reply)
+        && (from.to_string() == script.address || routing.may_send(script.account, &from).await?)
+    {
+        return Ok(reply);
+    }
+    let end = reply.windows(4).position(|four| four == b"\r\n\r\n");
+    let (header, body) = reply.split_at(end.map_or(reply.len(), |end| end + 2));
+    let mut new = format!("From: <{}>\r\n", script.address).into_bytes();
+    for field in fields(header).filter(|field| !field.is("From")) {
+        new.extend(
+            [
+                field.name,
+                &b":"[..],
+                field.raw.trim_ascii_end(),
+                &b"\r\n"[..],
+            ]
+            .concat(),
+        );
+    }
+    new.extend_from_slice(body);
+    Ok(new)
+}

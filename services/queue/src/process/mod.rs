@@ -1,0 +1,9 @@
+//! One queue process: its start and stop, its gRPC services, and its clients.
+
+pub(crate) mod clients;
+pub(crate) mod options;
+pub mod ports;
+pub(crate) mod released;
+pub(crate) mod run;
+pub(crate) mod service;
+pub(crate) mod status;

@@ -1,0 +1,296 @@
+//! Filing letters into mailboxes of this cluster: exactly once, since the mailbox's shard
+//! remembers (queue-id, recipient).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use postino_proto::sieve::REJECTED;
+use postino_proto::store::v1::{
+    DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, Letter, ShardTargets,
+};
+use postino_types::{EnhancedStatus, Reply};
+use tokio::sync::{AcquireError, OnceCell, Semaphore, SemaphorePermit};
+
+use crate::work::group::{Group, GroupEnd};
+use crate::outcome::Attempted;
+use crate::ports::{CallError, Store};
+use crate::remote::sites::Postponed;
+
+/// Files letters.
+pub(crate) struct Local {
+    store: Arc<dyn Store>,
+    permits: Semaphore,
+    memory: Memory,
+    retry: Duration,
+}
+
+/// One call for the shards that a node leads. The first group that needs it makes it.
+pub(crate) struct NodeCall {
+    /// The recipients on each shard.
+    shards: BTreeMap<u32, Vec<u32>>,
+    /// `None` if the call has failed.
+    results: OnceCell<Option<Vec<DeliverResult>>>,
+}
+
+/// A call's memory and permit.
+type Turn<'a> = (Option<SemaphorePermit<'a>>, SemaphorePermit<'a>);
+
+/// A bound on what letters under way take: a large one flows through windows of some MiB at both
+/// ends, whatever its size.
+struct Memory {
+    /// In KiB.
+    room: Semaphore,
+    all: u32,
+}
+
+/// What a letter takes at most while it flows.
+const WINDOWS: u64 = 4 << 20;
+/// Letters up to this size are not counted: they must not wait behind a large one.
+const SMALL: u64 = 256 << 10;
+
+impl Memory {
+    fn new(octets: u64) -> Self {
+        let all = u32::try_from(octets >> 10).unwrap_or(u32::MAX).max(1);
+        Self {
+            room: Semaphore::new(usize::try_from(all).unwrap_or(usize::MAX)),
+            all,
+        }
+    }
+
+    async fn take(&self, octets: u64) -> Result<Option<SemaphorePermit<'_>>, AcquireError> {
+        if octets <= SMALL {
+            return Ok(None);
+        }
+        let share = u32::try_from(octets.min(WINDOWS) >> 10).unwrap_or(u32::MAX);
+        let taken = self.room.acquire_many(share.min(self.all)).await?;
+        Ok(Some(taken))
+    }
+}
+
+impl Local {
+    /// Files up to `at_once` letters and `memory` octets at once; what fails inside the cluster is
+    /// postponed by about `retry`.
+    pub(crate) fn new(store: Arc<dyn Store>, at_once: usize, memory: u64, retry: Duration) -> Self {
+        Self {
+            store,
+            permits: Semaphore::new(at_once),
+            memory: Memory::new(memory),
+            retry,
+        }
+    }
+
+    /// One call for each node that leads several of the groups' shards. They then share commit rounds.
+    pub(crate) fn node_calls(&self, letter: &Letter, groups: &[Group]) -> Vec<NodeCall> {
+        let local = groups.iter().filter_map(|group| match group {
+            Group::Local { shard, recipients } if *shard != 0 => Some((*shard, recipients)),
+            _ => None,
+        });
+        let local: BTreeMap<u32, &Vec<u32>> = local.collect();
+        if letter.parts.is_empty() || local.len() < 2 {
+            return Vec::new();
+        }
+        let shards: Vec<u32> = local.keys().copied().collect();
+        let call = |shards: Vec<u32>| NodeCall {
+            shards: shards
+                .into_iter()
+                .filter_map(|shard| Some((shard, local.get(&shard)?.to_vec())))
+                .collect(),
+            results: OnceCell::new(),
+        };
+        let calls = self.store.by_leader(&shards).into_iter().map(call);
+        calls.filter(|call| call.shards.len() > 1).collect()
+    }
+
+    /// The results of a shard's recipients from their node's call, if it has settled all of them.
+    async fn filed_together(
+        &self,
+        letter: &Letter,
+        call: &NodeCall,
+        recipients: &[u32],
+    ) -> Option<Vec<DeliverResult>> {
+        let deliver = || async {
+            let _turn = self.turn(letter).await.ok()?;
+            let mut shards = call.shards.iter();
+            let (shard, first) = shards.next()?;
+            let other = |(shard, recipients): (&u32, &Vec<u32>)| ShardTargets {
+                shard: *shard,
+                targets: targets(letter, recipients),
+            };
+            let begin = DeliverBegin {
+                others: shards.map(other).collect(),
+                ..begin(letter, *shard, first)
+            };
+            self.store.deliver(begin).await.ok()
+        };
+        let results = call.results.get_or_init(deliver).await.as_ref()?;
+        let own = results.iter().filter(|result| {
+            result.status() != DeliverStatus::Moved && recipients.contains(&result.recipient)
+        });
+        Some(own.cloned().collect::<Vec<_>>()).filter(|own| own.len() == recipients.len())
+    }
+
+    /// Waits until a call may be made.
+    async fn turn(&self, letter: &Letter) -> Result<Turn<'_>, CallError> {
+        let closed = |error: AcquireError| CallError::Unavailable(error.to_string());
+        // The memory first: a large letter that waits must not hold up the small ones.
+        let memory = self.memory.take(letter.size).await.map_err(closed)?;
+        Ok((memory, self.permits.acquire().await.map_err(closed)?))
+    }
+
+    /// Files a letter for recipients whose mailboxes live on one shard. If its node's call leaves any of
+    /// them open, the shard gets a call of its own.
+    pub(crate) async fn deliver(
+        &self,
+        letter: &Letter,
+        shard: u32,
+        recipients: &[u32],
+        calls: &[NodeCall],
+    ) -> GroupEnd {
+        let together = match calls.iter().find(|call| call.shards.contains_key(&shard)) {
+            Some(call) => self.filed_together(letter, call, recipients).await,
+            None => None,
+        };
+        let filed = match together {
+            Some(results) => Ok(results),
+            None => self.file(letter, shard, recipients).await,
+        };
+        match filed {
+            Ok(results) => {
+                let result = |&recipient: &u32| {
+                    let found = results.iter().find(|result| result.recipient == recipient);
+                    let reply = match found.and_then(|result| result.filter.as_ref()) {
+                        Some(report) => filtered_reply(report),
+                        None => reply(found.map(|result| result.status())),
+                    };
+                    Attempted::ours(recipient, &reply)
+                };
+                let mut end = GroupEnd::results(recipients.iter().map(result).collect());
+                let cause = |result: &DeliverResult| Some((result.recipient, result.cause?));
+                end.causes.extend(results.iter().filter_map(cause));
+                end.filtered
+                    .extend(results.into_iter().filter_map(|result| result.filter));
+                end
+            }
+            // No leader for the moment: not the letter's fault, and no attempt of its count.
+            Err(error) => {
+                tracing::debug!(queue_id = letter.queue_id, %error, "local delivery deferred");
+                let wait = self.retry.mul_f64(1.0 + 2.0 * fastrand::f64());
+                GroupEnd::postponed(Postponed::briefly(wait))
+            }
+        }
+    }
+
+    /// Files a letter on the shard that the letter names; for mailboxes that have moved since it was
+    /// accepted, on the shards where they are now. Each shard that a mailbox was on says where it
+    /// went from there the last time, however often that was: none comes twice, unless it moves just
+    /// now. A shard that refuses the letter gives no results; what others have filed counts.
+    async fn file(
+        &self,
+        letter: &Letter,
+        shard: u32,
+        recipients: &[u32],
+    ) -> Result<Vec<DeliverResult>, CallError> {
+        let _turn = self.turn(letter).await?;
+        let mut results = Vec::with_capacity(recipients.len());
+        let mut places = BTreeMap::from([(shard, recipients.to_vec())]);
+        let mut asked = BTreeSet::new();
+        loop {
+            let mut moved: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+            for (shard, recipients) in std::mem::take(&mut places) {
+                if !recipients.iter().all(|&one| asked.insert((one, shard))) {
+                    let why = "the mailbox moved too many times".to_owned();
+                    return Err(CallError::Unavailable(why));
+                }
+                let filed = match self.store.deliver(begin(letter, shard, &recipients)).await {
+                    Err(CallError::Refused(why)) => {
+                        let queue_id = &letter.queue_id;
+                        tracing::error!(queue_id, why, "the store refused a delivery");
+                        continue;
+                    }
+                    answer => answer?,
+                };
+                for result in filed {
+                    match result.status() {
+                        DeliverStatus::Moved => {
+                            moved
+                                .entry(result.shard)
+                                .or_default()
+                                .push(result.recipient);
+                        }
+                        _ => results.push(result),
+                    }
+                }
+            }
+            if moved.is_empty() {
+                return Ok(results);
+            }
+            places = moved;
+        }
+    }
+}
+
+fn begin(letter: &Letter, shard: u32, recipients: &[u32]) -> DeliverBegin {
+    DeliverBegin {
+        shard,
+        queue_id: letter.queue_id.clone(),
+        targets: targets(letter, recipients),
+        email: letter.email.clone(),
+        size: letter.size,
+        parts: letter.parts.clone(),
+        others: Vec::new(),
+    }
+}
+
+fn targets(letter: &Letter, recipients: &[u32]) -> Vec<DeliverTarget> {
+    let Some(envelope) = &letter.envelope else {
+        return Vec::new();
+    };
+    let destination = envelope.destinations(letter.email.as_ref());
+    let target = |&recipient: &u32| {
+        let local = envelope.recipient(recipient)?.local.as_ref()?;
+        let mut destination = destination(recipient);
+        if letter.remote_held {
+            destination.get_or_insert_default().restored = true;
+        }
+        Some(DeliverTarget {
+            recipient,
+            account: local.account,
+            destination,
+        })
+    };
+    recipients.iter().filter_map(target).collect()
+}
+
+fn reply(status: Option<DeliverStatus>) -> Reply {
+    match status {
+        Some(DeliverStatus::Filed | DeliverStatus::Duplicate) => {
+            Reply::new(250, EnhancedStatus::success(1, 5), "filed in the mailbox")
+        }
+        // The account was removed after the letter was accepted.
+        Some(DeliverStatus::NoAccount) => {
+            Reply::new(550, EnhancedStatus::permanent(1, 1), "no such user here")
+        }
+        Some(DeliverStatus::Unspecified | DeliverStatus::Moved) | None => internal_error(),
+    }
+}
+
+/// A DSN may quote this reply, so it has nothing of the report but a rejection's text.
+fn filtered_reply(report: &FilterReport) -> Reply {
+    match report.rejection.as_str() {
+        "" => reply(Some(DeliverStatus::Filed)),
+        reason => Reply::new(
+            550,
+            EnhancedStatus::permanent(7, 1),
+            format!("{REJECTED}{reason}"),
+        ),
+    }
+}
+
+fn internal_error() -> Reply {
+    Reply::new(
+        451,
+        EnhancedStatus::temporary(3, 0),
+        "the mailbox store refused the message",
+    )
+}

@@ -1,0 +1,264 @@
+//! Recipients whose turn came, but whom nobody tried: what is settled of them all the same.
+
+use postino_proto::store::v1::Letter;
+use postino_types::{EnhancedStatus, Reply};
+
+use crate::work::group::{Group, GroupEnd};
+use crate::outcome::{Attempted, Decision, Outcome};
+use crate::work::record::{history, state_of};
+use crate::schedule::{Notice, Schedule, millis};
+use crate::remote::sites::Postponed;
+
+/// For recipients whose time is over, and whose site is known to be dead: what was last said of them. Who
+/// waits for another reason is tried first, however late: it may be the queue that stood still.
+pub(crate) fn expired(
+    schedule: &Schedule,
+    letter: &Letter,
+    group: &Group,
+    end: &GroupEnd,
+    now: u64,
+) -> Option<Vec<Attempted>> {
+    let reason = end.postponed.as_ref()?.reason.as_ref()?;
+    let recipients = group.recipients().iter();
+    let accepted_ms = recipients
+        .map(|one| history(letter, *one).accepted_ms)
+        .max()?;
+    if now < schedule.expiry_ms(accepted_ms) {
+        return None;
+    }
+    let result = |&recipient: &u32| {
+        let last = state_of(letter, recipient).map(|state| Attempted {
+            recipient,
+            outcome: Outcome::Temporary,
+            reply: state.last_reply.clone(),
+            remote: state.last_remote.clone(),
+        });
+        // That the store could not read it is no word on the site.
+        let last = last.filter(|last| !last.reply.is_empty() && !last.is_unread());
+        last.unwrap_or_else(|| Attempted::ours(recipient, reason))
+    };
+    Some(
+        group
+            .recipients()
+            .iter()
+            .filter(|index| !end.tried(**index))
+            .map(result)
+            .collect(),
+    )
+}
+
+/// Recipients whose mailboxes' shard does not answer, once their sender is to hear of the delay.
+/// They are never returned, since the letter may be in their mailboxes: nothing else tells of them.
+pub(crate) fn unanswered(
+    schedule: &Schedule,
+    letter: &Letter,
+    group: &Group,
+    end: &GroupEnd,
+    now: u64,
+) -> Vec<(Attempted, Decision)> {
+    let (Group::Local { recipients, .. }, Some(postponed)) = (group, &end.postponed) else {
+        return Vec::new();
+    };
+    let status = EnhancedStatus::temporary(3, 0);
+    let reply = Reply::new(451, status, "the mailbox store does not answer");
+    let decision = Decision::Deferred {
+        next_attempt_ms: now + millis(postponed.wait).max(1),
+        notice: Notice::Due,
+    };
+    let is_late = |recipient: &&u32| {
+        let history = history(letter, **recipient);
+        !end.tried(**recipient) && schedule.notice(history, now) == Notice::Due
+    };
+    recipients
+        .iter()
+        .filter(is_late)
+        .map(|&recipient| (Attempted::ours(recipient, &reply), decision.clone()))
+        .collect()
+}
+
+/// Recipients that wait for a site which is left alone, if nothing was said of them so far, or their
+/// sender is to hear of the delay: what is said of the site is noted, so that nobody waits without a
+/// reason.
+pub(crate) fn suspended(
+    schedule: &Schedule,
+    letter: &Letter,
+    group: &Group,
+    end: &GroupEnd,
+    now: u64,
+) -> Vec<(Attempted, Decision)> {
+    let Some(Postponed {
+        wait,
+        reason: Some(reason),
+    }) = &end.postponed
+    else {
+        return Vec::new();
+    };
+    let next_attempt_ms = now + millis(*wait).max(1);
+    let states = letter.recipients.iter();
+    states
+        .filter(|state| {
+            group.recipients().contains(&state.recipient) && !end.tried(state.recipient)
+        })
+        .filter_map(|state| {
+            let notice = schedule.notice(history(letter, state.recipient), now);
+            let decision = Decision::Deferred {
+                next_attempt_ms,
+                notice,
+            };
+            let is_news = state.last_reply.is_empty() || notice == Notice::Due;
+            is_news.then(|| (Attempted::ours(state.recipient, reason), decision))
+        })
+        .collect()
+}
+
+/// Parked recipients whose sender is to hear of the delay. They stay due, and keep their position in the line.
+pub(crate) fn parked(
+    schedule: &Schedule,
+    letter: &Letter,
+    group: &Group,
+    reason: &Reply,
+    now: u64,
+) -> Vec<(Attempted, Decision)> {
+    let late = |&recipient: &u32| {
+        let notice = schedule.notice(history(letter, recipient), now);
+        let decision = Decision::Deferred {
+            next_attempt_ms: state_of(letter, recipient)?.next_attempt_ms,
+            notice,
+        };
+        (notice == Notice::Due).then(|| (Attempted::ours(recipient, reason), decision))
+    };
+    group.recipients().iter().filter_map(late).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use postino_proto::mail::v1::Envelope;
+    use postino_proto::store::v1::RecipientState;
+
+    use super::*;
+    use crate::outcome::UNREAD;
+
+    const SCHEDULE: Schedule = Schedule {
+        min_backoff: Duration::from_secs(1),
+        max_backoff: Duration::from_secs(1),
+        jitter: 0.0,
+        lifetime: Duration::from_secs(5),
+        delay_notice: None,
+    };
+
+    /// All letters came back after the queue had not run for long.
+    #[test]
+    fn only_a_dead_site_ends_a_letter_untried() {
+        let state = |recipient, last_reply: &str| RecipientState {
+            recipient,
+            last_reply: last_reply.to_owned(),
+            ..RecipientState::default()
+        };
+        let letter = Letter {
+            envelope: Some(Envelope::default()),
+            recipients: vec![state(0, ""), state(1, "451 x"), state(2, UNREAD)],
+            ..Letter::default()
+        };
+        let group = Group::Broken {
+            recipients: vec![0, 1, 2],
+        };
+        let expired = |reason, now| {
+            let wait = Duration::from_secs(1);
+            let end = GroupEnd::postponed(Postponed { wait, reason });
+            let results = expired(&SCHEDULE, &letter, &group, &end, now)?;
+            let replies = results.into_iter().map(|result| result.reply);
+            Some(replies.collect::<Vec<_>>())
+        };
+        let dead = || Some(Reply::plain(451, "dead"));
+        assert_eq!(expired(dead(), 4_999), None);
+        assert_eq!(expired(None, 5_000), None);
+        let replies = ["451 dead", "451 x", "451 dead"].map(str::to_owned);
+        assert_eq!(expired(dead(), 5_000), Some(replies.to_vec()));
+    }
+
+    #[test]
+    fn time_on_hold_does_not_count_towards_expiry() {
+        let letter = Letter {
+            envelope: Some(Envelope::default()),
+            recipients: vec![RecipientState {
+                paused_ms: 60_000,
+                ..RecipientState::default()
+            }],
+            ..Letter::default()
+        };
+        let group = Group::Broken {
+            recipients: vec![0],
+        };
+        let end = GroupEnd::postponed(Postponed::paused_elsewhere(Duration::from_secs(1)));
+        assert!(expired(&SCHEDULE, &letter, &group, &end, 64_999).is_none());
+        assert!(expired(&SCHEDULE, &letter, &group, &end, 65_000).is_some());
+    }
+
+    #[test]
+    fn who_waits_for_a_dead_site_gets_a_reason_once() {
+        let state = |recipient, last_reply: &str| RecipientState {
+            recipient,
+            last_reply: last_reply.to_owned(),
+            ..RecipientState::default()
+        };
+        let letter = Letter {
+            recipients: vec![state(0, ""), state(1, "451 x"), state(2, ""), state(3, "")],
+            ..Letter::default()
+        };
+        let wait = Duration::from_millis(50);
+        let reason = Reply::plain(451, "dead");
+        let paused = Postponed {
+            wait,
+            reason: Some(reason.clone()),
+        };
+        let group = Group::Broken {
+            recipients: vec![0, 1, 2],
+        };
+        let mut end = GroupEnd::postponed(paused);
+        end.results.push(Attempted::ours(2, &reason));
+        let decision = Decision::Deferred {
+            next_attempt_ms: 1_050,
+            notice: Notice::NotDue,
+        };
+        let expected = [(Attempted::ours(0, &reason), decision)];
+        assert_eq!(suspended(&SCHEDULE, &letter, &group, &end, 1_000), expected);
+        end.postponed = Some(Postponed::briefly(wait));
+        assert_eq!(suspended(&SCHEDULE, &letter, &group, &end, 1_000), []);
+    }
+
+    /// It came only once this very letter had tried the site again.
+    #[test]
+    fn the_notice_of_a_delay_does_not_wait_for_a_dead_site() {
+        let state = |recipient, delay_notified| RecipientState {
+            recipient,
+            last_reply: "451 x".to_owned(),
+            delay_notified,
+            ..RecipientState::default()
+        };
+        let letter = Letter {
+            recipients: vec![state(0, false), state(1, true)],
+            ..Letter::default()
+        };
+        let group = Group::Broken {
+            recipients: vec![0, 1],
+        };
+        let reason = Reply::plain(451, "dead");
+        let end = GroupEnd::postponed(Postponed {
+            wait: Duration::from_millis(50),
+            reason: Some(reason.clone()),
+        });
+        let schedule = Schedule {
+            delay_notice: Some(Duration::from_secs(1)),
+            ..SCHEDULE
+        };
+        assert_eq!(suspended(&schedule, &letter, &group, &end, 999), []);
+        let decision = Decision::Deferred {
+            next_attempt_ms: 1_050,
+            notice: Notice::Due,
+        };
+        let expected = [(Attempted::ours(0, &reason), decision)];
+        assert_eq!(suspended(&schedule, &letter, &group, &end, 1_000), expected);
+    }
+}
