@@ -6,6 +6,7 @@
 #        bench.sh year [--baseline DIR] [PART…]        400 days of mail, cold reads, a store of 30 GB: see bench/year.py
 #        bench.sh neighbours [--soak] [LOAD…]          quiet users beside heavy ones, in capped memory: see bench/neighbours.py
 #        bench.sh providers [--baseline DIR] [ROW…]    the queue against mock providers: see bench/providers.py
+#        bench.sh worlds [--seed N | --seeds A-B]      the queue beside Postfix, under random faults: see bench/worlds.py
 #        bench.sh archive [--rounds N] [ROW…]          the log archive, replay and promotion: see bench/archive.py
 #        bench.sh rules [--rounds N] [ROW…]            50 mail flow rules, and a journal: see bench/rules.py
 #        bench.sh mail [--messages N] [ROW…]           replicas, relaying, DKIM and DMARC: see bench/mail.py
@@ -51,7 +52,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 deploy/refuse-quick.sh "$bin/postino"
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(office|year|neighbours|providers|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(office|year|neighbours|providers|worlds|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
