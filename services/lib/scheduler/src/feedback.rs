@@ -131,6 +131,11 @@ impl Concurrency {
         }
     }
 
+    /// Whether a pause has begun, and no delivery was answered since.
+    pub(crate) fn is_halted(&self) -> bool {
+        self.dead_until.is_some()
+    }
+
     /// Begins a pause, unless one is running.
     pub(crate) fn halt(&mut self, now: Instant) {
         if self.pause(now).is_none() {

@@ -59,13 +59,22 @@ impl<T> Turns<T> {
 
     /// The same among the flows that `is_ready` accepts. A skipped flow keeps its position.
     pub fn pop_where(&mut self, mut is_ready: impl FnMut(Flow) -> bool) -> Option<(Flow, T)> {
+        self.pop_if(|flow, _| is_ready(flow))
+    }
+
+    /// The same, where `is_ready` also sees each flow's first item.
+    pub(crate) fn pop_if(
+        &mut self,
+        mut is_ready: impl FnMut(Flow, &T) -> bool,
+    ) -> Option<(Flow, T)> {
         let [other, bulk] = &self.rounds;
         let (first, second) = match self.yielded < TURNS_PER_BULK {
             true => (other, bulk),
             false => (bulk, other),
         };
         let mut flows = first.values().chain(second.values()).copied();
-        let flow = flows.find(|flow| is_ready(*flow))?;
+        let head = |flow: &Flow| self.flows.get(flow)?.items.front();
+        let flow = flows.find(|flow| head(flow).is_some_and(|item| is_ready(*flow, item)))?;
         if flow.bulk {
             self.yielded = 0;
         } else if !bulk.is_empty() {

@@ -8,12 +8,12 @@ use postino_proto::queue::v1::queue_status_server::{QueueStatus, QueueStatusServ
 use postino_proto::queue::v1::{
     GetStatusRequest, GetStatusResponse, LimitReason, LineLength, SiteStatus, WaitingMessage,
 };
+use postino_scheduler::site::SiteReport;
 use postino_types::QueueId;
 use tonic::{Request, Response, Status};
 
 use crate::remote::Remote;
 use crate::schedule::millis;
-use crate::remote::sites::SiteReport;
 
 /// Sites, and lines, in one answer.
 const SITES: usize = 1000;
@@ -78,8 +78,11 @@ impl QueueStatus for StatusService {
 fn site(report: SiteReport, now_ms: u64) -> SiteStatus {
     let reasons = report.reasons.into_iter().map(|learnt| LimitReason {
         limit: learnt.limit.to_owned(),
-        reply: learnt.reply,
-        at_ms: now_ms.saturating_sub(millis(learnt.age)),
+        reply: learnt.cause.reply,
+        scope: learnt.cause.scope.name().to_owned(),
+        address: learnt.cause.address,
+        source: learnt.source.map(|it| it.to_string()).unwrap_or_default(),
+        at_ms: now_ms.saturating_sub(millis(learnt.cause.at.elapsed())),
     });
     let mut reasons: Vec<LimitReason> = reasons.collect();
     reasons.sort_by_key(|reason| Reverse(reason.at_ms));

@@ -1,19 +1,23 @@
 //! When a delivery may begin: it waits for its turn at the site.
 
+use std::net::IpAddr;
 use std::pin::pin;
 use std::time::Duration;
 
 use futures::FutureExt;
+use postino_clock::now_ms;
 use postino_proto::routing::v1::Route;
-use postino_proto::store::v1::Letter;
-use postino_types::{EmailAddress, EnhancedStatus, Reply};
+use postino_proto::store::v1::{Letter, SmtpStage};
+use postino_scheduler::site::{Configured, Mail};
+use postino_types::{EmailAddress, EnhancedStatus, Reply, ReplyClass, Scope};
 use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
 use crate::asked::Asked;
-use crate::work::record::{is_wanted, state_of};
 use crate::remote::shaping::{Destination, Pool};
-use crate::remote::sites::{Configured, Connection, Postponed, Slot};
+use crate::remote::sites::{Connection, Postponed, Slot};
+use crate::schedule::millis;
+use crate::work::record::{history, is_wanted, state_of};
 
 /// A message that waited longer is read again, since an operator may have stopped it meanwhile.
 const STALE: Duration = Duration::from_secs(1);
@@ -21,6 +25,32 @@ const STALE: Duration = Duration::from_secs(1);
 const RECHECK: Duration = Duration::from_secs(30);
 /// The longest wait for a turn. A call from a peer must end within an hour.
 const LONGEST: Duration = Duration::from_secs(45 * 60);
+
+/// What a message's record says of its earlier attempts.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Past {
+    /// The class of the reply with which a host last deferred it; `Other` if the host fell silent.
+    pub(super) refusal: Option<ReplyClass>,
+    /// When its lifetime began, in Unix milliseconds.
+    accepted_ms: u64,
+}
+
+impl Past {
+    pub(super) fn of(letter: &Letter, recipients: &[u32]) -> Self {
+        let first = recipients.first().copied().unwrap_or_default();
+        let refusal =
+            state_of(letter, first).and_then(|state| match state.last_remote.is_empty() {
+                false => Some(ReplyClass::of(&state.last_reply)),
+                true => {
+                    (state.record.as_ref()?.stage() >= SmtpStage::Mail).then_some(ReplyClass::Other)
+                }
+            });
+        Self {
+            refusal,
+            accepted_ms: history(letter, first).accepted_ms,
+        }
+    }
+}
 
 /// The deliveries that share connections and a rate: those with the same site, limits and pool. A destination
 /// with `mx` takes the place of the site.
@@ -91,10 +121,27 @@ impl Remote {
         }
     }
 
+    /// Describes one transaction to the site.
+    pub(super) fn mail(
+        &self,
+        parcel: &Parcel,
+        recipients: &[(u32, EmailAddress)],
+        source: Option<IpAddr>,
+    ) -> Mail {
+        let addresses = recipients.iter().map(|(_, address)| address);
+        let mut mail = Mail::new(parcel.id, parcel.flow, &parcel.reverse_path, addresses);
+        mail.source = source;
+        // The lease holder decides on the expiry, by a clock that may be ahead.
+        let soon_ms = now_ms().saturating_add(millis(self.retry));
+        mail.is_expiring = soon_ms >= self.schedule.expiry_ms(parcel.past.accepted_ms);
+        mail
+    }
+
     /// Waits until the message may be sent, or postpones it without an attempt.
     pub(super) async fn admit(
         &self,
         parcel: &Parcel,
+        mail: Mail,
         lane: &Lane<'_>,
         asked: Option<Asked>,
     ) -> Result<Slot<Session>, Postponed> {
@@ -103,10 +150,11 @@ impl Remote {
             connections: lane.destination.and_then(|limits| limits.connections),
             interval: lane.interval(),
         };
+        let has_reason = lane.is_limited() || !mail.is_expiring;
         let holders = self.peers.borrow().count();
         let entering = self
             .sites
-            .enter(&lane.name, configured, parcel.flow, asked, holders);
+            .enter(&lane.name, configured, mail, asked, holders);
         let mut entering = pin!(entering);
         let slot = loop {
             if let Ok(entered) = timeout(RECHECK, &mut entering).await {
@@ -119,7 +167,9 @@ impl Remote {
                 // Only a message with a reason gets its delay notice, or expires, without an attempt.
                 let text = "waiting for its turn at the site";
                 return Err(Postponed {
-                    reason: Some(Reply::new(451, EnhancedStatus::temporary(4, 5), text)),
+                    reason: has_reason
+                        .then(|| Reply::new(451, EnhancedStatus::temporary(4, 5), text)),
+                    scope: Some(Scope::Site),
                     ..self.soon()
                 });
             }

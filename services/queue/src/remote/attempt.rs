@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use postino_proto::routing::v1::{Hop, Route};
+use postino_scheduler::site::{Kind, REPEATS, Retry};
 use postino_telemetry::mark;
-use postino_types::{EmailAddress, Reply};
+use postino_types::{EmailAddress, Reply, ReplyClass, Scope};
 use tokio::time::{Instant, timeout};
 use tracing::{Instrument, Span};
 
+use super::admission::Lane;
 use super::course::{Course, Failure};
 use super::opening::NotOpened;
 use super::order::{Untried, preference};
@@ -20,19 +22,15 @@ use super::source::Choices;
 use super::transaction::Transacted;
 use super::{Parcel, Remote, source};
 use crate::asked::Asked;
-use crate::feedback::Signal;
-use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::outcome::Outcome;
 use crate::remote::proxy::{Fault, Proxy, ProxyError};
 use crate::remote::shaping::Source;
-use crate::remote::sites::{Retry, Slot};
+use crate::remote::sites::{Postponed, Slot};
+use crate::work::group::GroupEnd;
 
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;
-
-/// How often a message waits for another turn after the site has lowered a limit. Then it is deferred.
-const REPEATS: u32 = 5;
 
 /// The longest wait for each turn after the first. Meanwhile earlier results are not settled, and a call from
 /// a peer must end within an hour.
@@ -86,9 +84,11 @@ struct Sent {
     end: GroupEnd,
     /// The recipients to retry alone.
     alone: Vec<(u32, EmailAddress)>,
-    /// Whether the site has lowered a limit and no recipient has a final result. Then all of them may
+    /// Whether the site allows a repeat and no recipient has a final result. Then all of them may
     /// wait for another turn, instead of being deferred by `end`.
     may_repeat: bool,
+    /// Whether the site refuses every session from this source address.
+    is_blocked: bool,
 }
 
 impl From<GroupEnd> for Sent {
@@ -97,6 +97,7 @@ impl From<GroupEnd> for Sent {
             end,
             alone: Vec::new(),
             may_repeat: false,
+            is_blocked: false,
         }
     }
 }
@@ -118,45 +119,77 @@ impl Remote {
         let lane = self.lane(parcel, route);
         let has_route = |address| source::is_proxied(lane.pool, address) || is_reachable(address);
         let targets = targets(route, relay.as_ref(), usize::MAX, has_route);
-        let mut choices = match Choices::new(targets, lane.pool, parcel.id) {
+        let mut choices = match self.choose(parcel, &lane, targets.clone(), &[]) {
             Ok(choices) => choices,
             Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
         };
-        choices.truncate(self.config.addresses);
+        let mut blocked = Vec::new();
         let mut end = GroupEnd::results(Vec::new());
         let most = relay.map_or(usize::MAX, |relay| relay.max_recipients);
         let mut batches = parcel.recipients.chunks(most.min(self.config.recipients));
         let (mut batch, mut repeats) = (batches.next(), 0);
         let mut longest = Duration::MAX;
         while let Some(recipients) = batch {
-            let admitted = timeout(longest, self.await_turn(parcel, &lane, asked, tenure)).await;
+            let source = choices.source();
+            let mail = self.mail(parcel, recipients, source);
+            let admitted =
+                timeout(longest, self.await_turn(parcel, mail, &lane, asked, tenure)).await;
             longest = FURTHER_TURN;
-            match admitted.unwrap_or_else(|_| Err(self.soon())) {
+            let mut sent = match admitted.unwrap_or_else(|_| Err(self.soon())) {
                 Ok(slot) => {
-                    let sent = self
-                        .send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
-                        .await;
-                    if sent.may_repeat && repeats < REPEATS {
-                        repeats += 1;
-                        if end.results.is_empty() {
-                            continue;
-                        }
-                        // The results of earlier batches are settled before the message waits again.
-                        end.postponed = Some(self.soon());
-                        break;
-                    }
-                    end.results.extend(sent.end.results);
-                    end.postponed = sent.end.postponed;
-                    batch = batches.next();
+                    self.send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
+                        .await
                 }
-                Err(postponed) => end.postponed = Some(postponed),
+                Err(postponed) => Sent {
+                    is_blocked: source.is_some_and(|it| self.sites.is_down(&lane.name, it)),
+                    ..GroupEnd::postponed(postponed).into()
+                },
+            };
+            if let Some(source) = source.filter(|_| sent.is_blocked) {
+                blocked.push(source);
+                let other = self.choose(parcel, &lane, targets.clone(), &blocked).ok();
+                let works = |it| !self.is_blocked(&lane, it, &blocked);
+                if let Some(other) = other.filter(|it| it.source().is_some_and(works)) {
+                    (choices, sent.may_repeat) = (other, true);
+                }
             }
+            if sent.may_repeat && repeats < REPEATS {
+                repeats += 1;
+                if end.results.is_empty() {
+                    continue;
+                }
+                // The results of earlier batches are settled before the message waits again.
+                end.postponed = Some(self.soon());
+                break;
+            }
+            end.results.extend(sent.end.results);
+            end.postponed = sent.end.postponed;
+            batch = batches.next();
             if end.postponed.is_some() {
                 break;
             }
         }
         self.metrics.attempted_at(&route.site, &end.results);
         end
+    }
+
+    /// The addresses to try, each with its sources.
+    fn choose(
+        &self,
+        parcel: &Parcel,
+        lane: &Lane<'_>,
+        targets: Vec<Target>,
+        blocked: &[IpAddr],
+    ) -> Result<Choices, Reply> {
+        let is_blocked = |source| self.is_blocked(lane, source, blocked);
+        let mut choices = Choices::new(targets, lane.pool, parcel.id, is_blocked)?;
+        choices.truncate(self.config.addresses);
+        Ok(choices)
+    }
+
+    /// Whether a source is paused at the site, or among those that were just `blocked`.
+    fn is_blocked(&self, lane: &Lane<'_>, source: IpAddr, blocked: &[IpAddr]) -> bool {
+        blocked.contains(&source) || self.sites.is_down(&lane.name, source)
     }
 
     /// Sends to the recipients together, and then separately to those whose refusal was ambiguous. All use one
@@ -207,6 +240,9 @@ impl Remote {
         tenure: &Tenure,
     ) -> Sent {
         let mut course = Course::new(recipients);
+        if parcel.past.refusal == Some(ReplyClass::Rate) {
+            course.go_on_after_rate();
+        }
         choices.prefer_working(&self.unreachable);
         loop {
             let targets = choices.targets();
@@ -216,8 +252,8 @@ impl Remote {
             {
                 Pass::Complete => break,
                 Pass::BrokenOff => {
-                    if course.site().is_ok() {
-                        slot.learn(Signal::Answered);
+                    if course.took_part() {
+                        slot.answered();
                     }
                     return self.broken_off(course).into();
                 }
@@ -235,7 +271,18 @@ impl Remote {
                 }
             }
         }
-        let is_again = matches!(report(&course, parcel, slot), Retry::Again);
+        let (mut is_again, mut is_blocked) = (false, false);
+        if let Some(pushback) = course.pushback() {
+            is_blocked = (pushback.kind, pushback.scope) == (Kind::NoSession, Scope::Source);
+            let refusal = pushback.refusal(parcel);
+            let (retry, scope) = slot.refused(&refusal);
+            is_again = retry == Retry::Again;
+            if scope != refusal.scope {
+                course.widen(&refusal.recipients, scope);
+            }
+        } else if course.took_part() {
+            slot.answered();
+        }
         // Final results are settled before the other recipients wait again.
         if course.has_filled() || (is_again && course.has_results()) {
             return self.broken_off(course).into();
@@ -243,8 +290,15 @@ impl Remote {
         let alone = course.take_alone();
         Sent {
             may_repeat: is_again && alone.is_empty(),
+            is_blocked,
             alone,
-            end: GroupEnd::results(course.end()),
+            end: GroupEnd {
+                // Another recipient has a result, so this cannot go on for ever.
+                postponed: course
+                    .has_untried()
+                    .then(|| Postponed::briefly(Duration::ZERO)),
+                ..GroupEnd::results(course.end())
+            },
         }
     }
 
@@ -302,7 +356,7 @@ impl Remote {
                 Ok(Transacted::Done {
                     verdicts,
                     session,
-                    rate,
+                    pushback,
                 }) => {
                     // An address that drops only extra connections keeps its place.
                     self.unreachable.answered(target.address);
@@ -311,7 +365,7 @@ impl Remote {
                         true => course.answered(target, verdicts),
                         false => course.answered_early(target, preference, verdicts),
                     }
-                    course.note_rate(rate);
+                    course.note_pushback(pushback);
                     // No transaction follows one that delivered, so this counts once.
                     if course.has_taken() {
                         slot.delivered();
@@ -352,18 +406,20 @@ impl Remote {
         slot: &Slot<Session>,
         tenure: &Tenure,
     ) -> Option<Transacted> {
-        let messages = session.messages();
+        let (messages, began) = (session.messages(), Instant::now());
         let transacted = self.transfer(session, part, tenure).await;
         let Transacted::NotBegun(failure) = &transacted else {
             return Some(transacted);
         };
-        // Without a pushback, the server closed the connection while it was idle.
         let pushback = failure.pushback.as_ref()?;
         if pushback.is_session_full() {
-            slot.session_full(messages.max(1), &pushback.reply);
+            slot.session_full(messages, &pushback.reply);
         }
-        // Any other refusal may concern only this connection.
-        pushback.is_rate().then_some(transacted)
+        let is_timeout = pushback.kind == Kind::Dropped
+            && pushback.scope < Scope::Sender
+            && began.elapsed() >= self.config.rcpt_timeout.min(self.config.data_timeout).get();
+        // Any other failure may concern only this connection.
+        (pushback.is_overload() || is_timeout).then_some(transacted)
     }
 
     /// Who needs no other host has a result; for the others it was no attempt.
@@ -373,19 +429,6 @@ impl Remote {
             ..GroupEnd::results(course.break_off())
         }
     }
-}
-
-/// Tells the site how a complete course went.
-fn report(course: &Course, parcel: &Parcel, slot: &Slot<Session>) -> Retry {
-    if let Some(pushback) = course.pushback() {
-        return slot.refused(pushback.refusal, &pushback.reply, &parcel.reverse_path);
-    }
-    match course.site() {
-        Ok(()) => slot.learn(Signal::Answered),
-        Err(reply) if course.has_reached_all() => slot.failed(&reply),
-        Err(_) => {}
-    }
-    Retry::Defer
 }
 
 /// The deferral after a failed connection through a proxy. It names the host only if the proxy tried it.

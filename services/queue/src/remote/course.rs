@@ -4,27 +4,37 @@
 //! RFC 5321 section 5.1: a client tries the hosts of the plan in order until an attempt succeeds. That
 //! holds for each recipient by itself: whom one host took or refused for good needs no other host;
 //! all others go on to the next one, and only when there is none left does the last word count.
-//! A rate limit is the exception: the hosts of a site share it, so no other one is tried.
+//! A rate limit is the exception: the hosts of a site share it, so no other one is tried at first.
+//! At most [`TRANSFERS`] hosts get the content.
 //!
 //! A message may skip a host that was recently down. That alone must not bounce it, so the permanent refusal
 //! of a worse host counts only after the better ones have failed again.
 
-use postino_types::{EmailAddress, EnhancedStatus, Reply};
+use postino_proto::store::v1::SmtpStage;
+use postino_scheduler::site::Kind;
+use postino_smtp::client::Stage;
+use postino_types::{EmailAddress, EnhancedStatus, Reply, ReplyClass, Scope};
 
 use super::attempt::Target;
+use super::options::lacks_tls;
 use super::pushback::Pushback;
-use crate::outcome::{Attempted, Outcome};
-use crate::remote::sites::Refusal;
+use crate::outcome::Outcome;
+use crate::work::result::RecipientResult;
+
+/// The hosts that get the content in one attempt, as with Postfix's `smtp_mx_session_limit`.
+const TRANSFERS: u32 = 2;
 
 /// What a host's transaction means for one recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// No other host is to be asked.
-    Final(Attempted),
+    Final(RecipientResult),
     /// Another host may take the letter; if there is none, this is the result.
-    Open(Attempted),
+    Open(RecipientResult),
     /// The refusal may be about another recipient, so this one needs a transaction of its own.
     RetryAlone,
+    /// The connection ended for a reason that does not concern this recipient. It counts no attempt.
+    Untried,
 }
 
 /// Why a host does not take part at all.
@@ -36,6 +46,8 @@ pub(super) struct Failure {
     pub(super) remote: String,
     /// Set if a limit of the site may be the cause.
     pub(super) pushback: Option<Pushback>,
+    pub(super) stage: Option<Stage>,
+    pub(super) scope: Scope,
 }
 
 impl Failure {
@@ -45,6 +57,29 @@ impl Failure {
             reply,
             remote: String::new(),
             pushback: None,
+            stage: None,
+            scope: Scope::Host,
+        }
+    }
+
+    /// The host cannot meet the message's REQUIRETLS.
+    pub(super) fn without_tls(target: &Target) -> Self {
+        Self::ours(lacks_tls(&target.host)).at(Stage::StartTls, Scope::Message)
+    }
+
+    pub(super) fn at(self, stage: Stage, scope: Scope) -> Self {
+        Self {
+            stage: Some(stage),
+            scope,
+            ..self
+        }
+    }
+
+    pub(super) fn result(&self, recipient: u32) -> RecipientResult {
+        let result = RecipientResult::ours(recipient, &self.reply);
+        RecipientResult {
+            remote: self.remote.clone(),
+            ..result.with_stage(self.stage).with_scope(self.scope)
         }
     }
 
@@ -61,14 +96,23 @@ impl Failure {
 #[derive(Debug)]
 pub(super) struct Course {
     open: Vec<Open>,
-    ended: Vec<Attempted>,
+    ended: Vec<RecipientResult>,
     /// The recipients with [`Verdict::RetryAlone`]. They get no result.
     alone: Vec<(u32, EmailAddress)>,
     tried: Vec<Target>,
     took_part: bool,
     failures: Vec<Failure>,
-    /// The rate reply that ended the course.
+    /// The last rate reply.
     rate: Option<Pushback>,
+    /// Whether that ends the course.
+    shares_rate: bool,
+    /// Whether a host has said that it gets too much.
+    has_overload: bool,
+    /// From the last host that took part.
+    last_pushback: Option<Pushback>,
+    /// The hosts that have got the content.
+    transfers: u32,
+    has_untried: bool,
     /// Whether a host was left out because its proxies failed.
     has_skipped: bool,
 }
@@ -78,9 +122,9 @@ pub(super) struct Course {
 struct Open {
     index: u32,
     address: EmailAddress,
-    last: Option<Attempted>,
+    last: Option<RecipientResult>,
     /// The preference and the permanent refusal of a host that was asked before a better one.
-    unconfirmed: Option<(u32, Attempted)>,
+    unconfirmed: Option<(u32, RecipientResult)>,
 }
 
 impl Course {
@@ -100,6 +144,11 @@ impl Course {
             took_part: false,
             failures: Vec::new(),
             rate: None,
+            shares_rate: true,
+            has_overload: false,
+            last_pushback: None,
+            transfers: 0,
+            has_untried: false,
             has_skipped: false,
         }
     }
@@ -110,9 +159,21 @@ impl Course {
         self.open.iter().map(recipient).collect()
     }
 
-    /// Whether no further host is tried: no recipient needs one, or the site has limited the rate.
+    /// For a message that a rate has deferred before: the limit may be that of one host.
+    pub(super) fn go_on_after_rate(&mut self) {
+        self.shares_rate = false;
+    }
+
+    /// Whether no further host is tried.
     pub(super) fn is_over(&self) -> bool {
-        self.open.is_empty() || self.rate.is_some()
+        self.open.is_empty()
+            || self.transfers >= TRANSFERS
+            || (self.rate.is_some() && self.shares_rate)
+    }
+
+    /// Whether a recipient has [`Verdict::Untried`].
+    pub(super) fn has_untried(&self) -> bool {
+        self.has_untried
     }
 
     /// Whether a recipient has its final result.
@@ -129,7 +190,7 @@ impl Course {
     /// Whether a host took the letter for as many as it takes in one transaction. The others go in the
     /// next one (RFC 5321 section 4.5.3.1.10).
     pub(super) fn has_filled(&self) -> bool {
-        let is_too_many = |said: &Attempted| said.reply.starts_with("452 4.5.3");
+        let is_too_many = |said: &RecipientResult| said.reply.starts_with("452 4.5.3");
         let mut open = self.open.iter();
         self.has_taken() && open.any(|open| open.last.as_ref().is_some_and(is_too_many))
     }
@@ -143,10 +204,19 @@ impl Course {
     pub(super) fn answered(&mut self, target: &Target, verdicts: Vec<Verdict>) {
         self.tried.push(target.clone());
         self.took_part = true;
+        let is_late = |it: &Verdict| matches!(it, Verdict::Open(it) if it.record.stage() == SmtpStage::EndOfData);
+        self.transfers += u32::from(verdicts.iter().any(is_late));
         let open = std::mem::take(&mut self.open);
         for (mut recipient, verdict) in open.into_iter().zip(verdicts) {
             recipient.unconfirmed = None;
             match verdict {
+                // A stale backup must not bounce the mail that a busy host will take later.
+                Verdict::Final(said)
+                    if self.has_overload && recipient.last.is_some() && is_denial(&said) =>
+                {
+                    self.open.push(recipient)
+                }
+                Verdict::Untried => self.has_untried = true,
                 Verdict::Final(attempted) => self.ended.push(attempted),
                 Verdict::Open(attempted) => {
                     recipient.note(attempted);
@@ -185,7 +255,7 @@ impl Course {
     /// Makes the refusals final for which no better host is left. `best` is the lowest preference value
     /// among the untried hosts. After a rate reply, the recipients are deferred instead.
     pub(super) fn confirm(&mut self, best: Option<u32>) {
-        let stands = |(preference, _): &mut (u32, Attempted)| {
+        let stands = |(preference, _): &mut (u32, RecipientResult)| {
             self.rate.is_none() && best.is_none_or(|best| *preference <= best)
         };
         self.open.retain_mut(|open| {
@@ -202,29 +272,62 @@ impl Course {
         self.open.iter().any(|open| open.unconfirmed.is_some())
     }
 
-    /// Ends the course if a host's refusal is a rate limit.
-    pub(super) fn note_rate(&mut self, pushback: Option<Pushback>) {
-        if let Some(rate) = pushback.filter(Pushback::is_rate) {
-            self.rate = Some(rate);
+    /// Notes what the host has said of limits whose verdicts were just given.
+    pub(super) fn note_pushback(&mut self, pushback: Option<Pushback>) {
+        self.note_limit(pushback.as_ref());
+        self.last_pushback = pushback;
+    }
+
+    fn note_limit(&mut self, pushback: Option<&Pushback>) {
+        self.has_overload |= pushback.is_some_and(Pushback::is_overload);
+        if let Some(rate) = pushback.filter(|it| it.is_rate()) {
+            self.rate = Some(rate.clone());
         }
     }
 
-    /// The refusal to report to the site: a rate, or else why no host took part.
-    pub(super) fn pushback(&self) -> Option<&Pushback> {
-        if self.rate.is_some() || self.took_part {
-            return self.rate.as_ref();
+    pub(super) fn took_part(&self) -> bool {
+        self.took_part
+    }
+
+    /// What the site learns from the course's failures.
+    pub(super) fn pushback(&self) -> Option<Pushback> {
+        let rate = self.rate.as_ref().filter(|_| !self.open.is_empty());
+        if rate.is_some() || self.took_part {
+            return rate.or(self.last_pushback.as_ref()).cloned();
         }
-        let mut pushbacks = self.failures.iter().filter_map(|it| it.pushback.as_ref());
-        if let Some(sender) = pushbacks.find(|it| it.refusal == Refusal::Sender) {
-            return Some(sender);
+        // A host that has refused only this mail is not down.
+        if let Some(narrow) = self.failures.iter().find(|it| it.scope <= Scope::Sender) {
+            return narrow.pushback.clone();
         }
-        // Fewer connections do not mend a failure of TLS, of a login or of a proxy.
-        if self.failures.iter().any(|it| it.pushback.is_none()) {
-            return None;
-        }
+        let is_kind = |it: &Failure, kind| it.pushback.as_ref().is_some_and(|it| it.kind == kind);
         // A host's own reply says more than a failed connection to another one.
-        let failure = self.failures.iter().max_by_key(|it| !it.remote.is_empty());
-        failure?.pushback.as_ref()
+        let telling = self.failures.iter().max_by_key(|it| {
+            (
+                it.pushback.as_ref().is_some_and(Pushback::is_overload),
+                is_kind(it, Kind::NoSession),
+                it.scope == Scope::Source,
+            )
+        });
+        // Fewer connections do not mend a failure of TLS, of a login or of a proxy.
+        if telling.is_some() && self.failures.iter().all(|it| it.pushback.is_some()) {
+            return telling?.pushback.clone();
+        }
+        let reply = self
+            .failures
+            .last()
+            .map_or_else(no_address, |it| it.reply.clone());
+        (!self.has_skipped).then(|| Pushback::new(Kind::NoSession, Scope::Site, &reply))
+    }
+
+    /// The site has found a wider scope for the refusal of these recipients; of all, if none is named.
+    pub(super) fn widen(&mut self, recipients: &[EmailAddress], scope: Scope) {
+        let named = self
+            .open
+            .iter_mut()
+            .filter(|it| recipients.is_empty() || recipients.contains(&it.address));
+        for result in named.filter_map(|it| it.last.as_mut()) {
+            result.record.set_scope(Some(scope).into());
+        }
     }
 
     /// Takes the recipients that each need a transaction of their own.
@@ -236,20 +339,19 @@ impl Course {
     pub(super) fn failed(&mut self, target: &Target, failure: &Failure) {
         self.tried.push(target.clone());
         // An unreachable address is tried last, and must not hide why a working host deferred.
-        let refusal = failure.pushback.as_ref().map(|it| it.refusal);
-        let is_silent = refusal == Some(Refusal::Connection) && failure.remote.is_empty();
+        let is_silent = failure
+            .pushback
+            .as_ref()
+            .is_some_and(|it| it.scope == Scope::Host);
         for recipient in &mut self.open {
             let last = recipient.last.as_ref();
             if is_silent && last.is_some_and(|it| it.outcome == Outcome::Temporary) {
                 continue;
             }
-            let attempted = Attempted {
-                remote: failure.remote.clone(),
-                ..Attempted::ours(recipient.index, &failure.reply)
-            };
-            recipient.note(attempted);
+            recipient.note(failure.result(recipient.index));
         }
-        self.note_rate(failure.pushback.clone());
+        self.transfers += u32::from(failure.stage == Some(Stage::EndOfData));
+        self.note_limit(failure.pushback.as_ref());
         self.failures.push(failure.clone());
     }
 
@@ -259,26 +361,12 @@ impl Course {
         self.has_skipped = true;
     }
 
-    /// Whether [`site`](Self::site) may blame a failure on the site.
-    pub(super) fn has_reached_all(&self) -> bool {
-        !self.has_skipped
-    }
-
-    /// Whether a host took part, whatever it said of the letter; else why the last one did not.
-    pub(super) fn site(&self) -> Result<(), Reply> {
-        match (self.took_part, self.failures.last()) {
-            (true, _) => Ok(()),
-            (false, Some(failure)) => Err(failure.reply.clone()),
-            (false, None) => Err(no_address()),
-        }
-    }
-
     /// The results, once there is no host left.
-    pub(super) fn end(self) -> Vec<Attempted> {
+    pub(super) fn end(self) -> Vec<RecipientResult> {
         let otherwise = self.rate.map_or_else(no_address, |rate| rate.reply);
         let last_word = |open: Open| {
             open.last
-                .unwrap_or_else(|| Attempted::ours(open.index, &otherwise))
+                .unwrap_or_else(|| RecipientResult::ours(open.index, &otherwise))
         };
         let mut results = self.ended;
         results.extend(self.open.into_iter().map(last_word));
@@ -287,21 +375,28 @@ impl Course {
 
     /// The results of those who need no other host, if we break off before the last one. The others
     /// begin anew: a host that was not asked may take the letter for them.
-    pub(super) fn break_off(self) -> Vec<Attempted> {
+    pub(super) fn break_off(self) -> Vec<RecipientResult> {
         self.ended
     }
 }
 
 impl Open {
     /// The last word counts, but nothing is for good while a host may take the letter tomorrow.
-    fn note(&mut self, said: Attempted) {
-        let keeps = |last: &Attempted| {
+    fn note(&mut self, said: RecipientResult) {
+        let keeps = |last: &RecipientResult| {
             last.outcome == Outcome::Temporary && said.outcome == Outcome::Permanent
         };
         if !self.last.as_ref().is_some_and(keeps) {
             self.last = Some(said);
         }
     }
+}
+
+/// Whether a host refuses by its policy, as one does that does not relay for the domain.
+fn is_denial(result: &RecipientResult) -> bool {
+    result.outcome == Outcome::Permanent
+        && result.record.stage() != SmtpStage::EndOfData
+        && ReplyClass::of(&result.reply) == ReplyClass::Policy
 }
 
 fn no_address() -> Reply {
@@ -333,15 +428,15 @@ mod tests {
         Course::new(&(0..recipients).map(address).collect::<Vec<_>>())
     }
 
-    fn said(recipient: u32, code: u16, host: u8) -> Attempted {
-        Attempted {
+    fn said(recipient: u32, code: u16, host: u8) -> RecipientResult {
+        RecipientResult {
             remote: format!("mx{host}"),
-            ..Attempted::ours(recipient, &Reply::plain(code, "x"))
+            ..RecipientResult::ours(recipient, &Reply::plain(code, "x"))
         }
     }
 
-    fn told(results: Vec<Attempted>) -> Vec<String> {
-        let told = |a: Attempted| format!("{} {} {}", a.recipient, a.reply, a.remote);
+    fn told(results: Vec<RecipientResult>) -> Vec<String> {
+        let told = |a: RecipientResult| format!("{} {} {}", a.recipient, a.reply, a.remote);
         results.into_iter().map(told).collect()
     }
 
@@ -366,7 +461,7 @@ mod tests {
             vec![Final(said(1, 250, 2)), Open(said(3, 450, 2))],
         );
         assert_eq!(left(&course), [3]);
-        assert_eq!(course.site(), Ok(()));
+        assert_eq!(course.pushback(), None);
         assert_eq!(
             told(course.end()),
             ["0 250 x mx1", "2 550 x mx1", "1 250 x mx2", "3 450 x mx2"]
@@ -391,11 +486,11 @@ mod tests {
         assert_eq!(defers, ["0 450 x mx1"]);
         let down = Failure::ours(Reply::plain(451, "x"));
         assert_eq!(after(&|it| it.failed(&primary, &down)), ["0 554 x mx2"]);
-        let rate = Pushback {
-            refusal: Refusal::Rate { data_sent: false },
-            reply: Reply::plain(421, "x"),
-        };
-        assert_eq!(after(&|it| it.note_rate(Some(rate.clone()))), ["0 421 x "]);
+        let rate = Pushback::new(Kind::Rate, Scope::Sender, &Reply::plain(421, "x"));
+        assert_eq!(
+            after(&|it| it.note_pushback(Some(rate.clone()))),
+            ["0 421 x "]
+        );
     }
 
     #[test]
@@ -438,7 +533,7 @@ mod tests {
     #[test]
     fn what_is_broken_off_keeps_what_is_final() {
         let mut course = course(3);
-        assert!(course.site().is_err());
+        assert!(!course.took_part());
         let refused = Verdict::Final(said(0, 550, 1));
         let open = |recipient| Verdict::Open(said(recipient, 451, 1));
         course.answered(&target(1), vec![refused, open(1), open(2)]);
@@ -451,34 +546,63 @@ mod tests {
 
     #[test]
     fn the_site_learns_of_a_rate_or_of_why_no_host_took_part() {
-        use Refusal::{Connection, Sender};
-        let rate = Refusal::Rate { data_sent: false };
+        let silent = Some((Kind::Connection, Scope::Host));
+        let blocked = Some((Kind::NoSession, Scope::Source));
+        let closing = Some((Kind::Closing, Scope::Recipient));
+        let sender = Some((Kind::Sender, Scope::Sender));
+        let rate = Some((Kind::Rate, Scope::Sender));
         for (refusals, expected) in [
-            (vec![Some(Connection), Some(Connection)], Some(Connection)),
-            (vec![None, Some(Connection)], None),
-            (vec![Some(Sender), Some(Connection), None], Some(Sender)),
-            (vec![Some(Sender), Some(rate)], Some(rate)),
+            (vec![silent, silent], silent),
+            (vec![blocked, silent], blocked),
+            (vec![None, silent], Some((Kind::NoSession, Scope::Site))),
+            (vec![sender, silent, None], sender),
+            (vec![silent, closing], closing),
+            (vec![sender, rate], rate),
         ] {
             let mut course = course(1);
             for (number, refusal) in (1..).zip(refusals) {
-                let reply = Reply::plain(421, "x");
-                let mut failure = Failure::ours(reply.clone());
-                failure.pushback = refusal.map(|refusal| Pushback { refusal, reply });
-                course.failed(&target(number), &failure);
+                course.failed(&target(number), &failure(refusal));
             }
-            assert_eq!(course.pushback().map(|it| it.refusal), expected);
-            assert_eq!(course.is_over(), expected == Some(rate));
+            assert_eq!(course.pushback().map(|it| (it.kind, it.scope)), expected);
+            assert_eq!(course.is_over(), expected == rate);
             course.answered(&target(9), vec![Verdict::Open(said(0, 450, 9))]);
-            assert_eq!(course.pushback().is_some(), expected == Some(rate));
+            assert_eq!(course.pushback().is_some(), expected == rate);
         }
+    }
+
+    fn failure(refusal: Option<(Kind, Scope)>) -> Failure {
+        let mut failure = Failure::ours(Reply::plain(421, "x"));
+        if let Some((kind, scope)) = refusal {
+            failure.pushback = Some(Pushback::new(kind, scope, &failure.reply));
+            failure.scope = scope;
+        }
+        failure
+    }
+
+    #[test]
+    fn a_message_that_needs_tls_teaches_the_site_nothing() {
+        let mut course = course(1);
+        course.failed(&target(1), &Failure::without_tls(&target(1)));
+        assert_eq!(course.pushback(), None);
+    }
+
+    #[test]
+    fn a_stale_backup_does_not_bounce_what_a_rate_has_deferred() {
+        let mut course = course(1);
+        course.go_on_after_rate();
+        course.failed(&target(1), &failure(Some((Kind::Rate, Scope::Sender))));
+        assert!(!course.is_over());
+        let denial = RecipientResult::ours(0, &Reply::plain(554, "Relay access denied"));
+        course.answered(&target(2), vec![Verdict::Final(denial)]);
+        assert_eq!(told(course.end()), ["0 421 x "]);
     }
 
     #[test]
     fn a_site_is_dead_if_no_host_took_part() {
         let mut course = course(1);
         course.failed(&target(1), &Failure::ours(Reply::plain(451, "refused")));
-        assert_eq!(course.site(), Err(Reply::plain(451, "refused")));
+        assert_eq!(course.pushback().map(|it| it.kind), Some(Kind::NoSession));
         course.answered(&target(2), vec![Verdict::Open(said(0, 451, 2))]);
-        assert_eq!(course.site(), Ok(()));
+        assert_eq!(course.pushback(), None);
     }
 }

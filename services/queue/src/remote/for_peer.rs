@@ -21,8 +21,8 @@ use super::peer_response::response_of;
 use super::security::smart_host_of;
 use super::{OldRouting, Parcel, Remote, Started};
 use crate::asked::Asked;
-use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
+use crate::work::group::GroupEnd;
 
 /// The attempts that this process makes for others.
 #[derive(Debug, Default)]
@@ -160,7 +160,7 @@ async fn request_of(steps: &mut Streaming<AttemptStep>) -> Result<AttemptRequest
     }
 }
 
-/// Applies the holder's steps to the tenure. Returns when the holder is gone or has lost its lease.
+/// Applies the holder's steps to the tenure. Returns when the holder is gone or no longer waits.
 async fn follow(steps: &mut Streaming<AttemptStep>, tenure: &Tenure) -> Status {
     loop {
         let step = match steps.message().await {

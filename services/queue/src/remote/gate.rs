@@ -1,23 +1,30 @@
-//! A routed message takes a place in its lane's line before it goes to the site's owner.
+//! A message needs a seat before it is routed, and a place in its lane's line before it goes to the site's owner.
 
 use std::future::pending;
 use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_proto::store::v1::Letter;
-use postino_types::{Domain, EnhancedStatus, Reply};
+use postino_scheduler::lines::{
+    Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Unrouted, Verdict,
+};
+use postino_types::{Domain, EnhancedStatus, QueueId, Reply};
 use tokio::time::sleep;
 
 use super::admission::Lane;
+use super::sites::Postponed;
 use super::{Parcel, Remote};
-use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
-use crate::shard::lines::{Arrival, Deadlines, ENTRIES_PER_WAITING, Place, Turn, Verdict};
-use crate::work::record::history;
+use crate::outcome::Attempted;
 use crate::schedule::millis;
+use crate::work::group::GroupEnd;
+use crate::work::record::{flow, history};
 
 /// A message that is already late has this long to start before it is withdrawn from the site.
 const LEAST_WAIT_MS: u64 = 1_000;
+
+/// A failure this close to the expiry may be recorded after it, as a bounce.
+const EXPIRY_MARGIN_MS: u64 = 60_000;
 
 /// How a delivery to remote recipients ended.
 pub(crate) enum Delivery {
@@ -31,14 +38,16 @@ impl Delivery {
         Self::Parked(reply(format!("waiting for its turn at {domain}")))
     }
 
-    fn expired(parcel: &Parcel, domain: &Domain) -> Self {
+    fn expired(recipients: &[u32], domain: &Domain) -> Self {
         let text = format!("the message did not get its turn at {domain}");
-        Self::failed(parcel, text)
+        Self::failed(recipients, text)
     }
 
     /// The schedule decides whether a temporary failure defers or bounces.
-    fn failed(parcel: &Parcel, text: String) -> Self {
-        Self::Ended(GroupEnd::results(parcel.all(&reply(text), "")))
+    fn failed(recipients: &[u32], text: String) -> Self {
+        let reply = reply(text);
+        let results = recipients.iter().map(|&one| Attempted::ours(one, &reply));
+        Self::Ended(GroupEnd::results(results.collect()))
     }
 }
 
@@ -46,7 +55,31 @@ fn reply(text: String) -> Reply {
     Reply::new(451, EnhancedStatus::temporary(4, 5), text)
 }
 
+fn indexes(parcel: &Parcel) -> Vec<u32> {
+    parcel.recipients.iter().map(|(index, _)| *index).collect()
+}
+
 impl Remote {
+    /// Parks a group whose task has no seat.
+    pub(crate) fn park_unrouted(
+        &self,
+        id: QueueId,
+        letter: &Letter,
+        domain: &Domain,
+        recipients: &[u32],
+        turn: Turn,
+    ) -> Delivery {
+        let message = Unrouted {
+            id,
+            flow: flow(letter),
+            route_key: letter.route_key(),
+            notice_ms: self.deadlines(letter, recipients).notice_ms,
+        };
+        let verdict = self.lines.park_unrouted(message, turn, now_ms());
+        let Err(end) = self.place_or_end(verdict, letter, domain, recipients);
+        *end
+    }
+
     /// The place of a parcel in its lane, or the end of its delivery.
     pub(super) fn gate(
         &self,
@@ -67,12 +100,31 @@ impl Remote {
             route_key: letter.route_key(),
             deadlines,
         };
-        let end = match self.lines.enter(&arrival, turn, now_ms()) {
+        let verdict = self.lines.enter(&arrival, turn, now_ms());
+        self.place_or_end(verdict, letter, domain, &indexes(parcel))
+    }
+
+    fn place_or_end<P>(
+        &self,
+        verdict: Verdict<P>,
+        letter: &Letter,
+        domain: &Domain,
+        recipients: &[u32],
+    ) -> Result<P, Box<Delivery>> {
+        let would_bounce = |&recipient: &u32| {
+            let accepted_ms = history(letter, recipient).accepted_ms;
+            self.schedule.expiry_ms(accepted_ms) <= now_ms().saturating_add(EXPIRY_MARGIN_MS)
+        };
+        let end = match verdict {
             Verdict::Placed(place) => return Ok(place),
             Verdict::Parked => Delivery::waiting(domain),
-            Verdict::Expired => Delivery::expired(parcel, domain),
+            Verdict::Expired => Delivery::expired(recipients, domain),
+            Verdict::Full if recipients.iter().any(would_bounce) => {
+                let later = Postponed::briefly(self.schedule.min_backoff);
+                Delivery::Ended(GroupEnd::postponed(later))
+            }
             Verdict::Full => Delivery::failed(
-                parcel,
+                recipients,
                 format!(
                     "too many messages wait in the queue \
                  (the limit is {ENTRIES_PER_WAITING} times queue.waiting_messages)"
@@ -99,6 +151,9 @@ impl Remote {
         let expiry_in_ms = expiry_in_ms.max(millis(self.schedule.max_backoff));
         let wait_ms = notice_in_ms.min(expiry_in_ms).max(LEAST_WAIT_MS);
         let late_ms = began_ms.saturating_add(wait_ms);
+        if late_ms == u64::MAX {
+            return pending().await;
+        }
         // The schedule goes by the wall clock, which may lag behind the timer.
         while now_ms() < late_ms {
             sleep(Duration::from_millis(late_ms.saturating_sub(now_ms()))).await;
@@ -109,17 +164,17 @@ impl Remote {
         tenure.leaving().cancel();
         match deadlines.notice_ms <= late_ms {
             true => Delivery::waiting(domain),
-            false => Delivery::expired(parcel, domain),
+            false => Delivery::expired(&indexes(parcel), domain),
         }
     }
 
     /// The first delay notice and the last expiry among the recipients.
-    pub(super) fn deadlines(&self, parcel: &Parcel, letter: &Letter) -> Deadlines {
+    pub(super) fn deadlines(&self, letter: &Letter, recipients: &[u32]) -> Deadlines {
         let mut all = Deadlines {
             notice_ms: u64::MAX,
             expiry_ms: 0,
         };
-        for (index, _) in &parcel.recipients {
+        for index in recipients {
             let history = history(letter, *index);
             let own = Deadlines::new(&self.schedule, history.accepted_ms);
             all.expiry_ms = all.expiry_ms.max(own.expiry_ms);

@@ -12,16 +12,17 @@ use std::future::pending;
 use std::time::Duration;
 
 use postino_proto::routing::v1::Route;
+use postino_scheduler::site::Mail;
 use postino_types::Domain;
 use tokio::time::sleep;
 
 use super::admission::Lane;
 use super::{OldRouting, Parcel, Remote, Session};
 use crate::asked::Asked;
-use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::peers::SiteOwner;
 use crate::remote::sites::{Postponed, Slot};
+use crate::work::group::GroupEnd;
 
 /// Time for content that is being sent. Most transfers end within it, and need not be repeated.
 const TRANSFER_GRACE: Duration = Duration::from_secs(1);
@@ -51,6 +52,7 @@ impl Remote {
     pub(super) async fn await_turn(
         &self,
         parcel: &Parcel,
+        mail: Mail,
         lane: &Lane<'_>,
         asked: Option<Asked>,
         tenure: &Tenure,
@@ -64,7 +66,7 @@ impl Remote {
         let slot = tokio::select! {
             biased;
             () = tenure.leaving().cancelled() => return Err(self.soon()),
-            admitted = self.admit(parcel, lane, asked) => admitted?,
+            admitted = self.admit(parcel, mail, lane, asked) => admitted?,
             () = taken_over => return Err(self.soon()),
         };
         parcel.started.mark();

@@ -1,9 +1,5 @@
 //! Sending letters to other servers: where to, from which process, and how it went.
 
-pub(crate) mod proxy;
-pub(crate) mod shaping;
-pub(crate) mod sites;
-pub(crate) mod smart_hosts;
 mod admission;
 mod attempt;
 mod conversion;
@@ -19,10 +15,14 @@ mod order;
 mod peer;
 mod peer_response;
 mod prefetched;
+pub(crate) mod proxy;
 mod pushback;
 mod security;
 mod session;
+pub(crate) mod shaping;
 mod signing;
+pub(crate) mod sites;
+pub(crate) mod smart_hosts;
 mod source;
 mod started;
 mod tls_counts;
@@ -39,6 +39,7 @@ use postino_client::QueueClient;
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_proto::{Flow, split};
+use postino_scheduler::lines::{Lines, Turn};
 use postino_types::{Domain, EmailAddress, QueueId, Reply, ReversePath};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -47,7 +48,6 @@ use tracing::Span;
 pub(crate) use for_peer::PeerAttempts;
 pub(crate) use gate::Delivery;
 pub(crate) use handover::KEEP_SITES;
-pub(crate) use options::PASSED_ON;
 pub(crate) use peer::OldPeers;
 pub(crate) use prefetched::Prefetched;
 pub(crate) use security::{check_passwords, read_password};
@@ -58,20 +58,19 @@ pub(crate) use unreachable::Unreachable;
 
 use self::course::Course;
 use self::options::SenderOptions;
-use crate::asked::Asked;
-use crate::config::RemoteConfig;
-use crate::dkim::{Sender, Signer};
-use crate::work::group::GroupEnd;
-use crate::lease::{Tenure, Terms};
-use crate::shard::lines::{Lines, Turn};
-use crate::telemetry::metrics::Metrics;
-use crate::outcome::Attempted;
-use crate::peers::{Peers, SiteOwner};
-use crate::ports::{CallError, Routing, Store};
-use crate::schedule::Schedule;
 use self::shaping::Shaping;
 use self::sites::{Postponed, Sites};
 use self::smart_hosts::Configured;
+use crate::asked::Asked;
+use crate::config::RemoteConfig;
+use crate::dkim::{Sender, Signer};
+use crate::lease::{Tenure, Terms};
+use crate::peers::{Peers, SiteOwner};
+use crate::ports::{CallError, Routing, Store};
+use crate::schedule::Schedule;
+use crate::telemetry::metrics::Metrics;
+use crate::work::group::GroupEnd;
+use crate::work::result::RecipientResult;
 
 /// Sends letters to other servers.
 pub(crate) struct Remote {
@@ -151,6 +150,7 @@ pub(crate) struct Parcel {
     /// The fields for the old server of a split domain; empty for any other.
     split_fields: String,
     options: Arc<SenderOptions>,
+    past: admission::Past,
     pub(crate) started: Started,
 }
 
@@ -193,6 +193,7 @@ impl Parcel {
             redirect_fields: envelope.redirect_fields(),
             split_fields: envelope.split_fields(recipients, &id.to_string()),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
+            past: admission::Past::of(letter, recipients),
             started: Started::default(),
         })
     }
@@ -206,10 +207,10 @@ impl Parcel {
     }
 
     /// The same result for every recipient.
-    pub(crate) fn all(&self, reply: &Reply, remote: &str) -> Vec<Attempted> {
-        let result = |&(index, _): &(u32, EmailAddress)| Attempted {
+    pub(crate) fn all(&self, reply: &Reply, remote: &str) -> Vec<RecipientResult> {
+        let result = |&(index, _): &(u32, EmailAddress)| RecipientResult {
             remote: remote.to_owned(),
-            ..Attempted::ours(index, reply)
+            ..RecipientResult::ours(index, reply)
         };
         self.recipients.iter().map(result).collect()
     }
@@ -232,7 +233,7 @@ impl Remote {
                 ..parcel
             },
             Err(reply) => {
-                let result = |&recipient: &u32| Attempted::ours(recipient, &reply);
+                let result = |&recipient: &u32| RecipientResult::ours(recipient, &reply);
                 return Delivery::Ended(GroupEnd::results(recipients.iter().map(result).collect()));
             }
         };
@@ -244,11 +245,12 @@ impl Remote {
             Err(end) => return Delivery::Ended(end),
         };
         let lane = self.lane(&parcel, &route);
-        let deadlines = self.deadlines(&parcel, letter);
+        let deadlines = self.deadlines(letter, recipients);
         let place = match self.gate(&parcel, letter, domain, &lane, deadlines, turn) {
             Ok(place) => place,
             Err(delivery) => return *delivery,
         };
+        let deadlines = deadlines.in_lane(lane.is_limited());
         parcel.started = Started::new(place.releaser());
         let request = peer::Request {
             parcel: &parcel,
@@ -305,14 +307,13 @@ impl Remote {
             true => OldRouting::Wait,
             false => old,
         };
-        let route = match parcel.next_hop.as_str() {
-            "" if !parcel.split_fields.is_empty() => {
-                Some(self.routing.reroute(domain, split::OLD_SERVER, tls).await)
-            }
-            "" => self.routing.route(domain, sender, tls).await.transpose(),
-            next_hop => Some(self.routing.reroute(domain, next_hop, tls).await),
+        let next_hop = match parcel.next_hop.as_str() {
+            "" if !parcel.split_fields.is_empty() => split::OLD_SERVER,
+            next_hop => next_hop,
         };
-        let route = match (route, old) {
+        let routing = &self.routing;
+        let route = routing.route_for(parcel.flow, domain, sender, next_hop, tls);
+        let route = match (route.await.transpose(), old) {
             (Some(route), _) => route,
             (None, OldRouting::Use) => {
                 let plan = self.routing.plan(domain).await;

@@ -7,7 +7,6 @@ use tokio::time::Instant;
 
 use super::attempt::Target;
 use super::course::Failure;
-use super::options::lacks_tls;
 use super::security::{Security, login_failed};
 use super::session::{Session, SessionError, TlsUse};
 use super::unreachable::Outage;
@@ -84,7 +83,7 @@ impl Remote {
             Err(SessionError::Failed(SessionFailure::TlsNotOffered))
                 if parcel.options.needs_tls() && target.security.relay().is_none() =>
             {
-                Err(NotOpened::Host(Failure::ours(lacks_tls(&target.host))))
+                Err(NotOpened::Host(Failure::without_tls(target)))
             }
             Err(error) => Err(NotOpened::Host(error.failure(target))),
         }

@@ -7,9 +7,6 @@ use postino_smtp::client::Options;
 use postino_smtp::{MailOptions, Notify, RecipientOptions, Returned};
 use postino_types::{EmailAddress, EnhancedStatus, Reply};
 
-/// Ends the recorded reply of a next hop that has taken over the duty to send the success DSN.
-pub(crate) const PASSED_ON: &str = " (DSN request passed on)";
-
 /// The options of a message, and of those recipients that have any.
 #[derive(Debug, Default)]
 pub(super) struct SenderOptions {

@@ -1,7 +1,7 @@
 //! Attempts that cross processes: the lease holder asks the process that works the site, keeps the
 //! deadline moving while its lease is renewed, and alone settles. `for_peer` is the other side.
 //!
-//! | The holder has | The call breaks | The holder's tenure is leaving |
+//! | The holder has | The call breaks | The holder's tenure is leaving or lost |
 //! |---|---|---|
 //! | not acknowledged the start | Nothing was delivered: postponed. | It withdraws, and need not wait. |
 //! | acknowledged it | The outcome is unknown: deferred. | It withdraws, and waits for the answer. |
@@ -33,10 +33,10 @@ use super::input::Input;
 use super::peer_response::{end_of, unknown};
 use super::security::is_secured;
 use super::{Parcel, Remote};
-use crate::work::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::peers::SiteOwner;
 use crate::schedule::millis;
+use crate::work::group::GroupEnd;
 
 /// Longer than any attempt with the timeouts of RFC 5321 takes; the deadline that moves with the
 /// lease is what counts.
@@ -200,7 +200,7 @@ impl Remote {
     ) -> Result<AttemptResponse, NoResponse> {
         let begin = begin(request, tenure)?;
         let secured = begin.secured;
-        let (_, steps) = steps(begin, tenure.clone(), self.terms.ttl);
+        let (_open, steps) = steps(begin, tenure.clone(), self.terms.ttl);
         let answer = match secured {
             true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
@@ -250,7 +250,8 @@ fn begin(request: &Request<'_>, tenure: &Tenure) -> Result<AttemptRequest, NoRes
     })
 }
 
-/// The request, then signals from the returned sender and extensions, for as long as the tenure holds.
+/// The request, then signals from the returned sender until it is dropped, and extensions while the tenure holds.
+/// The steps outlast the tenure, since their end makes the peer drop the reply to a final dot.
 fn steps(
     begin: AttemptRequest,
     tenure: Tenure,
@@ -263,15 +264,14 @@ fn steps(
     let every = lease_ttl / 5;
     let state = (tenure, signals, Instant::now() + every);
     let later = futures::stream::unfold(state, move |(tenure, mut signals, mut due)| async move {
-        let step = tokio::select! {
-            () = tenure.lost().cancelled() => return None,
-            Some(signal) = signals.recv() => signal,
-            () = sleep_until(due) => {
-                due = Instant::now() + every;
-                match left_ms(&tenure) {
-                    0 => return None,
-                    deadline_ms => Step::Extension(AttemptExtension { deadline_ms }),
-                }
+        let step = loop {
+            tokio::select! {
+                signal = signals.recv() => break signal?,
+                () = sleep_until(due) => due = Instant::now() + every,
+            }
+            if tenure.holds(Instant::now()) {
+                let deadline_ms = left_ms(&tenure);
+                break Step::Extension(AttemptExtension { deadline_ms });
             }
         };
         Some((step, (tenure, signals, due)))

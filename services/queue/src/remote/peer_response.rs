@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use postino_proto::queue::v1::{AttemptOutcome, AttemptResponse, AttemptResult};
+use postino_proto::store::v1::RefusalScope;
 use postino_types::{EnhancedStatus, Reply};
 
 use super::Parcel;
-use crate::work::group::GroupEnd;
-use crate::outcome::{Attempted, Outcome};
-use crate::schedule::millis;
+use crate::outcome::Outcome;
 use crate::remote::sites::Postponed;
+use crate::schedule::millis;
+use crate::work::group::GroupEnd;
+use crate::work::result::RecipientResult;
 
 pub(super) fn unknown() -> Reply {
     let text = "the delivering process was lost; the outcome is unknown";
@@ -19,7 +21,7 @@ pub(super) fn unknown() -> Reply {
 pub(super) fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
     let postponed = response.postponed_ms.map(Duration::from_millis);
     let postponed = postponed.map(|wait| match response.site_paused {
-        true => paused(wait, &response.pause_reason),
+        true => paused(wait, &response),
         false => Postponed::briefly(wait),
     });
     let result = |&(index, _): &(u32, _)| {
@@ -30,7 +32,7 @@ pub(super) fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
         let Some(found) = found else {
             return postponed
                 .is_none()
-                .then(|| Attempted::ours(index, &unknown()));
+                .then(|| RecipientResult::ours(index, &unknown()));
         };
         let outcome = match found.outcome() {
             AttemptOutcome::Delivered => Outcome::Delivered,
@@ -38,11 +40,12 @@ pub(super) fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
             AttemptOutcome::Temporary | AttemptOutcome::Unspecified => Outcome::Temporary,
         };
         let (reply, remote) = (found.reply.clone(), found.remote.clone());
-        Some(Attempted {
+        Some(RecipientResult {
             recipient: index,
             outcome,
             reply,
             remote,
+            record: found.record(),
         })
     };
     let end = GroupEnd::results(parcel.recipients.iter().filter_map(result).collect());
@@ -52,25 +55,29 @@ pub(super) fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
 pub(super) fn response_of(end: GroupEnd) -> AttemptResponse {
     let postponed = end.postponed.as_ref();
     let reason = postponed.and_then(|postponed| postponed.reason.as_ref());
+    let scope = postponed.and_then(|postponed| postponed.scope);
     AttemptResponse {
         postponed_ms: postponed.map(|postponed| millis(postponed.wait)),
         site_paused: reason.is_some(),
         pause_reason: reason.map_or_else(String::new, |reason| reason.lines().join(" ")),
+        pause_scope: RefusalScope::from(scope).into(),
         stopping: false,
         results: end.results.into_iter().map(result_of).collect(),
     }
 }
 
-/// A peer of 0.3.0 gives no reason.
-fn paused(wait: Duration, reason: &str) -> Postponed {
+/// A peer of 0.3.0 gives no reason, and one of 0.4.0 no scope.
+fn paused(wait: Duration, response: &AttemptResponse) -> Postponed {
     let mut postponed = Postponed::paused_elsewhere(wait);
+    postponed.scope = response.pause_scope().known();
+    let reason = response.pause_reason.as_str();
     if !reason.is_empty() {
         postponed.reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), reason));
     }
     postponed
 }
 
-fn result_of(attempted: Attempted) -> AttemptResult {
+fn result_of(attempted: RecipientResult) -> AttemptResult {
     let outcome = match attempted.outcome {
         Outcome::Delivered => AttemptOutcome::Delivered,
         Outcome::Temporary => AttemptOutcome::Temporary,
@@ -81,12 +88,13 @@ fn result_of(attempted: Attempted) -> AttemptResult {
         outcome: outcome.into(),
         reply: attempted.reply,
         remote: attempted.remote,
+        record: Some(attempted.record),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use postino_types::{QueueId, ReversePath, ShardId};
+    use postino_types::{QueueId, ReversePath, Scope, ShardId};
 
     use super::*;
 
@@ -117,6 +125,7 @@ mod tests {
         let text = "delivery to the site is paused after: 421 4.7.0 not today";
         let mut quoted = paused.clone();
         quoted.reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text));
+        quoted.scope = Some(Scope::Sender);
         for postponed in [&brief, &paused, &quoted] {
             let response = response_of(GroupEnd::postponed(postponed.clone()));
             let end = end_of(&parcel, response);

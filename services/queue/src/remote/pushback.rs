@@ -1,82 +1,146 @@
-//! Recognises refusals that concern the site's limits, and not one message or recipient.
+//! Reads from a refusal what it says, and whom it concerns at first sight.
 
-use postino_smtp::client::{Outcome as Told, RecipientReport, Report, SessionFailure, Stage};
-use postino_types::{Permanence, Reply, ReplyClass, ReversePath};
+use postino_scheduler::site::{Kind, Refusal};
+use postino_smtp::client::{Outcome as Told, RecipientReport, SessionFailure, Stage};
+use postino_types::{EmailAddress, Permanence, Reply, ReplyClass, ReversePath, Scope};
 
+use super::Parcel;
 use super::session::SessionError;
-use crate::remote::sites::Refusal;
 
-/// A refusal that the site's feedback learns from.
+/// A failure that the site learns from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Pushback {
-    pub(super) refusal: Refusal,
-    /// The server's own reply, or else why there is no connection.
+    pub(super) kind: Kind,
+    pub(super) scope: Scope,
+    /// The server's own reply, or else why there is none.
     pub(super) reply: Reply,
+    /// The recipients that got it. Empty if no transaction began.
+    pub(super) recipients: Vec<EmailAddress>,
+}
+
+/// The first guess at the scope of a failure in a transaction.
+pub(super) fn scope_at(stage: Stage) -> Scope {
+    match stage {
+        Stage::Mail => Scope::Sender,
+        Stage::Rcpt => Scope::Recipient,
+        _ => Scope::Message,
+    }
 }
 
 impl Pushback {
+    pub(super) fn new(kind: Kind, scope: Scope, reply: &Reply) -> Self {
+        Self {
+            kind,
+            scope,
+            reply: reply.clone(),
+            recipients: Vec::new(),
+        }
+    }
+
     /// For a connection that did not become a session. `ours` describes a failure without a reply.
     pub(super) fn of_opening(error: &SessionError, ours: &Reply) -> Option<Self> {
-        match error {
-            SessionError::Failed(SessionFailure::Refused {
-                stage: Stage::Greeting | Stage::Hello,
-                reply,
-            }) => match class(reply) {
-                ReplyClass::Rate => Some(Self::new(Refusal::Rate { data_sent: false }, reply)),
-                ReplyClass::Greylisting => None,
-                class => (class == ReplyClass::TooManyConnections || reply.code() == 421)
-                    .then(|| Self::new(Refusal::Connection, reply)),
-            },
-            _ => error
+        let SessionError::Failed(SessionFailure::Refused {
+            stage: Stage::Greeting | Stage::Hello,
+            reply,
+        }) = error
+        else {
+            return error
                 .is_unreachable()
-                .then(|| Self::new(Refusal::Connection, ours)),
-        }
-    }
-
-    /// For a transaction. Except for a rate, all recipients were refused before any data was sent.
-    pub(super) fn of_transaction(report: &Report, sender: &ReversePath) -> Option<Self> {
-        let of = |told: &RecipientReport| Self::of_recipient(told, sender);
-        let mut all = report.recipients.iter().map(of);
-        if let Some(rate) = all.clone().flatten().find(Self::is_rate) {
-            return Some(rate);
-        }
-        let first = all.next()??;
-        all.all(|other| other.is_some()).then_some(first)
-    }
-
-    fn of_recipient(told: &RecipientReport, sender: &ReversePath) -> Option<Self> {
-        let Told::Refused(reply) = &told.outcome else {
-            return None;
+                .then(|| Self::new(Kind::Connection, Scope::Host, ours));
         };
+        let (kind, reply) = match class(reply) {
+            ReplyClass::Rate => (Kind::ClientRate, reply),
+            ReplyClass::Greylisting => return None,
+            class if class == ReplyClass::TooManyConnections || reply.code() == 421 => {
+                (Kind::Connection, reply)
+            }
+            _ => (Kind::NoSession, ours),
+        };
+        Some(Self::new(kind, Scope::Source, reply))
+    }
+
+    /// For a transaction: a rate, or else the last failure. `lost` describes one without a reply.
+    pub(super) fn of_transaction<'a>(
+        reports: impl Iterator<Item = (&'a EmailAddress, &'a RecipientReport)>,
+        sender: &ReversePath,
+        lost: impl Fn(&str) -> Reply,
+    ) -> Option<Self> {
+        let of = |told: &RecipientReport| match &told.outcome {
+            Told::Delivered(_) => None,
+            Told::Refused(reply) => Self::of_reply(reply, told.stage, sender),
+            Told::Lost(why) | Told::Unknown(why) => {
+                Some(Self::new(Kind::Dropped, scope_at(told.stage), &lost(why)))
+            }
+        };
+        let all: Vec<_> = reports
+            .filter_map(|(address, told)| Some((address, of(told)?)))
+            .collect();
+        let (_, chosen) = all.iter().max_by_key(|(_, it)| it.is_rate())?;
+        let alike = all.iter().filter(|(_, it)| it.kind == chosen.kind);
+        Some(Self {
+            recipients: alike.map(|(address, _)| (*address).clone()).collect(),
+            ..chosen.clone()
+        })
+    }
+
+    fn of_reply(reply: &Reply, stage: Stage, sender: &ReversePath) -> Option<Self> {
         if reply.failure() != Some(Permanence::Temporary) {
             return None;
         }
-        let refusal = match (class(reply), told.stage) {
-            (ReplyClass::Greylisting | ReplyClass::FullMailbox, _) => return None,
-            (ReplyClass::Rate, Stage::Mail) if names(reply, sender) => Refusal::Sender,
-            (ReplyClass::Rate, stage) => Refusal::Rate {
-                data_sent: stage == Stage::EndOfData,
-            },
-            // Postfix delays its refusals of the client until RCPT.
-            (ReplyClass::TooManyConnections, Stage::Mail | Stage::Rcpt) => Refusal::Connection,
-            (ReplyClass::SessionFull, Stage::Rcpt) | (_, Stage::Mail) => Refusal::Sender,
-            _ => return None,
+        let closing = (reply.code() == 421).then_some(Kind::Closing);
+        let kind = match (class(reply), stage) {
+            (ReplyClass::TooManyConnections, _) => {
+                return Some(Self::new(Kind::Connection, Scope::Source, reply));
+            }
+            (ReplyClass::Greylisting | ReplyClass::FullMailbox, _) => closing?,
+            (ReplyClass::Rate, Stage::Mail) if names(reply, sender) => Kind::Sender,
+            (ReplyClass::Rate, Stage::Mail) => Kind::ClientRate,
+            (ReplyClass::Rate, _) if ReplyClass::is_client_rate(&reply.to_string()) => {
+                Kind::ClientRate
+            }
+            (ReplyClass::Rate, _) => Kind::Rate,
+            (_, Stage::Mail) => Kind::Sender,
+            (ReplyClass::SessionFull, _) => Kind::Closing,
+            _ => closing?,
         };
-        Some(Self::new(refusal, reply))
-    }
-
-    fn new(refusal: Refusal, reply: &Reply) -> Self {
-        let reply = reply.clone();
-        Self { refusal, reply }
+        Some(Self::new(kind, scope_at(stage), reply))
     }
 
     pub(super) fn is_rate(&self) -> bool {
-        matches!(self.refusal, Refusal::Rate { .. })
+        self.kind.is_rate()
     }
 
     /// Whether the server says that the connection has carried its last message.
     pub(super) fn is_session_full(&self) -> bool {
-        class(&self.reply) == ReplyClass::SessionFull
+        self.class() == ReplyClass::SessionFull
+    }
+
+    /// Whether the host is up, and says that it gets too much.
+    pub(super) fn is_overload(&self) -> bool {
+        self.is_rate() || self.class() == ReplyClass::TooManyConnections
+    }
+
+    /// Whether the message could have been sent without the recipient whose RCPT ended the connection.
+    pub(super) fn spares_others(&self) -> bool {
+        matches!(self.kind, Kind::Rate | Kind::Closing | Kind::Dropped) && !self.is_session_full()
+    }
+
+    fn class(&self) -> ReplyClass {
+        match self.kind {
+            Kind::Dropped => ReplyClass::Other,
+            _ => class(&self.reply),
+        }
+    }
+
+    pub(super) fn refusal(self, parcel: &Parcel) -> Refusal {
+        Refusal {
+            is_repeat: parcel.past.refusal == Some(self.class()),
+            kind: self.kind,
+            scope: self.scope,
+            reply: self.reply,
+            sender: parcel.reverse_path.clone(),
+            recipients: self.recipients,
+        }
     }
 }
 
@@ -95,35 +159,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_concerns_the_site_the_sender_or_neither() {
-        use Refusal::{Connection, Rate, Sender};
-        use Stage::{EndOfData, Mail, Rcpt};
+    fn the_wording_gives_the_kind_and_the_stage_the_scope() {
+        use Kind::{ClientRate, Closing, Connection, Rate};
+        use Scope::{Message, Recipient, Sender, Source};
+        use Stage::{Data, EndOfData, Mail, Rcpt};
         let sender: ReversePath = "bob@example.org".parse().expect("valid");
-        let of = |replies: &[(Stage, u16, &str)]| {
-            let told = |&(stage, code, text): &(Stage, u16, &str)| RecipientReport {
-                stage,
-                outcome: Told::Refused(Reply::plain(code, text)),
-            };
-            let recipients = replies.iter().map(told).collect();
-            Pushback::of_transaction(&Report { recipients }, &sender).map(|it| it.refusal)
+        let of = |stage, code, text: &str| {
+            let pushback = Pushback::of_reply(&Reply::plain(code, text), stage, &sender);
+            pushback.map(|it| (it.kind, it.scope))
         };
-        let rate = |data_sent| Some(Rate { data_sent });
-        for (stage, code, text, expected) in [
-            (Mail, 451, "4.7.650 rate limited", rate(false)),
-            (EndOfData, 421, "4.7.28 unusual rate", rate(true)),
-            (Mail, 451, "4.7.652 no", Some(Connection)),
-            (Mail, 421, "4.7.0 sender rate limited", Some(Sender)),
-            (Mail, 421, "<bob@example.org> is rate limited", Some(Sender)),
-            (Mail, 451, "greylisted", None),
-            (Mail, 550, "rate limited", None),
-            (Rcpt, 450, "4.2.1 rate limited", None),
-            (EndOfData, 451, "too many connections", None),
+        for (stage, code, text, kind, scope) in [
+            (Mail, 451, "4.7.650 rate limited", ClientRate, Sender),
+            (EndOfData, 421, "4.7.28 unusual rate", ClientRate, Message),
+            (Rcpt, 452, "4.4.5 Rate limit exceeded", Rate, Recipient),
+            (Rcpt, 421, "4.7.1 excessive volume", Closing, Recipient),
+            (Rcpt, 421, "greylisted", Closing, Recipient),
+            (Mail, 451, "4.7.652 no", Connection, Source),
+            (EndOfData, 432, "connection limit", Connection, Source),
+            (Data, 452, "10 messages per session", Closing, Message),
+            (Mail, 421, "sender rate limited", Kind::Sender, Sender),
+            (Mail, 421, "bob@example.org throttled", Kind::Sender, Sender),
         ] {
-            assert_eq!(of(&[(stage, code, text)]), expected, "{text}");
+            assert_eq!(of(stage, code, text), Some((kind, scope)), "{text}");
         }
-        let unknown = (Rcpt, 550, "no such user");
-        assert_eq!(of(&[unknown, (Rcpt, 450, "slow down")]), rate(false));
-        assert_eq!(of(&[(Rcpt, 450, "too many connections"), unknown]), None);
-        assert_eq!(of(&[]), None);
+        assert_eq!(of(Mail, 451, "greylisted"), None);
+        assert_eq!(of(Mail, 550, "rate limited"), None);
+        assert_eq!(of(Rcpt, 450, "4.2.1 rate limited"), None);
+    }
+
+    #[test]
+    fn a_rate_names_only_the_recipients_that_got_it() {
+        let reports = [(550, "unknown"), (450, "slow down"), (421, "bye")].map(|(code, text)| {
+            let address: EmailAddress = format!("{code}@a.test").parse().expect("valid");
+            let (stage, outcome) = (Stage::Rcpt, Told::Refused(Reply::plain(code, text)));
+            (address, RecipientReport { stage, outcome })
+        });
+        let pairs = reports.iter().map(|(address, told)| (address, told));
+        let pushback = Pushback::of_transaction(pairs, &ReversePath::Null, |_| unreachable!());
+        assert_eq!(pushback.expect("a rate").recipients, [reports[1].0.clone()]);
     }
 }

@@ -12,7 +12,7 @@ use postino_smtp::client::{
     Action, Channel, Client, Extensions, Letter, Options, Report, SessionFailure, Settings, Stage,
     Wait,
 };
-use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
+use postino_types::{Domain, EnhancedStatus, Permanence, Reply, Scope};
 use rustls::CertificateError;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -23,8 +23,8 @@ use super::pushback::Pushback;
 use super::security::Security;
 use super::source;
 use crate::config::{RemoteConfig, Starttls};
-use crate::remote::proxy::{Fault, ProxyError};
 use crate::process::run::QueueError;
+use crate::remote::proxy::{Fault, ProxyError};
 
 /// Settings of connections; clones share them.
 #[derive(Clone)]
@@ -147,9 +147,27 @@ impl SessionError {
     /// What is said of the letter's recipients, and by whom.
     pub(super) fn failure(self, target: &Target) -> Failure {
         let failure = self.describe(target);
+        // Other domains and messages may use the same host without this TLS policy.
+        let of_tls = target
+            .security
+            .relay()
+            .map_or(Scope::Message, |_| Scope::Host);
+        let (stage, scope) = match &self {
+            Self::Tls(..)
+            | Self::Failed(SessionFailure::TlsNotOffered | SessionFailure::TlsFailed(_)) => {
+                (Stage::StartTls, of_tls)
+            }
+            Self::Failed(SessionFailure::AuthNotOffered) => (Stage::Auth, Scope::Host),
+            Self::Failed(SessionFailure::Refused {
+                stage: stage @ (Stage::Greeting | Stage::Hello),
+                ..
+            }) => (*stage, Scope::Source),
+            Self::Failed(SessionFailure::Refused { stage, .. }) => (*stage, Scope::Host),
+            Self::Connect(_) | Self::Proxy(_) | Self::Failed(_) => (Stage::Greeting, Scope::Host),
+        };
         Failure {
             pushback: Pushback::of_opening(&self, &failure.reply),
-            ..failure
+            ..failure.at(stage, scope)
         }
     }
 
@@ -329,6 +347,11 @@ impl Session {
         limits.into_iter().flatten().all(|most| self.letters < most)
             && self.letters < config.connection_letters
             && self.opened.elapsed() < config.connection_age.get()
+    }
+
+    /// See [`Client::interrupted_at`].
+    pub(super) fn interrupted_at(&self) -> Option<(Stage, Option<usize>)> {
+        self.machine.interrupted_at()
     }
 
     /// How many transactions it has begun.

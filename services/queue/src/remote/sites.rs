@@ -1,67 +1,21 @@
 //! The sites this process works: who may connect now, who waits, and connections to use again.
 
-mod ceiling;
 mod gate;
-mod senders;
-#[cfg(test)]
-mod simulation;
-mod site;
-mod throttle;
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use postino_proto::Flow;
-use postino_types::{EnhancedStatus, Reply, ReversePath};
-use tokio::sync::Semaphore;
+use postino_scheduler::Permits;
+pub(crate) use postino_scheduler::site::Postponed;
+use postino_scheduler::site::{Configured, Mail, MaxIdle, Refusal, Retry, SiteReport};
+use postino_types::{Reply, Scope};
 use tokio::time::Instant;
 
 use self::gate::{Gate, Turn};
 use crate::asked::Asked;
-use crate::feedback::{Limits, Signal};
-
-/// A site without work is forgotten after this time, and so is a limit that no reply confirms.
-const FORGET: Duration = Duration::from_secs(600);
-
-/// How long a letter stays away from a site with a full waiting room, at most.
-const FULL: Duration = Duration::from_secs(5);
-
-/// No attempt is made now.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Postponed {
-    /// There may be one after this time.
-    pub(crate) wait: Duration,
-    /// What is said of a letter that waits longer than a moment: what the site last failed with.
-    pub(crate) reason: Option<Reply>,
-}
-
-impl Postponed {
-    /// Only for a moment, for a reason that is not the site's: something inside the cluster, or too
-    /// many letters that wait.
-    pub(crate) fn briefly(wait: Duration) -> Self {
-        Self { wait, reason: None }
-    }
-
-    /// Because the site refuses this sender.
-    fn sender_paused(wait: Duration, last: &str) -> Self {
-        let text = format!("delivery to the site is paused for this sender after: {last}");
-        let reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text));
-        Self { wait, reason }
-    }
-
-    /// Because the site is dead for now.
-    fn paused(wait: Duration, last: &str) -> Self {
-        let text = format!("delivery to the site is paused after: {last}");
-        let reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text));
-        Self { wait, reason }
-    }
-
-    /// The same, as the process that works the site knows.
-    pub(crate) fn paused_elsewhere(wait: Duration) -> Self {
-        Self::paused(wait, "failures reported by another process")
-    }
-}
+use crate::feedback::Limits;
 
 /// Settings of [`Sites`].
 #[derive(Debug, Clone, Copy)]
@@ -91,73 +45,6 @@ pub(crate) struct SitesState {
     pub(crate) limit: usize,
 }
 
-/// The limits that an operator set for a site.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Configured {
-    pub(crate) connections: Option<u32>,
-    /// The shortest time between the starts of two deliveries.
-    pub(crate) interval: Option<Duration>,
-}
-
-/// A temporary refusal that may show a limit of the site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Refusal {
-    /// A new connection failed or was refused.
-    Connection,
-    /// The site says that we send too fast.
-    Rate { data_sent: bool },
-    /// Any other 4xx reply to MAIL on a new connection. It may concern only this sender.
-    Sender,
-}
-
-/// What becomes of a refused message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Retry {
-    /// A limit was lowered. The message waits for another turn, and counts no attempt.
-    Again,
-    /// The attempt has failed, and the site has counted that.
-    Defer,
-}
-
-/// The state of one site, for operators.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct SiteReport {
-    pub(crate) name: String,
-    pub(crate) running: u32,
-    pub(crate) waiting: usize,
-    /// Deliveries that may run at once now.
-    pub(crate) connections: u32,
-    pub(crate) messages_per_connection: Option<u32>,
-    /// The lower of the configured and the learnt rate.
-    pub(crate) per_minute: Option<f64>,
-    /// The pause for all senders.
-    pub(crate) paused_for: Option<Duration>,
-    pub(crate) reasons: Vec<Learnt>,
-}
-
-/// The reply from which a limit was learnt.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Learnt {
-    /// `connections`, `messages_per_connection`, `rate`, `pause`, or `sender` for the pause of a sender.
-    pub(crate) limit: &'static str,
-    pub(crate) reply: String,
-    pub(crate) age: Duration,
-}
-
-/// A reply, and when it came.
-#[derive(Debug)]
-struct Cause {
-    reply: String,
-    at: Instant,
-}
-
-impl Cause {
-    fn new(reply: &Reply, at: Instant) -> Self {
-        let reply = reply.to_string();
-        Self { reply, at }
-    }
-}
-
 /// An open connection to a site.
 pub(crate) trait Connection {
     /// Closes it without waiting, because another one takes its place.
@@ -167,26 +54,33 @@ pub(crate) trait Connection {
 /// All sites; `C` is an open connection.
 pub(crate) struct Sites<C> {
     sites: Mutex<HashMap<String, Arc<Entry<C>>>>,
-    all: Arc<Semaphore>,
+    all: Arc<Permits>,
     settings: SiteSettings,
 }
 
 struct Entry<C> {
     gate: Arc<Gate>,
     /// Unused connections, the oldest first. Locked before the gate.
-    idle: Mutex<Vec<(Instant, C)>>,
+    idle: Mutex<Vec<Idle<C>>>,
+}
+
+struct Idle<C> {
+    since: Instant,
+    source: Option<IpAddr>,
+    connection: C,
 }
 
 /// A delivery's place among those that run at a site; dropping it lets the next one in.
 pub(crate) struct Slot<C> {
     turn: Turn,
+    source: Option<IpAddr>,
     entry: Arc<Entry<C>>,
 }
 
 impl<C> Sites<C> {
     /// No sites yet.
     pub(crate) fn new(settings: SiteSettings) -> Self {
-        let all = Arc::new(Semaphore::new(settings.connections));
+        let all = Permits::new(settings.connections);
         Self {
             sites: Mutex::default(),
             all,
@@ -200,14 +94,25 @@ impl<C> Sites<C> {
         &self,
         name: &str,
         configured: Configured,
-        flow: Flow,
+        mail: Mail,
         asked: Option<Asked>,
         holders: usize,
     ) -> Result<Slot<C>, Postponed> {
         let entry = self.entry(name, configured);
         let room = self.settings.waiting.saturating_mul(holders);
-        let turn = entry.gate.enter(flow, asked, room).await?;
-        Ok(Slot { turn, entry })
+        let source = mail.source;
+        let turn = entry.gate.enter(mail, asked, room).await?;
+        Ok(Slot {
+            turn,
+            source,
+            entry,
+        })
+    }
+
+    /// Whether a source address is paused at a site, because it gets no session.
+    pub(crate) fn is_down(&self, name: &str, source: IpAddr) -> bool {
+        let entry = self.lock().get(name).cloned();
+        entry.is_some_and(|it| it.gate.site().is_down(Some(source), Instant::now()))
     }
 
     /// Connections that have been unused for too long, for the caller to close. Also forgets old limits,
@@ -216,8 +121,8 @@ impl<C> Sites<C> {
         let mut expired = Vec::new();
         self.lock().retain(|_, entry| {
             let mut idle = entry.idle();
-            let old = idle.extract_if(.., |(since, _)| now - *since >= self.settings.idle);
-            expired.extend(old.map(|(_, connection)| connection));
+            let old = idle.extract_if(.., |it| now - it.since >= self.settings.idle);
+            expired.extend(old.map(|it| it.connection));
             let is_needed = entry.gate.site().expire(now);
             is_needed || !idle.is_empty() || Arc::strong_count(entry) > 1
         });
@@ -231,7 +136,7 @@ impl<C> Sites<C> {
         sites
             .values()
             .flat_map(idle)
-            .map(|(_, connection)| connection)
+            .map(|it| it.connection)
             .collect()
     }
 
@@ -239,7 +144,7 @@ impl<C> Sites<C> {
     pub(crate) fn state(&self) -> SitesState {
         let limit = self.settings.connections;
         let mut all = SitesState {
-            running: limit.saturating_sub(self.all.available_permits()),
+            running: self.all.in_use(),
             limit,
             ..SitesState::default()
         };
@@ -283,39 +188,33 @@ impl<C> Sites<C> {
 }
 
 impl<C> Entry<C> {
-    fn idle(&self) -> MutexGuard<'_, Vec<(Instant, C)>> {
+    fn idle(&self) -> MutexGuard<'_, Vec<Idle<C>>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<C: Connection> Slot<C> {
-    /// Tells the site how the delivery went.
-    pub(crate) fn learn(&self, signal: Signal) {
-        let mut site = self.turn.gate.site();
-        site.learn(self.turn.ticket, signal, Instant::now());
+    /// Tells the site that a host took part, and named no limit.
+    pub(crate) fn answered(&self) {
+        self.turn
+            .gate
+            .site()
+            .answered(self.turn.ticket, Instant::now());
     }
 
     /// Tells the site that a host accepted the final dot.
     pub(crate) fn delivered(&self) {
-        self.turn.gate.site().passed(self.turn.ticket);
+        self.turn.gate.site().delivered(self.turn.ticket);
     }
 
-    /// Tells the site that no host of it took part, and why.
-    pub(crate) fn failed(&self, reply: &Reply) {
-        let mut site = self.turn.gate.site();
-        site.failed(self.turn.ticket, reply, Instant::now());
-    }
-
-    /// Tells the site of a refusal, in place of [`learn`](Self::learn) or [`failed`](Self::failed).
-    pub(crate) fn refused(&self, refusal: Refusal, reply: &Reply, sender: &ReversePath) -> Retry {
+    /// Tells the site of a refusal, in place of [`answered`](Self::answered).
+    pub(crate) fn refused(&self, refusal: &Refusal) -> (Retry, Scope) {
         let idle = self.entry.idle();
         let mut site = self.turn.gate.site();
         site.refused(
             self.turn.ticket,
             refusal,
-            reply,
-            sender,
-            idle.len(),
+            self.count_own(&idle),
             Instant::now(),
         )
     }
@@ -323,12 +222,15 @@ impl<C: Connection> Slot<C> {
     /// Tells the site that a host took only `messages` on one connection.
     pub(crate) fn session_full(&self, messages: u32, reply: &Reply) {
         let mut site = self.turn.gate.site();
-        site.session_full(messages, reply, Instant::now());
+        site.session_full(self.turn.ticket, messages, reply, Instant::now());
     }
 
     /// The learnt limit on messages per connection.
     pub(crate) fn messages_per_connection(&self) -> Option<u32> {
-        self.turn.gate.site().messages_per_connection()
+        self.turn
+            .gate
+            .site()
+            .messages_per_connection(self.turn.ticket)
     }
 
     /// The unused connection with the lowest rank, and of those the one used last. If none has a rank, the
@@ -336,30 +238,41 @@ impl<C: Connection> Slot<C> {
     pub(crate) fn take_idle(&self, rank: impl Fn(&C) -> Option<u32>) -> Option<C> {
         let mut idle = self.entry.idle();
         let newest_first = idle.iter().enumerate().rev();
-        let ranked = newest_first.filter_map(|(place, (_, it))| Some((place, rank(it)?)));
+        let ranked = newest_first.filter_map(|(place, it)| Some((place, rank(&it.connection)?)));
         let best = ranked.min_by_key(|(_, rank)| *rank);
-        let taken = best.map(|(place, _)| idle.remove(place).1);
+        let taken = best.map(|(place, _)| idle.remove(place).connection);
         let most = self.turn.gate.site().connect(self.turn.ticket);
-        close_oldest(idle, most);
+        self.close_oldest(idle, most);
         taken
     }
 
     /// Keeps a connection for the next message.
     pub(crate) fn keep(&self, connection: C) {
         let mut idle = self.entry.idle();
-        idle.push((Instant::now(), connection));
+        idle.push(Idle {
+            since: Instant::now(),
+            source: self.source,
+            connection,
+        });
         let most = self.turn.gate.site().disconnect(self.turn.ticket);
-        close_oldest(idle, most);
+        self.close_oldest(idle, most);
     }
-}
 
-/// Closes unused connections until at most `most` are left.
-fn close_oldest<C: Connection>(mut idle: MutexGuard<'_, Vec<(Instant, C)>>, most: usize) {
-    let surplus = idle.len().saturating_sub(most);
-    let closed: Vec<(Instant, C)> = idle.drain(..surplus).collect();
-    drop(idle);
-    for (_, connection) in closed {
-        connection.close();
+    fn count_own(&self, idle: &[Idle<C>]) -> usize {
+        idle.iter().filter(|it| it.source == self.source).count()
+    }
+
+    /// Closes unused connections until the others fit.
+    fn close_oldest(&self, mut idle: MutexGuard<'_, Vec<Idle<C>>>, most: MaxIdle) {
+        let surplus = self.count_own(&idle).saturating_sub(most.source);
+        let own = idle.extract_if(.., |it| it.source == self.source);
+        let mut closed: Vec<Idle<C>> = own.take(surplus).collect();
+        let surplus = idle.len().saturating_sub(most.all);
+        closed.extend(idle.drain(..surplus));
+        drop(idle);
+        for unused in closed {
+            unused.connection.close();
+        }
     }
 }
 
@@ -368,6 +281,19 @@ mod tests {
     use super::*;
     use futures::FutureExt;
     use postino_clock::now_ms;
+    use postino_scheduler::site::{FORGET, FULL, Kind};
+    use postino_types::ReversePath;
+
+    fn no_session(text: &str) -> Refusal {
+        Refusal {
+            kind: Kind::NoSession,
+            scope: Scope::Host,
+            reply: Reply::plain(421, text),
+            sender: ReversePath::Null,
+            recipients: Vec::new(),
+            is_repeat: false,
+        }
+    }
 
     impl Connection for u32 {
         fn close(self) {}
@@ -378,8 +304,8 @@ mod tests {
         name: &str,
         asked: Option<Asked>,
     ) -> Result<Slot<u32>, Postponed> {
-        let (configured, flow) = (Configured::default(), Flow::default());
-        sites.enter(name, configured, flow, asked, 1).await
+        let (configured, mail) = (Configured::default(), Mail::default());
+        sites.enter(name, configured, mail, asked, 1).await
     }
 
     fn sites(most: u32, waiting: usize) -> Sites<u32> {
@@ -440,7 +366,7 @@ mod tests {
         let first = slot(enter(&sites, "a", None).now_or_never());
         let mut second = Box::pin(enter(&sites, "a", None));
         assert!((&mut second).now_or_never().is_none());
-        first.failed(&Reply::plain(421, "not today"));
+        first.refused(&no_session("not today"));
         drop(first);
         let why = "451 4.4.1 delivery to the site is paused after: 421 not today";
         for entered in [
@@ -460,7 +386,7 @@ mod tests {
         let sites = sites(5, 10);
         let asked_before = Some(Asked::at(now_ms() - 10_000));
         for _ in 0..5 {
-            slot(enter(&sites, "a", None).now_or_never()).failed(&Reply::plain(421, "x"));
+            slot(enter(&sites, "a", None).now_or_never()).refused(&no_session("x"));
         }
         let refused = enter(&sites, "a", asked_before).now_or_never();
         assert!(matches!(refused, Some(Err(_))), "the pause began later");
@@ -470,7 +396,7 @@ mod tests {
         let probe = slot(enter(&sites, "a", asked_later).now_or_never());
         let mut second = Box::pin(enter(&sites, "a", None));
         assert!((&mut second).now_or_never().is_none(), "one finds out");
-        probe.learn(Signal::Answered);
+        probe.answered();
         drop(probe);
         slot(second.now_or_never());
     }
@@ -491,7 +417,7 @@ mod tests {
     async fn the_waiting_room_fits_the_places_of_every_lease_holder() {
         let sites = sites(1, 2);
         let _first = slot(enter(&sites, "a", None).now_or_never());
-        let arrive = || sites.enter("a", Configured::default(), Flow::default(), None, 3);
+        let arrive = || sites.enter("a", Configured::default(), Mail::default(), None, 3);
         let mut waiting = [(); 6].map(|()| Box::pin(arrive()));
         for message in &mut waiting {
             assert!(message.now_or_never().is_none());
@@ -540,7 +466,7 @@ mod tests {
         };
         let began = Instant::now();
         for _ in 0..3 {
-            let entered = sites.enter("a", configured, Flow::default(), None, 1).await;
+            let entered = sites.enter("a", configured, Mail::default(), None, 1).await;
             assert_eq!(slot(Some(entered)).take_idle(|_| Some(0)), None);
         }
         assert!(began.elapsed() >= interval * 2);
@@ -554,7 +480,7 @@ mod tests {
             interval: None,
         };
         for source in 1..=4 {
-            let entered = sites.enter("a", configured, Flow::default(), None, 1).await;
+            let entered = sites.enter("a", configured, Mail::default(), None, 1).await;
             let slot = slot(Some(entered));
             assert_eq!(slot.take_idle(|&idle| (idle == source).then_some(0)), None);
             assert!(slot.entry.idle().len() < 2, "room for the new one");
@@ -570,7 +496,7 @@ mod tests {
             connections: Some(1),
             interval: None,
         };
-        let entered = sites.enter("a", configured, Flow::default(), None, 1).await;
+        let entered = sites.enter("a", configured, Mail::default(), None, 1).await;
         let slot = slot(Some(entered));
         for host in 1..=2 {
             assert_eq!(slot.take_idle(|_| None), None);

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use postino_types::{EnhancedStatus, QueueId, Reply};
@@ -22,11 +22,12 @@ pub(super) struct Choices(Vec<Vec<Target>>);
 impl Choices {
     /// Gives each target the sources of its address family, and drops the targets without one: a message
     /// with a pool never leaves from another address. Retries start with the same source, which
-    /// greylisting needs. Only a proxy has substitutes, and they are proxies.
+    /// greylisting needs, unless the site has blocked it. Only a proxy has substitutes, and they are proxies.
     pub(super) fn new(
         targets: Vec<Target>,
         pool: Option<&Pool>,
         id: QueueId,
+        is_blocked: impl Fn(IpAddr) -> bool,
     ) -> Result<Self, Reply> {
         let Some(pool) = pool.filter(|_| !targets.is_empty()) else {
             return Ok(Self(targets.into_iter().map(|it| vec![it]).collect()));
@@ -35,8 +36,10 @@ impl Choices {
         id.hash(&mut hasher);
         let first = usize::try_from(hasher.finish() % pool.sources.len() as u64).unwrap_or(0);
         let (before, from) = pool.sources.split_at(first);
+        let mut sources: Vec<&Source> = from.iter().chain(before).collect();
+        sources.sort_by_cached_key(|source| is_blocked(source.address));
         let with_sources = |target: Target| {
-            let sources = from.iter().chain(before);
+            let sources = sources.iter().copied();
             let mut sources = sources.filter(|source| fits(source, target.address));
             let chosen = sources.find(|source| source.proxy.is_some() || is_local(source))?;
             let substitutes = sources.filter(|it| chosen.proxy.is_some() && it.proxy.is_some());
@@ -72,6 +75,13 @@ impl Choices {
         for targets in &mut self.0 {
             targets.sort_by_cached_key(|target| target.proxy().is_some_and(Proxy::is_avoided));
         }
+    }
+
+    /// The source address that is used first, whose limits apply.
+    pub(super) fn source(&self) -> Option<IpAddr> {
+        let targets = self.0.first()?.iter();
+        let first = targets.min_by_key(|it| it.proxy().is_some_and(Proxy::is_avoided))?;
+        Some(first.source.as_ref()?.address)
     }
 
     /// Each address with its current source.
@@ -170,7 +180,7 @@ mod tests {
         };
         let targets = addresses.iter().map(target).collect();
         let id = QueueId::mint(ShardId::new(1), 0, id).expect("an id");
-        Choices::new(targets, pool, id).expect("a source")
+        Choices::new(targets, pool, id, |_| false).expect("a source")
     }
 
     fn shown(targets: &[Target]) -> String {

@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use postino_scheduler::site::Kind;
 use postino_smtp::Internationalized;
 use postino_smtp::client::{Letter, Outcome as Told, RecipientReport, Report, Stage};
 use postino_telemetry::mark;
-use postino_types::{EnhancedStatus, Permanence, Recipient, Reply};
+use postino_types::{EnhancedStatus, Permanence, Recipient, Reply, Scope};
 use tokio::time::{Instant, timeout};
 use tracing::Span;
 
@@ -13,14 +14,14 @@ use super::attempt::Target;
 use super::conversion::Content;
 use super::course::{Failure, Verdict};
 use super::handover::transfer_expired;
-use super::pushback::Pushback;
+use super::pushback::{Pushback, scope_at};
 use super::session::{Session, Step};
 use super::signing::NotSigned;
 use super::tls_demand::demands_tls;
 use super::{Parcel, Remote};
 use crate::lease::Tenure;
-use crate::outcome::{Attempted, UNREAD};
 use crate::ports::CallError;
+use crate::work::result::RecipientResult;
 
 /// What is said of a letter that is not what was accepted.
 const NOT_WHOLE: &str = "the message cannot be read completely";
@@ -33,8 +34,8 @@ pub(super) enum Transacted {
         verdicts: Vec<Verdict>,
         /// Ready for another letter.
         session: Option<Box<Session>>,
-        /// Set if a recipient was refused with a rate reply.
-        rate: Option<Pushback>,
+        /// Set if the site can learn from a recipient's failure.
+        pushback: Option<Pushback>,
     },
     /// The server certainly took nothing and would not go on: another host may.
     NotBegun(Failure),
@@ -104,7 +105,7 @@ impl Remote {
                     }
                     is_sent = true;
                 }
-                Step::Done(report) => return self.conclude(session, parcel, &report).await,
+                Step::Done(report) => return self.conclude(session, parcel, report).await,
                 Step::Failed(failure) => {
                     let reply = lost(session.target(), &failure.to_string());
                     return Transacted::NotBegun(Failure::ours(reply));
@@ -166,27 +167,37 @@ impl Remote {
         Ok(())
     }
 
-    async fn conclude(&self, mut session: Session, parcel: &Parcel, report: &Report) -> Transacted {
+    async fn conclude(
+        &self,
+        mut session: Session,
+        parcel: &Parcel,
+        mut report: Report,
+    ) -> Transacted {
         let target = session.target();
         let limit = self.config.quit_timeout.get();
-        let pushback = Pushback::of_transaction(report, &parcel.reverse_path);
-        if let Some(failure) = not_begun(report, target) {
-            return Transacted::NotBegun(Failure {
-                pushback,
-                ..failure
-            });
-        }
-        let rate = match pushback {
-            Some(pushback) if !pushback.is_rate() => {
-                let mut failure = Failure::theirs(pushback.reply.clone(), target);
-                failure.pushback = Some(pushback);
-                // Awaited, so that the server does not count this connection beside the next one.
-                if let Ok(Step::Ready) = timeout(limit, session.step()).await {
-                    Box::pin(session.quit()).await;
-                }
-                return Transacted::NotBegun(failure);
+        let (stage, culprit) = session.interrupted_at().unwrap_or((Stage::Data, None));
+        for told in &mut report.recipients {
+            if matches!(told.outcome, Told::Lost(_)) {
+                told.stage = stage;
             }
-            rate => rate,
+        }
+        let report = &report;
+        let (pushback, spared) = blame(report, parcel, culprit, target);
+        if let Some(failure) =
+            not_begun(report, pushback.as_ref(), target).filter(|_| spared.is_empty())
+        {
+            // Awaited, so that the server does not count this connection beside the next one.
+            if let Ok(Step::Ready) = timeout(limit, session.step()).await {
+                Box::pin(session.quit()).await;
+            }
+            return Transacted::NotBegun(failure);
+        }
+        // Other recipients have results of their own, so these wait for the next connection.
+        let full = pushback
+            .as_ref()
+            .filter(|it| it.is_session_full() && session.messages() > 1);
+        let is_untried = |(index, address): &(u32, _)| {
+            spared.contains(index) || full.is_some_and(|it| it.recipients.contains(address))
         };
         let lacks_tls = session.lacks_tls();
         let refused = report
@@ -200,24 +211,28 @@ impl Remote {
             .recipients
             .iter()
             .zip(&report.recipients)
-            .map(
-                |(&(index, _), told)| match insists_on_tls(told, target).filter(|_| lacks_tls) {
-                    Some(reply) => Verdict::Open(Attempted::ours(index, &reply)),
+            .map(|(recipient @ &(index, _), told)| {
+                match insists_on_tls(told, target).filter(|_| lacks_tls) {
+                    Some(reply) => Verdict::Open(of_host(index, &reply, told)),
+                    None if is_untried(recipient) => Verdict::Untried,
                     None if is_ambiguous && is_content_refused(told) => Verdict::RetryAlone,
                     None => verdict(index, told, target),
-                },
-            )
+                }
+            })
             .collect();
         record(&Span::current(), report);
-        if report.recipients.iter().any(|told| {
-            wants_login(told, target).is_some()
-                || (lacks_tls && insists_on_tls(told, target).is_some())
-        }) {
+        let is_spent = pushback.as_ref().is_some_and(|it| !it.is_rate());
+        if is_spent
+            || report.recipients.iter().any(|told| {
+                wants_login(told, target).is_some()
+                    || (lacks_tls && insists_on_tls(told, target).is_some())
+            })
+        {
             // The login may have expired, or TLS may work now: a new connection tries both again.
             return Transacted::Done {
                 verdicts,
                 session: None,
-                rate,
+                pushback,
             };
         }
         // After a refusal the server's transaction is reset first.
@@ -228,7 +243,7 @@ impl Remote {
         Transacted::Done {
             verdicts,
             session,
-            rate,
+            pushback,
         }
     }
 }
@@ -295,7 +310,10 @@ fn broken_off(parcel: &Parcel, why: &str) -> Transacted {
 fn unread(parcel: &Parcel, error: &CallError) -> Transacted {
     let end = broken_off(parcel, &error.to_string());
     match error {
-        CallError::Refused(_) => damaged(parcel, UNREAD),
+        CallError::Refused(_) => {
+            let indexes = parcel.recipients.iter().map(|(index, _)| *index);
+            unsendable(indexes.map(RecipientResult::unread).collect())
+        }
         CallError::Unavailable(_) | CallError::LeaseLost => end,
     }
 }
@@ -319,26 +337,66 @@ fn not_signed(parcel: &Parcel, error: &NotSigned) -> Transacted {
 /// it comes back in the end, unless it is only unread.
 fn damaged(parcel: &Parcel, why: &str) -> Transacted {
     let reply = Reply::new(451, EnhancedStatus::temporary(3, 0), why);
-    let results = parcel.all(&reply, "").into_iter();
+    unsendable(parcel.all(&reply, ""))
+}
+
+fn unsendable(results: Vec<RecipientResult>) -> Transacted {
     Transacted::Done {
-        verdicts: results.map(Verdict::Final).collect(),
+        verdicts: results.into_iter().map(Verdict::Final).collect(),
         session: None,
-        rate: None,
+        pushback: None,
     }
 }
 
-/// The reason, if the server took nothing and the connection ended before it had refused anything
-/// in particular.
-fn not_begun(report: &Report, target: &Target) -> Option<Failure> {
-    let ended = |told: &RecipientReport| match &told.outcome {
-        Told::Lost(why) => Some(Failure::ours(lost(target, why))),
-        Told::Refused(reply) if reply.code() == 421 && told.stage != Stage::EndOfData => {
-            Some(Failure::theirs(reply.clone(), target))
-        }
-        Told::Delivered(_) | Told::Refused(_) | Told::Unknown(_) => None,
+/// What the site learns, and the recipients that failed only because RCPT number `culprit` ended the connection.
+fn blame(
+    report: &Report,
+    parcel: &Parcel,
+    culprit: Option<usize>,
+    target: &Target,
+) -> (Option<Pushback>, Vec<u32>) {
+    let all = || parcel.recipients.iter().zip(&report.recipients);
+    let without = |spared: &[u32]| {
+        let others = all().filter(|((index, _), _)| !spared.contains(index));
+        let others = others.map(|((_, address), told)| (address, told));
+        Pushback::of_transaction(others, &parcel.reverse_path, |why| lost(target, why))
     };
-    let reasons: Option<Vec<Failure>> = report.recipients.iter().map(ended).collect();
-    reasons?.into_iter().next()
+    let culprit = culprit.and_then(|place| all().nth(place));
+    // After a refused MAIL, the replies to pipelined RCPT commands mean nothing.
+    if let Some((culprit, end)) = culprit.filter(|(_, end)| end.stage == Stage::Rcpt) {
+        let spared = all().filter(|(recipient, told)| *recipient != culprit && *told == end);
+        let spared: Vec<u32> = spared.map(|((index, _), _)| *index).collect();
+        if let Some(pushback) = without(&spared).filter(Pushback::spares_others) {
+            return (Some(pushback), spared);
+        }
+    }
+    (without(&[]), Vec::new())
+}
+
+/// The reason, if all recipients failed alike, the server certainly took nothing, and the connection is of
+/// no more use.
+fn not_begun(report: &Report, pushback: Option<&Pushback>, target: &Target) -> Option<Failure> {
+    let pushback = pushback.filter(|it| it.recipients.len() == report.recipients.len())?;
+    let told = report.recipients.last()?;
+    let is_about_connection = pushback.kind == Kind::Connection || pushback.is_session_full();
+    let reply = pushback.reply.clone();
+    let failure = match pushback.kind {
+        _ if told.stage == Stage::EndOfData && !is_about_connection => return None,
+        Kind::Rate | Kind::ClientRate if reply.code() != 421 => return None,
+        Kind::Dropped => Failure::ours(reply),
+        _ => Failure::theirs(reply, target),
+    };
+    Some(Failure {
+        pushback: Some(pushback.clone()),
+        ..failure.at(told.stage, pushback.scope)
+    })
+}
+
+/// A result that comes from the host's demand for TLS or a login.
+fn of_host(recipient: u32, reply: &Reply, told: &RecipientReport) -> RecipientResult {
+    RecipientResult::ours(recipient, reply)
+        .with_stage(told.stage)
+        .with_scope(Scope::Host)
 }
 
 /// The deferral for a refusal that asks for TLS (RFC 3207 section 4), which may work the next time.
@@ -368,30 +426,38 @@ fn wants_login(told: &RecipientReport, target: &Target) -> Option<Reply> {
 /// (RFC 5321 section 5.1): after a refusal for now, not after one for good; and never once the final
 /// dot may have arrived, since the host may have taken the letter.
 fn verdict(recipient: u32, told: &RecipientReport, target: &Target) -> Verdict {
-    let theirs = |reply: &Reply| Attempted {
+    let scope = match told.stage {
+        // RFC 2033 section 4.2: each recipient has its own reply.
+        Stage::EndOfData if target.lmtp => Scope::Recipient,
+        stage => scope_at(stage),
+    };
+    let ours = |reply: &Reply| {
+        RecipientResult::ours(recipient, reply)
+            .with_stage(told.stage)
+            .with_scope(scope)
+    };
+    let theirs = |reply: &Reply| RecipientResult {
         remote: target.host.clone(),
-        ..Attempted::ours(recipient, reply)
+        ..ours(reply)
     };
     if let Some(reply) = wants_login(told, target) {
-        return Verdict::Open(Attempted::ours(recipient, &reply));
+        return Verdict::Open(of_host(recipient, &reply, told));
     }
     match &told.outcome {
         Told::Delivered(reply) => Verdict::Final(theirs(reply)),
         // What this host does not offer; it was not even asked.
-        Told::Refused(reply) if told.stage == Stage::Hello => {
-            Verdict::Open(Attempted::ours(recipient, reply))
-        }
+        Told::Refused(reply) if told.stage == Stage::Hello => Verdict::Open(ours(reply)),
         Told::Refused(reply) => match reply.failure() {
             Some(Permanence::Permanent) => Verdict::Final(theirs(reply)),
             _ => Verdict::Open(theirs(reply)),
         },
-        Told::Lost(why) => Verdict::Open(Attempted::ours(recipient, &lost(target, why))),
+        Told::Lost(why) => Verdict::Open(ours(&lost(target, why))),
         // The letter is sent again later, at least once is the promise.
         Told::Unknown(why) => {
             let text =
                 format!("{target}: connection lost after the final dot, outcome unknown: {why}");
             let reply = Reply::new(451, EnhancedStatus::temporary(4, 2), text);
-            Verdict::Final(Attempted::ours(recipient, &reply))
+            Verdict::Final(ours(&reply))
         }
     }
 }
@@ -427,7 +493,11 @@ mod tests {
     #[test]
     fn a_host_takes_no_part_only_if_nothing_was_taken_or_refused() {
         let not_begun = |recipients: Vec<RecipientReport>| {
-            let failure = not_begun(&Report { recipients }, &target())?;
+            let address = "x@a.test".parse().expect("valid");
+            let pairs = recipients.iter().map(|told| (&address, told));
+            let sender = postino_types::ReversePath::Null;
+            let pushback = Pushback::of_transaction(pairs, &sender, |why| lost(&target(), why));
+            let failure = not_begun(&Report { recipients }, pushback.as_ref(), &target())?;
             Some((failure.reply.code(), failure.remote))
         };
         let lost = || told(Stage::Data, Told::Lost("x".into()));
@@ -439,7 +509,7 @@ mod tests {
             not_begun(vec![lost(), told(Stage::Rcpt, refused(550))]),
             None
         );
-        assert_eq!(not_begun(vec![told(Stage::Mail, refused(451))]), None);
+        assert_eq!(not_begun(vec![told(Stage::Rcpt, refused(451))]), None);
         assert_eq!(
             not_begun(vec![told(Stage::EndOfData, Told::Unknown("x".into()))]),
             None
@@ -525,7 +595,7 @@ mod tests {
         {
             let (gone_on, attempted) = match verdict(3, &told(stage, outcome), &target()) {
                 Verdict::Final(attempted) => (Next::None, attempted),
-                Verdict::RetryAlone => panic!("one recipient is already alone"),
+                Verdict::RetryAlone | Verdict::Untried => panic!("one recipient is already alone"),
                 Verdict::Open(attempted) => (Next::Host, attempted),
             };
             assert_eq!(gone_on, next, "{stage:?} {}", attempted.reply);

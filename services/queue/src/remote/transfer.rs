@@ -2,17 +2,17 @@
 
 use std::borrow::Cow;
 
-use postino_types::{EnhancedStatus, Reply};
+use postino_types::{EnhancedStatus, Reply, Scope};
 
 use super::course::{Failure, Verdict};
-use super::options::{PASSED_ON, lacks_tls};
 use super::pushback::Pushback;
 use super::security::Security;
 use super::session::Session;
 use super::transaction::Transacted;
 use super::{Parcel, Remote};
 use crate::lease::Tenure;
-use crate::outcome::{Attempted, Outcome};
+use crate::outcome::Outcome;
+use crate::work::result::RecipientResult;
 
 impl Remote {
     /// Sends a message over a session that is ready.
@@ -24,7 +24,7 @@ impl Remote {
     ) -> Transacted {
         // Routing gives no such host. This holds even if a route comes from elsewhere.
         if parcel.options.needs_tls() && !is_verified(&session.target().security) {
-            let failure = Failure::ours(lacks_tls(&session.target().host));
+            let failure = Failure::without_tls(session.target());
             postino_task::spawn(session.quit());
             return Transacted::NotBegun(failure);
         }
@@ -32,7 +32,7 @@ impl Remote {
         let most = offered.max_recipients.map_or(usize::MAX, |it| it as usize);
         let has_dsn = offered.dsn;
         let (mut verdicts, mut session) = (Vec::new(), Some(Box::new(session)));
-        let mut rate: Option<Pushback> = None;
+        let mut pushback: Option<Pushback> = None;
         for recipients in parcel.recipients.chunks(most) {
             let Some(ready) = session.take_if(|it| verdicts.is_empty() || it.may_be_kept()) else {
                 break;
@@ -45,17 +45,29 @@ impl Remote {
                 Transacted::Done {
                     verdicts: more,
                     session: next,
-                    rate: refused,
+                    pushback: refused,
                 } => {
                     verdicts.extend(more);
-                    (session, rate) = (next, refused);
-                    if rate.is_some() {
+                    (session, pushback) = (next, refused);
+                    if pushback.is_some() {
                         break;
                     }
                 }
+                // Only the first recipients were asked.
+                Transacted::NotBegun(failure)
+                    if failure.scope == Scope::Recipient && matches!(part, Cow::Owned(_)) =>
+                {
+                    verdicts.extend(
+                        recipients
+                            .iter()
+                            .map(|(index, _)| Verdict::Open(failure.result(*index))),
+                    );
+                    pushback = failure.pushback;
+                    break;
+                }
                 end if verdicts.is_empty() => return end,
                 Transacted::NotBegun(failure) => {
-                    rate = failure.pushback.filter(Pushback::is_rate);
+                    pushback = failure.pushback.filter(Pushback::is_rate);
                     break;
                 }
                 Transacted::BrokenOff => break,
@@ -67,16 +79,23 @@ impl Remote {
                 && result.outcome == Outcome::Delivered
                 && parcel.options.passes_success(result.recipient)
             {
-                result.reply.push_str(PASSED_ON);
+                result.pass_dsn_on();
             }
         }
         let unsent = parcel.recipients.iter().skip(verdicts.len());
-        let reply = rate.as_ref().map_or_else(full, |rate| rate.reply.clone());
-        verdicts.extend(unsent.map(|(index, _)| Verdict::Open(Attempted::ours(*index, &reply))));
+        // A refusal of other recipients is no result for these.
+        let is_narrow = pushback
+            .as_ref()
+            .is_some_and(|it| it.scope == Scope::Recipient && it.spares_others());
+        let reply = pushback.as_ref().map_or_else(full, |it| it.reply.clone());
+        verdicts.extend(unsent.map(|(index, _)| match is_narrow {
+            true => Verdict::Untried,
+            false => Verdict::Open(RecipientResult::ours(*index, &reply)),
+        }));
         Transacted::Done {
             verdicts,
             session,
-            rate,
+            pushback,
         }
     }
 }

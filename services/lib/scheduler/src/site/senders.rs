@@ -1,45 +1,45 @@
 //! The senders that a site has refused. Each is paused by itself, by the rule for a site that is down.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use postino_types::{Reply, ReversePath};
+use postino_types::Scope;
 use tokio::time::Instant;
 
-use super::{Cause, FORGET};
-use crate::feedback::{Concurrency, Limits, Signal};
+use super::pause::Pause;
+use super::{Cause, FORGET, Kind, Mail, Postponed, Refusal, SEVERAL};
+use crate::feedback::{Concurrency, Limits};
 
 /// This many refusals in a row make a cohort.
 const COHORT: u32 = 5;
 /// Further senders are not tracked.
-const MAX_SENDERS: usize = 1000;
+pub(super) const MAX_SENDERS: usize = 1000;
 
-/// The senders whose last delivery was refused, by `Flow::sender`.
+/// Whose mail is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Who {
+    /// All mail of one `Flow::sender`.
+    Flow(u64),
+    /// One envelope sender. A flow may be a whole domain, in which anyone can forge an address.
+    Address(u64),
+}
+
+impl Who {
+    fn of(mail: &Mail) -> [Self; 2] {
+        [Self::Flow(mail.flow.sender), Self::Address(mail.address)]
+    }
+}
+
+/// The senders whose last delivery was refused.
 #[derive(Debug)]
 pub(super) struct Senders {
     limits: Limits,
-    refused: HashMap<u64, Refused>,
-    /// Deliveries of all senders that passed.
-    passes: u64,
+    refused: HashMap<Who, Pause>,
     /// Who was refused since a delivery passed.
-    since_pass: Since,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Since {
-    Nobody,
-    One(u64),
-    Several,
-}
-
-#[derive(Debug)]
-struct Refused {
-    health: Concurrency,
-    cause: Cause,
-    /// The envelope sender of the last refused message.
-    address: String,
-    /// [`Senders::passes`] at the last refusal.
-    passes: u64,
+    since_pass: HashSet<Who>,
+    /// How many of them met a rate limit, and that number at the last pause of the site.
+    limited: usize,
+    blamed: usize,
 }
 
 impl Senders {
@@ -51,8 +51,9 @@ impl Senders {
                 ..limits
             },
             refused: HashMap::new(),
-            passes: 0,
-            since_pass: Since::Nobody,
+            since_pass: HashSet::new(),
+            limited: 0,
+            blamed: 0,
         }
     }
 
@@ -60,108 +61,112 @@ impl Senders {
         self.refused.is_empty()
     }
 
-    /// The site took part in a delivery of this sender.
-    pub(super) fn passed(&mut self, sender: u64) {
-        self.refused.remove(&sender);
-        self.passes += 1;
-        self.since_pass = Since::Nobody;
+    pub(super) fn passed(&mut self, mail: &Mail) {
+        for who in Who::of(mail) {
+            self.refused.remove(&who);
+        }
+        self.since_pass.clear();
+        (self.limited, self.blamed) = (0, 0);
     }
 
-    pub(super) fn has_any_passed(&self) -> bool {
-        self.passes > 0
+    pub(super) fn is_refused(&self, sender: u64) -> bool {
+        self.refused.contains_key(&Who::Flow(sender))
     }
 
-    /// Records a refusal. Returns whether the sender was also refused before, and only others passed since.
+    /// Whether the sender's last delivery was refused, and only other senders have passed since.
+    pub(super) fn is_singled_out(&self, mail: &Mail) -> bool {
+        let who = Who::Flow(mail.flow.sender);
+        self.refused.contains_key(&who) && !self.since_pass.contains(&who)
+    }
+
+    /// Records a refusal. Returns the sender's state, for the caller to count it or to begin a pause.
     pub(super) fn note(
         &mut self,
-        sender: u64,
-        address: &ReversePath,
-        reply: &Reply,
+        mail: &Mail,
+        refusal: &Refusal,
         now: Instant,
-    ) -> bool {
-        self.since_pass = match self.since_pass {
-            Since::Nobody => Since::One(sender),
-            Since::One(other) if other == sender => Since::One(sender),
-            Since::One(_) | Since::Several => Since::Several,
+    ) -> Option<&mut Concurrency> {
+        let who = match refusal.kind {
+            Kind::Sender => Who::Address(mail.address),
+            _ => Who::Flow(mail.flow.sender),
         };
-        let (cause, passes) = (Cause::new(reply, now), self.passes);
-        if let Some(known) = self.refused.get_mut(&sender) {
-            known.cause = cause;
-            known.address = address.to_string();
-            return std::mem::replace(&mut known.passes, passes) != passes;
+        if self.refused.len() >= MAX_SENDERS && !self.refused.contains_key(&who) {
+            self.retain(|known| known.health.is_halted());
+            if self.refused.len() >= MAX_SENDERS {
+                return None;
+            }
         }
-        if self.refused.len() < MAX_SENDERS {
-            let refused = Refused {
-                health: Concurrency::new(self.limits),
-                cause,
-                address: address.to_string(),
-                passes,
-            };
-            self.refused.insert(sender, refused);
-        }
-        false
+        self.limited += usize::from(self.since_pass.insert(who) && refusal.kind.is_rate());
+        let known = self
+            .refused
+            .entry(who)
+            .or_insert_with(|| Pause::new(self.limits));
+        known.cause = Some(Cause::new(refusal, Scope::Sender, now));
+        known.is_outage = refusal.kind == Kind::Dropped;
+        Some(&mut known.health)
     }
 
-    /// Whether the refusals since the last pass concern several senders, and so the site.
-    pub(super) fn are_several(&self) -> bool {
-        self.since_pass == Since::Several
-    }
-
-    /// Counts a noted refusal towards the sender's pause.
-    pub(super) fn fail(&mut self, sender: u64, now: Instant) {
-        if let Some(known) = self.refused.get_mut(&sender) {
-            known.health.learn(Signal::Failed, 1, now);
-        }
-    }
-
-    /// Pauses a noted sender at once.
-    pub(super) fn halt(&mut self, sender: u64, now: Instant) {
-        if let Some(known) = self.refused.get_mut(&sender) {
-            known.health.halt(now);
-        }
+    /// Whether the rate limits since the last pass justify a pause of the site. Each further pause takes a
+    /// further sender, so the refused ones cannot use up the probes.
+    pub(super) fn blame_site(&mut self) -> bool {
+        let before = std::mem::replace(&mut self.blamed, self.limited);
+        self.limited >= SEVERAL && self.limited > before
     }
 
     /// See [`Concurrency::ask`].
-    pub(super) fn ask(&mut self, sender: u64, asked: Instant, now: Instant) {
-        if let Some(known) = self.refused.get_mut(&sender) {
-            known.health.ask(asked, now);
+    pub(super) fn ask(&mut self, mail: &Mail, asked: Instant, now: Instant) {
+        for who in Who::of(mail) {
+            if let Some(known) = self.refused.get_mut(&who) {
+                known.health.ask(asked, now);
+            }
         }
     }
 
-    /// The rest of the sender's pause, and its cause.
-    pub(super) fn pause(&self, sender: u64, now: Instant) -> Option<(Duration, &Cause)> {
-        let known = self.refused.get(&sender)?;
-        Some((known.health.pause(now)?, &known.cause))
+    fn of(&self, mail: &Mail) -> impl Iterator<Item = &Pause> {
+        Who::of(mail)
+            .into_iter()
+            .filter_map(|who| self.refused.get(&who))
     }
 
-    /// The pause of the only sender that was tried lately. The site gets no mail meanwhile.
-    pub(super) fn sole_pause(&self, now: Instant) -> Option<Duration> {
-        match self.since_pass {
-            Since::One(sender) => self.pause(sender, now).map(|(left, _)| left),
-            Since::Nobody | Since::Several => None,
-        }
+    pub(super) fn stops(&self, mail: &Mail, now: Instant) -> Option<Postponed> {
+        self.of(mail).find_map(|known| known.stops(mail, now))
+    }
+
+    /// Whether the sender may have only one delivery at a time, as after a pause.
+    pub(super) fn is_probing(&self, mail: &Mail) -> bool {
+        self.of(mail).any(|known| known.health.is_halted())
+    }
+
+    /// Whether the sender was paused for a rate, and has not passed since.
+    pub(super) fn is_over_rate(&self, mail: &Mail) -> bool {
+        let known = self.refused.get(&Who::Flow(mail.flow.sender));
+        known.is_some_and(|it| it.health.is_halted() && !it.is_outage)
+    }
+
+    /// For how long all senders that were tried lately are paused. The site gets no mail meanwhile.
+    pub(super) fn common_pause(&self, now: Instant) -> Option<Duration> {
+        let left = |who| self.refused.get(who)?.health.pause(now);
+        self.since_pass.iter().map(left).min()?
     }
 
     /// The cause of the latest pause of any sender, with the envelope sender before the reply.
     pub(super) fn last_cause(&self, now: Instant) -> Option<Cause> {
-        let all = self.refused.values();
-        let paused = all.filter(|known| known.health.pause(now).is_some());
-        let last = paused.max_by_key(|known| known.cause.at)?;
+        let causes = self.refused.values().filter_map(|known| known.cause(now));
+        let last = causes.max_by_key(|cause| cause.at)?;
         Some(Cause {
-            reply: format!("from <{}>: {}", last.address, last.cause.reply),
-            at: last.cause.at,
+            reply: format!("from <{}>: {}", last.address, last.reply),
+            ..last.clone()
         })
-    }
-
-    /// Whether the sender may have only one delivery at a time, as after a pause.
-    pub(super) fn is_probing(&self, sender: u64, now: Instant) -> bool {
-        let known = self.refused.get(&sender);
-        known.is_some_and(|known| known.health.window(now) <= 1)
     }
 
     /// Forgets the senders that have not come back since their pause.
     pub(super) fn expire(&mut self, now: Instant) {
         let keep = self.limits.max_pause + FORGET;
-        self.refused.retain(|_, known| now - known.cause.at < keep);
+        self.retain(|known| known.cause.as_ref().is_some_and(|it| now - it.at < keep));
+    }
+
+    fn retain(&mut self, keep: impl Fn(&Pause) -> bool) {
+        self.refused.retain(|_, known| keep(known));
+        self.since_pass.retain(|who| self.refused.contains_key(who));
     }
 }

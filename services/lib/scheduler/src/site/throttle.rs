@@ -15,6 +15,8 @@ const SLACK: Duration = Duration::from_millis(20);
 const MIN_HOLD: Duration = Duration::from_millis(100);
 /// After this many refusals in a row, one delivery runs at a time.
 const PROBING: u32 = 4;
+/// Single refusals lower the rate only to this part of its highest measurement.
+const FALLEN: f64 = 0.7;
 /// The lowest learnt rate, per second. A site that takes less is paused from time to time.
 const MIN_RATE: f64 = 0.1;
 
@@ -60,6 +62,8 @@ struct Estimate {
     fresh_from: u64,
     /// Refusals in a row.
     streak: u32,
+    /// The highest `base` that was measured.
+    peak: f64,
 }
 
 impl Throttle {
@@ -115,9 +119,20 @@ impl Throttle {
         }
     }
 
-    /// Starts no delivery before `until`.
-    pub(super) fn hold(&mut self, until: Instant) {
-        self.hold = self.hold.max(Some(until));
+    /// A delivery was refused for a reason of its own. It used nothing of the site's rate.
+    pub(super) fn discount(&mut self, start: Start) {
+        self.refund(start);
+        let learnt = self.learnt.as_mut();
+        if let Some(learnt) = learnt.filter(|it| start.number > it.mark.number) {
+            learnt.refused += 1;
+        }
+    }
+
+    /// The limit also counts mail that the measurements have left out, so the estimate may be far too low.
+    pub(super) fn widen(&mut self) {
+        if let Some(learnt) = &mut self.learnt {
+            learnt.is_guess = true;
+        }
     }
 
     /// Raises the learnt rate after a delivery that the site did not refuse for its rate.
@@ -155,7 +170,7 @@ impl Throttle {
                 return None;
             }
             Some(learnt) if learnt.streak > 0 => learnt,
-            Some(learnt) => Estimate::new(learnt.measure(start), start),
+            Some(learnt) => learnt.next(start),
             None => Estimate {
                 is_guess: true,
                 ..Estimate::new(self.guess(start), start)
@@ -182,6 +197,13 @@ impl Throttle {
     /// Whether the site keeps refusing, so that one delivery at a time is enough to find out.
     pub(super) fn is_probing(&self) -> bool {
         self.streak() >= PROBING
+    }
+
+    /// Whether the refusals may not follow the rate. Under a real limit, the measurements level off.
+    pub(super) fn has_fallen(&self) -> bool {
+        self.learnt
+            .as_ref()
+            .is_some_and(|it| it.streak == 0 && it.has_fallen())
     }
 
     /// Refusals in a row.
@@ -216,6 +238,24 @@ impl Estimate {
             passed: 0,
             fresh_from: 0,
             streak: 0,
+            peak: 0.0,
+        }
+    }
+
+    fn has_fallen(&self) -> bool {
+        self.base < self.peak * FALLEN
+    }
+
+    /// The estimate after a refusal of `start`.
+    fn next(&self, start: Start) -> Self {
+        let rate = self.measure(start);
+        Self {
+            peak: if self.has_fallen() {
+                rate
+            } else {
+                self.peak.max(rate)
+            },
+            ..Self::new(rate, start)
         }
     }
 

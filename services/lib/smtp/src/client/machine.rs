@@ -26,6 +26,8 @@ pub struct Client {
     /// Replies that will come, in order.
     awaited: VecDeque<Awaited>,
     transaction: Option<Transaction>,
+    /// The command that got a 421 reply, or no reply before the connection ended.
+    interrupted: Option<Awaited>,
     login: Option<Login>,
     /// The SASL response and its token.
     xoauth2: Option<(Secret, Secret)>,
@@ -72,6 +74,21 @@ enum Awaited {
     Quit,
 }
 
+impl Awaited {
+    fn stage(self) -> Stage {
+        match self {
+            Self::Greeting => Stage::Greeting,
+            Self::Ehlo | Self::Helo => Stage::Hello,
+            Self::StartTls => Stage::StartTls,
+            Self::Auth => Stage::Auth,
+            Self::Mail | Self::Reset | Self::Quit => Stage::Mail,
+            Self::Rcpt(_) => Stage::Rcpt,
+            Self::Data | Self::Chunk => Stage::Data,
+            Self::End | Self::EndFor(_) | Self::EmptyEnd => Stage::EndOfData,
+        }
+    }
+}
+
 impl Client {
     /// A client on a fresh connection; the server speaks first.
     pub fn new(settings: Settings, channel: Channel) -> Self {
@@ -84,6 +101,7 @@ impl Client {
             phase: Phase::Opening,
             awaited: VecDeque::from([Awaited::Greeting]),
             transaction: None,
+            interrupted: None,
             login: None,
             xoauth2: None,
             input: BytesMut::new(),
@@ -153,6 +171,15 @@ impl Client {
                 _ => Wait::Hello,
             },
         }
+    }
+
+    /// The command at which the connection ended, if a reply was awaited. For `RCPT`, also its index.
+    #[doc(hidden)]
+    pub fn interrupted_at(&self) -> Option<(Stage, Option<usize>)> {
+        self.interrupted.map(|awaited| match awaited {
+            Awaited::Rcpt(index) => (Stage::Rcpt, Some(index)),
+            other => (other.stage(), None),
+        })
     }
 
     /// How many whole replies came so far: a time limit is for each of them, however its octets drip in.
@@ -479,16 +506,8 @@ impl Client {
 
     /// The server refuses to go on with the connection.
     fn on_refusal(&mut self, awaited: Awaited, reply: Reply) {
-        let stage = match awaited {
-            Awaited::Greeting => Stage::Greeting,
-            Awaited::Ehlo | Awaited::Helo => Stage::Hello,
-            Awaited::StartTls => Stage::StartTls,
-            Awaited::Auth => Stage::Auth,
-            Awaited::Mail | Awaited::Reset | Awaited::Quit => Stage::Mail,
-            Awaited::Rcpt(_) => Stage::Rcpt,
-            Awaited::Data | Awaited::Chunk => Stage::Data,
-            Awaited::End | Awaited::EndFor(_) | Awaited::EmptyEnd => Stage::EndOfData,
-        };
+        let stage = awaited.stage();
+        self.interrupted = Some(awaited);
         self.with_transaction(|transaction| transaction.refuse_rest(stage, reply.clone()));
         let closing = reply.code() == 421;
         let failure = SessionFailure::Refused { stage, reply };
@@ -522,6 +541,7 @@ impl Client {
         if matches!(self.phase, Phase::Closed) {
             return;
         }
+        self.interrupted = self.interrupted.or(self.awaited.front().copied());
         let end = match self.transaction.take() {
             Some(transaction) => Action::Done(transaction.report(&failure.to_string())),
             None => Action::Failed(failure),

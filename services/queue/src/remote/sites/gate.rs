@@ -3,16 +3,17 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use postino_clock::now_ms;
-use postino_proto::Flow;
+use postino_scheduler::site::{Configured, FULL, Mail, Postponed, Site, Step, Ticket};
+use postino_scheduler::{Permit, Permits};
+use postino_types::Flow;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
-use super::site::{Site, Step, Ticket};
-use super::{Configured, FULL, Postponed, SiteSettings};
+use super::SiteSettings;
 use crate::asked::Asked;
 
-pub(super) type Waiter = oneshot::Sender<Result<Turn, Postponed>>;
+pub(super) type Waiter = (Flow, oneshot::Sender<Result<Turn, Postponed>>);
 
 /// The entrance to one site.
 pub(super) struct Gate {
@@ -20,25 +21,25 @@ pub(super) struct Gate {
     /// When a timer task calls [`Gate::wake`].
     timer: Mutex<Option<Instant>>,
     /// The connections to all sites.
-    all: Arc<Semaphore>,
+    all: Arc<Permits>,
 }
 
 /// A delivery's place among those that run at a site; dropping it lets the next one in.
 pub(super) struct Turn {
     pub(super) gate: Arc<Gate>,
     pub(super) ticket: Ticket,
-    connection: Option<OwnedSemaphorePermit>,
+    connection: Option<Permit>,
 }
 
 /// Takes a message out of the waiting room if its task is dropped.
 struct Waiting<'a> {
-    gate: &'a Gate,
+    gate: &'a Arc<Gate>,
     turn: oneshot::Receiver<Result<Turn, Postponed>>,
     is_answered: bool,
 }
 
 impl Gate {
-    pub(super) fn new(settings: SiteSettings, configured: Configured, all: Arc<Semaphore>) -> Self {
+    pub(super) fn new(settings: SiteSettings, configured: Configured, all: Arc<Permits>) -> Self {
         Self {
             site: Mutex::new(Site::new(settings.limits, configured, Instant::now())),
             timer: Mutex::new(None),
@@ -53,28 +54,28 @@ impl Gate {
     /// Waits for the flow's turn, and then for one of the process's connections.
     pub(super) async fn enter(
         self: &Arc<Self>,
-        flow: Flow,
+        mail: Mail,
         asked: Option<Asked>,
         room: usize,
     ) -> Result<Turn, Postponed> {
-        let mut waiting = self.join(flow, asked, room)?;
+        let flow = mail.flow;
+        let mut waiting = self.join(mail, asked, room)?;
         self.wake();
         let answer = (&mut waiting.turn).await;
         waiting.is_answered = true;
         // The sender is only dropped with the site, which we hold.
         let mut turn = answer.unwrap_or_else(|_| Err(Postponed::briefly(FULL)))?;
         if turn.connection.is_none() {
-            let connection = Arc::clone(&self.all).acquire_owned().await;
-            turn.connection = Some(connection.map_err(|_| Postponed::briefly(FULL))?);
-            self.site().unblock(Instant::now());
+            turn.connection = Some(self.all.acquire(flow).await);
+            self.site().unblock(turn.ticket, Instant::now());
             self.wake();
         }
         Ok(turn)
     }
 
     fn join(
-        &self,
-        flow: Flow,
+        self: &Arc<Self>,
+        mail: Mail,
         asked: Option<Asked>,
         room: usize,
     ) -> Result<Waiting<'_>, Postponed> {
@@ -82,9 +83,10 @@ impl Gate {
         let mut site = self.site();
         let now = Instant::now();
         if let Some(asked) = asked {
-            site.ask(flow, asked.instant(now_ms(), now), now);
+            site.ask(&mail, asked.instant(now_ms(), now), now);
         }
-        site.enter(flow, waiter, room, now)?;
+        let waiter = (mail.flow, waiter);
+        site.enter(mail, waiter, room, now)?;
         Ok(Waiting {
             gate: self,
             turn,
@@ -97,8 +99,8 @@ impl Gate {
         loop {
             let mut site = self.site();
             let (waiter, answer) = match site.step(Instant::now()) {
-                Step::Start(waiter, ticket) => {
-                    let connection = Arc::clone(&self.all).try_acquire_owned().ok();
+                Step::Start((flow, waiter), ticket) => {
+                    let connection = self.all.try_acquire(flow);
                     if connection.is_none() {
                         site.block(ticket);
                     }
@@ -109,7 +111,7 @@ impl Gate {
                     };
                     (waiter, Ok(turn))
                 }
-                Step::SendAway(waiter, postponed) => (waiter, Err(postponed)),
+                Step::SendAway((_, waiter), postponed) => (waiter, Err(postponed)),
                 Step::Wait(until) => {
                     drop(site);
                     if let Some(until) = until {
@@ -160,7 +162,9 @@ impl Drop for Waiting<'_> {
         if !self.is_answered {
             // A turn that was already sent is dropped with the receiver.
             self.turn.close();
-            self.gate.site().leave(Waiter::is_closed);
+            self.gate.site().leave(|(_, waiter)| waiter.is_closed());
+            // The next message of its flow may be free to start.
+            self.gate.wake();
         }
     }
 }

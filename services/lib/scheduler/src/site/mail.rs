@@ -1,0 +1,159 @@
+//! What a site is told about a delivery, and what it answers.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use postino_types::{EmailAddress, EnhancedStatus, Flow, Reply, ReversePath, Scope};
+
+use super::Cause;
+
+/// A message with the recipients of one transaction. Addresses are kept as hashes.
+#[derive(Debug, Clone, Default)]
+pub struct Mail {
+    pub flow: Flow,
+    /// Its address in a source pool.
+    pub source: Option<IpAddr>,
+    /// Its lifetime is over, so a pause would bounce it without an attempt.
+    pub is_expiring: bool,
+    pub(super) message: u64,
+    /// The envelope sender.
+    pub(super) address: u64,
+    pub(super) recipients: Vec<u64>,
+}
+
+impl Mail {
+    pub fn new<'a>(
+        id: impl Hash,
+        flow: Flow,
+        sender: &ReversePath,
+        recipients: impl Iterator<Item = &'a EmailAddress>,
+    ) -> Self {
+        Self {
+            flow,
+            message: key(id),
+            address: key((flow.sender, sender.address())),
+            recipients: recipients.map(key).collect(),
+            ..Self::default()
+        }
+    }
+}
+
+pub(super) fn key(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// A temporary failure that may show a limit or an outage.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    pub kind: Kind,
+    /// The first guess, from the SMTP stage.
+    pub scope: Scope,
+    pub reply: Reply,
+    pub sender: ReversePath,
+    /// The recipients that got the reply.
+    pub recipients: Vec<EmailAddress>,
+    /// Whether the message's last attempt ended with such a reply too.
+    pub is_repeat: bool,
+}
+
+/// What a [`Refusal`] says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// No host gave a session, and fewer connections would not help.
+    NoSession,
+    /// A new connection failed, or the site says that there are too many.
+    Connection,
+    /// Mail comes too fast. The limit may be on anything.
+    Rate,
+    /// Mail comes too fast, and the stage or the wording rules out a limit on one recipient.
+    ClientRate,
+    /// Any other 4xx reply to MAIL on a new connection.
+    Sender,
+    /// Any other 421 reply after MAIL.
+    Closing,
+    /// A transaction ended without a reply.
+    Dropped,
+}
+
+impl Kind {
+    pub fn is_rate(self) -> bool {
+        matches!(self, Self::Rate | Self::ClientRate)
+    }
+}
+
+/// What becomes of a refused message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retry {
+    /// The message waits for another turn, and counts no attempt.
+    Again,
+    /// The attempt has failed.
+    Defer,
+}
+
+/// No attempt is made now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Postponed {
+    /// There may be one after this time.
+    pub wait: Duration,
+    /// Why the message waits for longer than a moment.
+    pub reason: Option<Reply>,
+    /// Whom the pause concerns.
+    pub scope: Option<Scope>,
+}
+
+impl Postponed {
+    /// For a moment, because of something inside the cluster, or of too many waiting messages.
+    pub fn briefly(wait: Duration) -> Self {
+        Self {
+            wait,
+            reason: None,
+            scope: None,
+        }
+    }
+
+    /// The reply was to another message, perhaps of another organisation, so its addresses are left out.
+    pub(super) fn paused(wait: Duration, cause: &Cause) -> Self {
+        let words = cause.reply.split(' ');
+        let words = words.map(|it| if it.contains('@') { "[address]" } else { it });
+        Self::after(wait, Some(cause.scope), &Vec::from_iter(words).join(" "))
+    }
+
+    /// For a pause at an older process, which gives no reason.
+    pub fn paused_elsewhere(wait: Duration) -> Self {
+        Self::after(wait, None, "failures reported by another process")
+    }
+
+    fn after(wait: Duration, scope: Option<Scope>, reply: &str) -> Self {
+        let whom = match scope {
+            Some(Scope::Sender) => " for this sender",
+            _ => "",
+        };
+        let text = format!("delivery to the site is paused{whom} after: {reply}");
+        Self {
+            wait,
+            reason: Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text)),
+            scope,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reason_for_a_pause_names_no_address() {
+        let cause = Cause {
+            reply: "450 <secret@b.test>: rate limit".to_owned(),
+            scope: Scope::Site,
+            address: String::new(),
+            at: tokio::time::Instant::now(),
+        };
+        let reason = Postponed::paused(Duration::ZERO, &cause).reason;
+        let text = reason.expect("a reason").to_string();
+        assert!(text.ends_with("after: 450 [address] rate limit"), "{text}");
+    }
+}
