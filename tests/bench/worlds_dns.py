@@ -48,7 +48,7 @@ class NameServer:
 
     def effect(self, name: str, kind: int) -> str:
         for fault, clock in self.faults:
-            if f".{name}".endswith(f".{fault.name}") and kind in map(TYPES.get, fault.types):
+            if name.endswith(fault.name) and kind in map(TYPES.get, fault.types):
                 return fault.effect if clock() in fault.period else ""
         return ""
 
@@ -68,12 +68,20 @@ class NameServer:
         authority = [SOA] if not answers and flags in (0, CODES["NXDOMAIN"]) else []
         header = query[:2] + struct.pack("!5H", RESPONSE | flags, 1, len(answers), len(authority), 0)
         response = b"".join([header, query[12 : at + 5], *answers, *authority])
-        asyncio.get_running_loop().call_later(SLOW if effect == "slow" else 0, send, response)
+        if effect == "slow":
+            asyncio.get_running_loop().call_later(SLOW, send, response)
+        else:
+            send(response)
 
     async def listen(self, stack: contextlib.ExitStack) -> None:
-        def datagram() -> None:
-            query, client = udp.recvfrom(4096)
+        def datagram(query: bytes, client: tuple[str, int]) -> None:
             self.answer(query, lambda response: udp.sendto(response, client), may_truncate=True)
+
+        def drain() -> None:
+            # With one query for each turn of a busy event loop, healthy names would time out.
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    datagram(*udp.recvfrom(4096, socket.MSG_DONTWAIT))
 
         async def stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             with contextlib.closing(writer), contextlib.suppress(OSError, EOFError, asyncio.CancelledError):
@@ -82,7 +90,8 @@ class NameServer:
                     self.answer(query, lambda it: writer.write(len(it).to_bytes(2) + it), may_truncate=False)
 
         loop, udp = asyncio.get_running_loop(), stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
         udp.bind(("127.0.0.1", 53))
-        loop.add_reader(udp, datagram)
+        loop.add_reader(udp, drain)
         stack.callback(loop.remove_reader, udp)
         stack.callback((await asyncio.start_server(stream, "127.0.0.1", 53)).close)

@@ -117,10 +117,13 @@ class Postfix(Side):
     def __init__(self, lab: Lab) -> None:
         lab.write("resolv.conf", RESOLVER)
         settings = [f"{name}={seconds}s" for seconds, _, names in TIMERS for name in names.split()]
-        settings += [f"smtp_tcp_port={self.port}", "smtp_tls_security_level=may", "in_flow_delay=0"]
+        settings += [f"smtp_tcp_port={self.port}", "smtp_tls_security_level=may", "in_flow_delay=0", "max_use=100000"]
         # DSNs are not examined.
         settings += [f"transport_maps=texthash:{lab.write('transport', 'peer.test discard:')}"]
         script, directory = TOP / "tests/peers.sh", lab.directory / "peer"
+        # A slow reference would hide delays, so Postfix does not wait for the disk.
+        run("mount", "--mkdir", "-t", "tmpfs", "tmpfs", directory)
+        lab.callback(run, "umount", "--lazy", directory)
         environment = os.environ | {"POSTFIX_SETTINGS": "\n".join(settings)}
         subprocess.run([script, "start", directory, "2525", "2143", "2424"], check=True, env=environment)
         lab.callback(run, script, "stop", directory)

@@ -71,6 +71,9 @@ class Receiver:
             case Kind.REFUSAL:
                 return now in fault.period
             case Kind.GREYLISTING:
+                if fault.stage == Stage.RCPT and ends_session(fault.reply) and session.envelope.recipients:
+                    # Otherwise each recipient would cost the message a retry, and a world has time for few.
+                    return False
                 seen = max(self.first_seen.setdefault((envelope.sender, it), now) for it in envelope.recipients)
                 return now < seen + fault.value
             case Kind.RATE:

@@ -24,15 +24,16 @@ class History:
 
     def __init__(self, envelope: Envelope, recipient: str, receipt: Receipt, events: list[Event]) -> None:
         self.receipt = receipt
-        own = [
+        self.all_events = [
             event
             for event in events
             if event.envelope.sender in ("", envelope.sender)
             and event.envelope.message in ("", envelope.message)
             and (not event.envelope.recipients or recipient in event.envelope.recipients)
         ]
-        self.copies = [event.time for event in own if not event.fault]
-        self.events = [event for event in own if receipt.began <= event.time <= max(self.copies, default=math.inf)]
+        self.copies = [event.time for event in self.all_events if not event.fault]
+        end = max(self.copies, default=math.inf)
+        self.events = [event for event in self.all_events if receipt.began <= event.time <= end]
         self.delay = max(0, min(self.copies, default=math.inf) - receipt.time)
 
     def describe(self) -> list[str]:
@@ -83,16 +84,18 @@ def rejected_by_best_host(case: Case) -> bool:
 
 
 def rejected_by_backup(case: Case) -> bool:
+    # Whether a limit is exceeded depends on the sender's conduct, not on chance.
+    refusals = Counter(
+        event.host
+        for event in case.ours.all_events
+        if event.fault and event.fault.kind == Kind.REFUSAL and event.fault.stage in HANDSHAKE + TRANSACTION
+    )
+
     def follows_deferrals(rejection: Event) -> bool:
-        deferring = {
-            event.host
-            for event in case.ours.events
-            if event.fault and event.fault.stage in HANDSHAKE + TRANSACTION and event.time < rejection.time
-            # Whether a limit is exceeded depends on the sender's conduct, not on chance.
-            if event.fault.kind == Kind.REFUSAL
-        }
+        # Messages to one address look alike at RCPT, so each rejection needs a deferral of its own.
+        rejected = sum(it.host == rejection.host and it.fault == rejection.fault for it in case.ours.all_events)
         better = [host for host in case.site.hosts if host.preference < rejection.host.preference]
-        return all(host in deferring or host.state != State.UP for host in better)
+        return all(refusals[host] >= rejected or host.state != State.UP for host in better)
 
     return case.is_concerned and any(map(follows_deferrals, case.rejections()))
 
@@ -109,9 +112,9 @@ INTENDED: dict[str, tuple[Callable[[Case], bool], str]] = {
 }
 
 
-def percentile(delays: list[float]) -> float:
-    """The 99th, by nearest rank."""
-    return sorted(delays)[math.ceil(0.99 * len(delays)) - 1] if delays else 0
+def percentile(delays: list[float], share: float = 0.99) -> float:
+    """By nearest rank."""
+    return sorted(delays)[math.ceil(share * len(delays)) - 1] if delays else 0
 
 
 class Tally:
@@ -128,6 +131,8 @@ class Tally:
             missed.append("the 99th percentile of the delay")
         if self.theirs == math.inf:
             missed.append("no reference: Postfix did not deliver 99% of the recipients that no fault concerns")
+        elif percentile([case.theirs.delay for case in self.unconcerned], 0.9) > MARGIN:
+            missed.append("no reference: Postfix delayed a tenth of the mail that no fault concerns; lower --jobs")
         return missed
 
     def __str__(self) -> str:
