@@ -6,12 +6,12 @@ use futures::TryStreamExt;
 use postino_message::{Limits, Scanner, Structure, WinmailFiles};
 use postino_proto::mail::v1::Envelope;
 use postino_rules::{Decision, Message, Stage};
-use postino_types::{QueueId, Reply};
+use postino_types::{Flow, QueueId, Reply};
 use tracing::Span;
 
-use crate::telemetry::metrics::Metrics;
-use crate::ports::{CallError, Store};
 use crate::derived::whole::{self, Reserved};
+use crate::ports::{CallError, Store};
+use crate::telemetry::metrics::Metrics;
 
 /// Where the message's content is.
 pub(crate) enum Source {
@@ -82,7 +82,8 @@ impl<'a> Evaluator<'a> {
             return Ok(None);
         };
         if prepared.reads_message() && self.structure.is_none() {
-            self.structure = Some(Box::new(scan(self.store, &self.source).await?));
+            let scanned = scan(self.store, &self.source, envelope.flow()).await?;
+            self.structure = Some(Box::new(scanned));
         }
         let message = match (&self.structure, &self.source) {
             (Some(scanned), _) => Message::new(&scanned.0)
@@ -96,7 +97,7 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> {
+async fn scan(store: &dyn Store, source: &Source, flow: Flow) -> Result<Scanned, CallError> {
     let mut scanner = Scanner::new(Limits::default()).reading_winmail();
     match source {
         Source::Composed(content) => scanner.feed(content),
@@ -115,7 +116,7 @@ async fn scan(store: &dyn Store, source: &Source) -> Result<Scanned, CallError> 
         }
         Source::Composed(content) => (content.clone(), None),
         Source::Spooled(id, _) => {
-            let (content, reserved) = whole::read(store, *id, structure.size).await?;
+            let (content, reserved) = whole::read(store, *id, flow, structure.size).await?;
             (Bytes::from(content), reserved)
         }
     };

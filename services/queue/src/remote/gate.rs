@@ -15,10 +15,10 @@ use super::admission::Lane;
 use super::sites::Postponed;
 use super::{Parcel, Remote};
 use crate::lease::Tenure;
-use crate::outcome::Attempted;
 use crate::schedule::millis;
 use crate::work::group::GroupEnd;
 use crate::work::record::{flow, history};
+use crate::work::result::RecipientResult;
 
 /// A message that is already late has this long to start before it is withdrawn from the site.
 const LEAST_WAIT_MS: u64 = 1_000;
@@ -46,7 +46,9 @@ impl Delivery {
     /// The schedule decides whether a temporary failure defers or bounces.
     fn failed(recipients: &[u32], text: String) -> Self {
         let reply = reply(text);
-        let results = recipients.iter().map(|&one| Attempted::ours(one, &reply));
+        let results = recipients
+            .iter()
+            .map(|&one| RecipientResult::untried(one, &reply, None));
         Self::Ended(GroupEnd::results(results.collect()))
     }
 }

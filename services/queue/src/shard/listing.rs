@@ -7,7 +7,7 @@ use futures::StreamExt;
 use postino_clock::now_ms;
 use postino_proto::Flow;
 use postino_proto::store::v1::{DueLetter, FollowRequest, ListDueRequest};
-use postino_types::QueueId;
+use postino_scheduler::plans::Due;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -32,15 +32,6 @@ pub(crate) enum News {
     Recent(Vec<Due>),
     /// Events may have been lost: the index has to be read again.
     Gap,
-}
-
-/// A row of the index.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Due {
-    pub(crate) id: QueueId,
-    pub(crate) due_ms: u64,
-    /// The flow and the route key, if the store has described the message.
-    pub(crate) hints: Option<(Flow, u64)>,
 }
 
 fn parsed(letters: &[DueLetter]) -> impl Iterator<Item = Due> {

@@ -1,32 +1,33 @@
 //! Working one shard under its lease: what is due is started, what ends is planned again.
 
 pub mod asked;
-pub(crate) mod flight;
+pub(crate) mod ended;
 pub mod lease;
 pub(crate) mod leases;
-pub(crate) mod lines;
 pub(crate) mod listing;
 pub mod peers;
-pub(crate) mod plans;
 pub(crate) mod settle;
+pub(crate) mod unsettled;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use postino_clock::now_ms;
+use postino_scheduler::plans::{Next, Plans};
 use postino_types::QueueId;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::{self, JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::lease::Lease;
+use self::ended::Unfinished;
 use self::listing::{Listed, News, Part, Reader};
-use self::plans::Plans;
-use crate::schedule::millis;
 use self::settle::{SettleSettings, Settler};
-use crate::work::{Desk, Holder, Next, Scope};
+use self::unsettled::Predecessors;
+use crate::lease::Lease;
+use crate::schedule::millis;
+use crate::work::{Desk, Holder, Scope};
 
 /// While many messages are parked, the whole index is listed only once in this many horizons.
 const FULL_LISTING_HORIZONS: u64 = 10;
@@ -48,21 +49,22 @@ pub(crate) struct ShardSettings {
     pub(crate) settle: SettleSettings,
 }
 
-/// Works a shard until its lease is lost, or `leave` is cancelled and what was begun has ended.
+/// Works a shard until its lease is lost, or its tenure is leaving and what was begun has ended.
 pub(crate) async fn work_shard(
     desk: Arc<Desk>,
     active: Arc<Semaphore>,
     settings: ShardSettings,
     lease: Lease,
-    leave: CancellationToken,
-) {
+    predecessors: Predecessors,
+) -> Unfinished {
+    let leave = lease.tenure.leaving().clone();
     let (settler, settling) = Settler::new(
         Arc::clone(&desk.store),
         lease.clone(),
+        predecessors.clone(),
         settings.settle,
         desk.metrics.clone(),
     );
-    // Aborted with this task: everything under a lease ends with it.
     let mut side_tasks = JoinSet::new();
     side_tasks.spawn(postino_telemetry::in_current_role(settling));
     let (news, events) = mpsc::channel(64);
@@ -88,6 +90,7 @@ pub(crate) async fn work_shard(
     let (planner, planned) = mpsc::unbounded_channel();
     let holder = Holder {
         lease: lease.clone(),
+        predecessors,
         settler,
         planner,
     };
@@ -112,8 +115,11 @@ pub(crate) async fn work_shard(
     shard.close_lines();
     following.abort();
     shard.finish().await;
-    drop(shard);
-    while side_tasks.join_next().await.is_some() {}
+    Unfinished {
+        flights: shard.plans.flights(),
+        _messages: std::mem::take(&mut shard.letters),
+        _settler: side_tasks,
+    }
 }
 
 struct Shard {
@@ -372,7 +378,7 @@ impl Shard {
         listed.failed.is_none()
     }
 
-    /// Waits for what is under way.
+    /// Waits for what is under way, until the handover times out or the lease is lost.
     async fn finish(&mut self) {
         let lost = self.lease.tenure.lost().clone();
         let deadline = self.handover.as_ref().map(|it| it.deadline);
@@ -381,13 +387,11 @@ impl Shard {
         tokio::select! {
             ended = timeout_at(deadline, rest) => {
                 if ended.is_err() {
-                    tracing::warn!("attempts that did not finish in time were aborted");
+                    tracing::warn!("the handover has timed out; replies are still awaited");
                 }
             }
             () = lost.cancelled() => {}
         }
-        self.letters.abort_all();
-        while self.letters.join_next().await.is_some() {}
     }
 
     fn count(&mut self) {

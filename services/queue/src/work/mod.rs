@@ -2,13 +2,14 @@
 
 pub(crate) mod backlog;
 pub(crate) mod cancelled;
+mod conclusion;
 pub(crate) mod group;
 pub(crate) mod local;
 pub mod outcome;
 pub(crate) mod record;
+pub(crate) mod result;
 pub mod state;
 pub(crate) mod untried;
-mod conclusion;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -18,45 +19,36 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use postino_clock::now_ms;
 use postino_proto::store::v1::{Letter, NewLetter};
+use postino_scheduler::Permits;
+use postino_scheduler::flight::{Claim, Loader, Withdrawal};
+use postino_scheduler::lines::{Place, Turn};
+use postino_scheduler::plans::{Next, Wake};
 use postino_telemetry::mark;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tokio::sync::mpsc;
 use tracing::{Instrument, Span};
 
-use crate::asked::Asked;
 use self::backlog::Backlog;
-use crate::derived::ids::Parent;
-use crate::shard::flight::{Claim, Loader, Withdrawal};
 use self::group::{Group, GroupEnd, groups, later};
-use crate::lease::{Lease, Tenure};
-use crate::shard::lines::{Place, Turn};
 use self::local::{Local, NodeCall};
-use crate::telemetry::metrics::Metrics;
+use self::record::{flow, is_wanted, state_of};
+use self::untried::{expired, parked, suspended, unanswered};
+use crate::asked::Asked;
+use crate::derived::ids::Parent;
 use crate::derived::notify::Notifier;
-use crate::outcome::Attempted;
-use crate::shard::plans::Wake;
-use crate::ports::Store;
 use crate::derived::reclaim;
-use self::record::{is_wanted, state_of};
-use crate::remote::{Delivery, Prefetched, Remote};
 use crate::derived::resubmit::resubmit;
+use crate::derived::whole::Reserved;
+use crate::lease::{Lease, Tenure};
+use crate::ports::Store;
+use crate::remote::sites::Postponed;
+use crate::remote::{Delivery, Prefetched, Remote};
 use crate::schedule::{Schedule, millis};
 use crate::shard::settle::Settler;
-use crate::remote::sites::Postponed;
+use crate::shard::unsettled::Predecessors;
+use crate::telemetry::metrics::Metrics;
 use crate::telemetry::spans::{attempt_span, record_postponed};
-use self::untried::{expired, parked, suspended, unanswered};
-use crate::derived::whole::Reserved;
-
-/// When a letter comes up again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Next {
-    /// Never: it is settled.
-    Done,
-    /// At this time, which the store knows; Unix milliseconds.
-    Scheduled(u64),
-    /// At this time, which only this process knows; Unix milliseconds.
-    Postponed(u64),
-}
+use crate::work::result::RecipientResult;
 
 /// Which recipients of a message are tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,6 +61,7 @@ pub(crate) enum Scope {
 /// What the tasks of one shard share.
 pub(crate) struct Holder {
     pub(crate) lease: Lease,
+    pub(crate) predecessors: Predecessors,
     pub(crate) settler: Settler,
     /// Takes the next time of a group while other groups of its message still run.
     pub(crate) planner: mpsc::UnboundedSender<(QueueId, Next)>,
@@ -94,7 +87,7 @@ pub(crate) struct Desk {
     /// How many messages wait for dead sites.
     pub(crate) backlog: Backlog,
     /// Limits the lists of group members in memory.
-    pub(crate) expansions: tokio::sync::Semaphore,
+    pub(crate) expansions: Arc<Permits>,
     /// Telling senders.
     pub(crate) notifier: Notifier,
     /// The value of `store.recipients_limit`.
@@ -116,13 +109,19 @@ impl Desk {
         let Wake {
             id,
             flight,
-            asked,
+            asked_ms,
             place,
+            seat,
             is_review,
             reading,
         } = wake;
-        let loader = flight.load(is_review || place.is_some()).await;
-        let read = self.store.due(id).await;
+        let mut loader = flight.load(is_review || place.is_some()).await;
+        let unsettled = holder.predecessors.claimed(id);
+        loader.in_flight.extend(unsettled.iter().flatten());
+        let lost = holder.lease.tenure.lost();
+        let Some(read) = lost.run_until_cancelled(self.store.due(id)).await else {
+            return Next::Done;
+        };
         drop(reading);
         let (letter, content) = match read {
             Ok(Some(due)) => due,
@@ -144,18 +143,28 @@ impl Desk {
         let now = now_ms();
         let transaction = self.remote.config.recipients;
         let mut groups = groups(&letter, now, transaction, &loader.in_flight);
+        let take_seat = || seat.or_else(|| self.remote.lines.try_seat(flow(&letter)));
+        let seat = groups
+            .iter()
+            .any(Group::is_remote)
+            .then(take_seat)
+            .flatten();
         let job = Job {
             id,
             letter: &letter,
             prefetched: content.map(Prefetched::new),
             node_calls: self.local.node_calls(&letter, &groups),
-            asked,
+            asked: asked_ms.map(Asked::at),
+            has_seat: seat.is_some(),
             is_review,
             lease: &holder.lease,
             settler: &holder.settler,
         };
         let mut next = later(&letter, now);
-        if scope == Scope::Local && groups.iter().any(Group::is_remote) {
+        if unsettled.as_ref().is_none_or(|it| !it.is_empty()) {
+            next = next.earlier(Next::Postponed(now + millis(self.internal_retry)));
+        }
+        if (scope == Scope::Local || unsettled.is_none()) && groups.iter().any(Group::is_remote) {
             groups.retain(|group| !group.is_remote());
             next = next.earlier(Next::Postponed(now + millis(self.schedule.min_backoff)));
         }
@@ -221,8 +230,15 @@ impl Desk {
             tenure,
             claim,
         } = claimed;
+        let is_remote = group.is_remote();
         let attempt = AssertUnwindSafe(self.group(job, group, turn, &tenure)).catch_unwind();
-        let next = attempt.await.unwrap_or_else(|_| {
+        let ended = tokio::select! {
+            biased;
+            // Only a remote attempt cannot be repeated without harm.
+            () = tenure.lost().cancelled(), if !is_remote => return Next::Done,
+            ended = attempt => ended,
+        };
+        let next = ended.unwrap_or_else(|_| {
             tracing::error!(queue_id = %job.id, "processing of part of a message was aborted");
             Next::Postponed(now_ms() + millis(self.schedule.min_backoff))
         });
@@ -240,7 +256,7 @@ impl Desk {
         }
         let span = attempt_span(job.id, job.letter, &group, self.one_trace);
         let attempt = async {
-            let began = Instant::now();
+            let (began, began_ms) = (Instant::now(), now_ms());
             let is_unresolved = job
                 .letter
                 .envelope
@@ -274,7 +290,8 @@ impl Desk {
                 }
             };
             let now = now_ms();
-            if let Some(expired) = expired(&self.schedule, job.letter, &group, &end, now) {
+            // A lifetime that ended during the wait still leaves one attempt.
+            if let Some(expired) = expired(&self.schedule, job.letter, &group, &end, began_ms) {
                 end.results.extend(expired);
                 end.postponed = None;
             }
@@ -354,6 +371,10 @@ impl Desk {
                     .deliver(job.letter, *shard, recipients, calls)
                     .await
             }
+            Group::Remote { domain, recipients } if !job.has_seat => {
+                let remote = &self.remote;
+                return remote.park_unrouted(job.id, job.letter, domain, recipients, turn);
+            }
             Group::Remote { domain, recipients } => {
                 let letter = (job.letter, job.prefetched.clone());
                 let (remote, turn) = (&self.remote, (turn, job.asked));
@@ -384,6 +405,8 @@ struct Job<'a> {
     prefetched: Option<Prefetched>,
     node_calls: Vec<NodeCall>,
     asked: Option<Asked>,
+    /// Without a seat, its remote groups are parked before they are routed.
+    has_seat: bool,
     is_review: bool,
     lease: &'a Lease,
     settler: &'a Settler,
@@ -397,40 +420,10 @@ struct Claimed<'a> {
     claim: Claim<'a>,
 }
 
-impl Next {
-    /// The earlier of two.
-    fn earlier(self, other: Self) -> Self {
-        match (self, other) {
-            (Self::Done, next) | (next, Self::Done) => next,
-            (a, b) if a.at() <= b.at() => a,
-            (_, b) => b,
-        }
-    }
-
-    fn at(self) -> u64 {
-        match self {
-            Self::Done => u64::MAX,
-            Self::Scheduled(at) | Self::Postponed(at) => at,
-        }
-    }
-}
-
 /// The end of a group that is given up without asking anybody.
 fn refused(recipients: &[u32], reply: &Reply) -> GroupEnd {
-    let results = recipients.iter().map(|&one| Attempted::ours(one, reply));
+    let results = recipients
+        .iter()
+        .map(|&one| RecipientResult::ours(one, reply));
     GroupEnd::results(results.collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_earliest_time_counts() {
-        let next = Next::Done
-            .earlier(Next::Scheduled(20))
-            .earlier(Next::Postponed(10));
-        assert_eq!(next, Next::Postponed(10));
-        assert_eq!(Next::Done.earlier(Next::Done), Next::Done);
-    }
 }

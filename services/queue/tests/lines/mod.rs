@@ -208,3 +208,46 @@ async fn each_domain_of_a_message_keeps_its_own_schedule() {
     assert_eq!(copies, 5);
     queue.stop().await;
 }
+
+#[tokio::test]
+async fn mail_for_a_silent_host_leaves_room_for_local_mail_and_other_senders() {
+    let server = MailServer::start(Manners::default()).await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("bound");
+    let (never, hosts) = ([silent.local_addr().expect("an address")], [server.address]);
+    let routing = MemoryRouting::to(&[("remote.example", &never[..]), ("ok.example", &hosts[..])]);
+    let store = MemoryStore::new();
+    let to = ["x@remote.example", "7:x@example.org"];
+    let ids = Vec::from_iter((0..20).map(|_| store.spool("news@news.example", &to, LETTER)));
+    for (letter, _) in store.state().letters.values_mut() {
+        letter.envelope.as_mut().expect("an envelope").accepted_ms -= 1_000;
+    }
+    let config = QueueConfig {
+        active_letters: 8,
+        lifetime: Duration::millis(2),
+        delay_notice: Some(Duration::millis(1)),
+        ..config()
+    };
+    // Only the delay notices are due: without configured limits, nothing expires untried.
+    let queue = start_one(config, &store, &routing);
+    let states = |index: usize| {
+        Vec::from_iter(
+            ids.iter()
+                .map(|id| store.letter_of(*id).recipients.remove(index)),
+        )
+    };
+    let are_delivered = |index| states(index).iter().all(|it| it.status() == Delivered);
+    until("the local recipients have it", || are_delivered(1)).await;
+    let other = store.spool("alice@example.org", &["x@ok.example"], LETTER);
+    until("the other sender's message has left", || {
+        store.is_settled(other)
+    })
+    .await;
+    assert_eq!(server.received().len(), 1);
+    let notified = || states(0).iter().filter(|it| it.delay_notified).count();
+    until("the parked ones have their notice", || notified() >= 15).await;
+
+    tokio::spawn(forward(silent, server.address));
+    until("the silent host has all", || are_delivered(0)).await;
+    assert_eq!(server.received().len(), ids.len() + 1);
+    queue.stop().await;
+}

@@ -2,41 +2,38 @@
 //!
 //! | State of an entry | Has a place | Next |
 //! |---|---|---|
-//! | `Parked` | no | `Woken`, when a place is free and it is its turn |
+//! | `Parked` | no | `Woken`, when a place and a seat are free and it is its turn |
 //! | `Woken` | yes | `Loaded`, when its shard starts a task for it |
 //! | `Loaded` | yes | removed, when its attempt starts or its task gives the place back |
 //!
-//! A line with parked entries always has a place in use, so the line moves again when that place is freed.
+//! A line with parked entries has a place in use or has requested a seat, so it moves again when one is freed.
+
+mod queries;
+mod waking;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::convert::Infallible;
+use std::ops::RangeInclusive;
 
-use postino_proto::Flow;
-use postino_types::{QueueId, ShardId};
+use postino_types::{Flow, QueueId, ShardId};
 
-use super::{Arrival, Deadlines, Limits, Waits};
-use postino_scheduler::Turns;
-
-/// The places of one flow in a line. A fast line gives more: parking would only cost a second read.
-pub(super) const HEADS: usize = 16;
-
-/// A line is slow while its places are held for this long. The site's owner then reads each message again anyway.
-const SLOW_MS: u64 = 1_000;
-
-/// The fewest places of a flow: one message waits at the site while the next is read.
-const FEWEST_HEADS: usize = 2;
-
-/// A flow gets as many places as start within this time.
-const TARGET_MS: u64 = 500;
-
-/// A flow loses places once a message has waited at the site for this long, shortly before it would be read again.
-const LATE_MS: u64 = 800;
+use super::line::{Entry, HEADS, Key, Line, SLOW_MS, State, first_window};
+use super::seats::Seats;
+use super::{Arrival, Deadlines, Limits, Unrouted};
+use crate::Turns;
 
 /// Names an entry. No number is used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ticket {
+pub struct Ticket {
     pub(super) id: QueueId,
     number: u64,
+}
+
+impl Ticket {
+    fn all_of(id: QueueId) -> RangeInclusive<Self> {
+        let ticket = |number| Self { id, number };
+        ticket(0)..=ticket(u64::MAX)
+    }
 }
 
 /// The entry that a group of recipients already has.
@@ -51,69 +48,17 @@ pub(super) enum Standing {
 
 /// What becomes of a group that arrives at a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict<P> {
+pub enum Verdict<P> {
     /// It has this place, and goes on to the site's owner.
     Placed(P),
     /// It has an entry, and is woken when its turn comes.
     Parked,
-    /// Its lifetime has ended in the line. It has no entry any more.
+    /// Its lifetime has ended in a lane with configured limits. It has no entry any more.
     Expired,
     /// The process has too many entries.
     Full,
     /// Its shard is leaving this process.
     Closed,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Key {
-    Lane(Arc<str>),
-    /// Listed messages with this route key, whose lane is not known yet. The key 0 is any route.
-    Unread(u64),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
-    Parked,
-    Woken,
-    Loaded,
-}
-
-#[derive(Debug)]
-struct Entry {
-    key: Key,
-    flow: Flow,
-    state: State,
-    /// One recipient of the group. `None` until the message has been read.
-    recipient: Option<u32>,
-    route_key: u64,
-    /// When it was parked, got its place, or went to the site's owner.
-    since_ms: u64,
-    /// The places of its flow when it went to the site's owner, its own included.
-    depth: usize,
-    /// When it must be read for a delay notice or its expiry.
-    review_ms: u64,
-}
-
-#[derive(Debug, Default)]
-struct Line {
-    /// May still hold the tickets of removed entries.
-    turns: Turns<Ticket>,
-    all: Count,
-    flows: HashMap<Flow, Count>,
-    is_limited: bool,
-    /// The window of a new flow, if a rate is configured.
-    first_window: Option<usize>,
-    is_slow: bool,
-}
-
-#[derive(Debug, Clone, Copy, Default)]
-struct Count {
-    parked: usize,
-    places: usize,
-    /// The time in the newest queue id that has got a place.
-    newest_ms: u64,
-    /// The most places, as learnt from the waits of a flow's messages.
-    window: Option<usize>,
 }
 
 /// A shard whose lease this process holds.
@@ -133,69 +78,10 @@ pub(super) struct Board {
     lines: HashMap<Key, Line>,
     shards: HashMap<ShardId, Shard>,
     places: usize,
+    seats: Seats,
     last_number: u64,
     /// The shards that have newly woken entries. The caller drains it.
     pub(super) to_notify: BTreeSet<ShardId>,
-}
-
-impl Count {
-    fn of(&mut self, state: State) -> &mut usize {
-        match state {
-            State::Parked => &mut self.parked,
-            State::Woken | State::Loaded => &mut self.places,
-        }
-    }
-
-    fn total(&self) -> usize {
-        self.parked + self.places
-    }
-
-    /// Whether a flow may take another place.
-    fn has_room(&self, heads: usize, first_window: Option<usize>) -> bool {
-        let window = self.window.or(first_window).unwrap_or(usize::MAX);
-        self.places < heads.min(window)
-    }
-}
-
-impl Line {
-    /// Adapts a flow's window to the time for which one of its messages has waited at the site. Without a wait
-    /// the window doubles, so a site with free connections soon gets enough messages.
-    fn started(&mut self, entry: &Entry, waited_ms: u64) {
-        let Some(flow) = self.flows.get_mut(&entry.flow) else {
-            return;
-        };
-        let in_time = (entry.depth as u64 * TARGET_MS).div_ceil(waited_ms.max(1));
-        let in_time = usize::try_from(in_time).unwrap_or(usize::MAX);
-        let window = flow.window.or(self.first_window).unwrap_or(usize::MAX);
-        flow.window = Some(match waited_ms < LATE_MS {
-            true => window.max(in_time.min(2 * entry.depth)),
-            false => window.min(in_time).max(FEWEST_HEADS),
-        });
-    }
-
-    /// Widens a flow's window after an attempt without a start. An owner of 0.3.0 reports none, and its
-    /// deliveries keep their places.
-    fn ended(&mut self, entry: &Entry) {
-        if let Some(flow) = self.flows.get_mut(&entry.flow) {
-            let window = flow.window.or(self.first_window);
-            flow.window = window.map(|it| it.saturating_add(1));
-        }
-    }
-
-    /// The most places for one flow, while the process has `places` in use.
-    fn heads(&self, limits: Limits, places: usize) -> usize {
-        let is_fast = !self.is_limited && !self.is_slow && places < limits.active / 4;
-        match is_fast && self.all.places < limits.places - limits.places / 4 {
-            true => usize::MAX,
-            false => HEADS,
-        }
-    }
-}
-
-/// Half of the messages that start in time at this rate, since other lease holders share it.
-fn first_window(interval_ms: u64) -> usize {
-    let share = usize::try_from(TARGET_MS / 2 / interval_ms.max(1));
-    share.unwrap_or(HEADS).clamp(FEWEST_HEADS, HEADS)
 }
 
 impl Board {
@@ -207,6 +93,7 @@ impl Board {
             lines: HashMap::new(),
             shards: HashMap::new(),
             places: 0,
+            seats: Seats::new(limits.active),
             last_number: 0,
             to_notify: BTreeSet::new(),
         }
@@ -229,6 +116,7 @@ impl Board {
         let removed = tickets.into_iter().filter_map(|ticket| self.take(ticket));
         let keys: Vec<Key> = removed.map(|entry| entry.key).collect();
         self.shards.remove(&shard);
+        self.pass_seats(now_ms);
         for key in &keys {
             self.advance(key, now_ms);
         }
@@ -264,7 +152,9 @@ impl Board {
                 return Verdict::Parked;
             }
             if entry.key == key {
-                let expiry_ms = self.limits.expiry_ms(arrival.deadlines, entry.since_ms);
+                let expiry_ms = self
+                    .limits
+                    .expiry_ms(arrival.lane_deadlines(), entry.since_ms);
                 entry.review_ms = expiry_ms.min(arrival.deadlines.notice_ms);
                 entry.route_key = arrival.route_key;
                 if now_ms < expiry_ms {
@@ -303,16 +193,11 @@ impl Board {
         let has_place = flow.parked == 0
             && line.all.places < limits.places
             && flow.has_room(line.heads(limits, self.places), line.first_window);
-        // The last fifth is for short flows.
-        let most = match flow.parked < HEADS {
-            true => limits.entries.saturating_add(limits.entries / 4),
-            false => limits.entries,
-        };
-        if !has_place && self.entries.len() >= most {
+        if !has_place && self.is_full(flow.parked) {
             return Verdict::Full;
         }
         let ticket = self.ticket(arrival.id);
-        let mut entry = self.entry(key.clone(), arrival.flow, arrival.deadlines, now_ms);
+        let mut entry = self.entry(key.clone(), arrival.flow, arrival.lane_deadlines(), now_ms);
         entry.recipient = Some(arrival.recipient);
         entry.route_key = arrival.route_key;
         if has_place {
@@ -329,6 +214,38 @@ impl Board {
         Verdict::Parked
     }
 
+    /// Whether a flow with this many parked entries in a line gets no other. The last fifth is for short flows.
+    fn is_full(&self, parked: usize) -> bool {
+        let reserve = match parked < HEADS {
+            true => self.limits.entries / 4,
+            false => 0,
+        };
+        self.entries.len() >= self.limits.entries.saturating_add(reserve)
+    }
+
+    /// Parks a message that got no seat. Its groups share one entry, which keeps its position if it is read again.
+    pub(super) fn park_unrouted(&mut self, message: Unrouted, now_ms: u64) -> Verdict<Infallible> {
+        if !self.shards.contains_key(&message.id.shard()) {
+            return Verdict::Closed;
+        }
+        let key = Key::Unrouted(message.flow);
+        let mut own = self.entries.range_mut(Ticket::all_of(message.id));
+        if let Some((_, entry)) = own.rfind(|(_, it)| it.key == key && it.state != State::Loaded) {
+            (entry.route_key, entry.review_ms) = (message.route_key, message.notice_ms);
+            return Verdict::Parked;
+        }
+        if self.is_full(self.lines.get(&key).map_or(0, |line| line.all.parked)) {
+            return Verdict::Full;
+        }
+        let deadlines = Deadlines {
+            notice_ms: message.notice_ms,
+            expiry_ms: u64::MAX,
+        };
+        let entry = self.entry(key, message.flow, deadlines, now_ms);
+        self.park_whole(message.id, message.route_key, entry, now_ms);
+        Verdict::Parked
+    }
+
     /// Parks a due message that has not been read. False if it is refused.
     pub(super) fn park_unread(
         &mut self,
@@ -340,14 +257,19 @@ impl Board {
         if self.free_entries() == 0 || !self.shards.contains_key(&id.shard()) {
             return false;
         }
-        let (key, ticket) = (Key::Unread(route_key), self.ticket(id));
-        let mut entry = self.entry(key.clone(), flow, deadlines, now_ms);
+        let entry = self.entry(Key::Unread(route_key), flow, deadlines, now_ms);
+        self.park_whole(id, route_key, entry, now_ms);
+        true
+    }
+
+    /// Adds an entry that stands for a whole message.
+    fn park_whole(&mut self, id: QueueId, route_key: u64, mut entry: Entry, now_ms: u64) {
+        let (key, flow, ticket) = (entry.key.clone(), entry.flow, self.ticket(id));
         entry.route_key = route_key;
         let line = self.insert(ticket, entry);
         line.is_limited = true;
         line.turns.push(flow, ticket);
         self.advance(&key, now_ms);
-        true
     }
 
     /// Moves the parked entries of one line to the end of another.
@@ -396,6 +318,9 @@ impl Board {
             let may_match = match entry.key {
                 Key::Lane(_) => true,
                 Key::Unread(route_key) => is_own && route_key != 0,
+                Key::Unrouted(_) if groups.is_empty() && in_flight.is_empty() => false,
+                // It may stand for any of these recipients.
+                Key::Unrouted(_) => continue,
             };
             let recipient = entry.recipient.or(first);
             let index = recipient.and_then(|it| group_of.get(&it)).copied();
@@ -435,6 +360,9 @@ impl Board {
             line.is_slow = waited_ms >= SLOW_MS;
             adapt(line, &entry, waited_ms);
         }
+        if entry.has_seat() {
+            self.pass_seats(now_ms);
+        }
         self.advance(&entry.key, now_ms);
     }
 
@@ -445,116 +373,6 @@ impl Board {
         for ticket in tickets {
             self.release(ticket, now_ms);
         }
-    }
-
-    /// Takes a shard's next woken entry, by turns. The caller must release it.
-    pub(super) fn next_woken(&mut self, shard: ShardId) -> Option<Ticket> {
-        let shard = self.shards.get_mut(&shard)?;
-        loop {
-            let (_, ticket) = shard.woken.pop()?;
-            if let Some(entry) = self.entries.get_mut(&ticket) {
-                entry.state = State::Loaded;
-                shard.waiting -= 1;
-                return Some(ticket);
-            }
-        }
-    }
-
-    pub(super) fn has_woken(&self, shard: ShardId) -> bool {
-        let shard = self.shards.get(&shard);
-        shard.is_some_and(|it| !it.woken.is_empty())
-    }
-
-    /// The number of a shard's entries that no task owns.
-    pub(super) fn parked(&self, shard: ShardId) -> usize {
-        self.shards.get(&shard).map_or(0, |it| it.waiting)
-    }
-
-    pub(super) fn free_entries(&self) -> usize {
-        self.limits.entries.saturating_sub(self.entries.len())
-    }
-
-    /// The route key of a message that has an entry.
-    pub(super) fn route_key(&self, id: QueueId) -> Option<u64> {
-        self.of(id).next().map(|(_, entry)| entry.route_key)
-    }
-
-    /// The parked messages of a shard that may need a delay notice, or have expired.
-    pub(super) fn due_for_review(&self, shard: ShardId, now_ms: u64) -> Vec<QueueId> {
-        let due = self.of_shard(shard).filter(|(_, entry)| {
-            entry.review_ms <= now_ms
-                && entry.state == State::Parked
-                && matches!(entry.key, Key::Lane(_))
-        });
-        due.map(|(ticket, _)| ticket.id).collect()
-    }
-
-    /// The messages of a shard that were parked before a time, and still are.
-    pub(super) fn parked_before(&self, shard: ShardId, before_ms: u64) -> Vec<QueueId> {
-        let entries = self.of_shard(shard);
-        let old = entries.filter(|(_, it)| it.state == State::Parked && it.since_ms < before_ms);
-        old.map(|(ticket, _)| ticket.id).collect()
-    }
-
-    /// The lanes in which a message waits, each once.
-    pub(super) fn waits(&self, id: QueueId) -> Vec<Waits> {
-        let mut waits: Vec<Waits> = Vec::new();
-        for (_, entry) in self.of(id) {
-            if let (Key::Lane(lane), Some(line)) = (&entry.key, self.lines.get(&entry.key))
-                && waits.iter().all(|it| it.lane.as_str() != &**lane)
-            {
-                waits.push(Waits {
-                    id,
-                    lane: lane.to_string(),
-                    all: line.all.total(),
-                });
-            }
-        }
-        waits
-    }
-
-    /// The number of entries in each lane, with or without a place.
-    pub(super) fn lengths(&self) -> Vec<(String, usize)> {
-        let lanes = self.lines.iter().filter_map(|(key, line)| match key {
-            Key::Lane(lane) => Some((lane.to_string(), line.all.total())),
-            Key::Unread(_) => None,
-        });
-        lanes.collect()
-    }
-
-    /// Gives a line's free places to its parked entries, and removes the line if it is empty.
-    fn advance(&mut self, key: &Key, now_ms: u64) {
-        while let Some((flow, ticket)) = self.next_parked(key) {
-            let Some(mut entry) = self.take(ticket) else {
-                continue;
-            };
-            (entry.state, entry.since_ms) = (State::Woken, now_ms);
-            self.insert(ticket, entry);
-            if let Some(shard) = self.shards.get_mut(&ticket.id.shard()) {
-                shard.woken.push(flow, ticket);
-                self.to_notify.insert(ticket.id.shard());
-            }
-        }
-        let Some(line) = self.lines.get_mut(key) else {
-            return;
-        };
-        if line.all.total() == 0 {
-            self.lines.remove(key);
-        } else if line.turns.len() > 2 * line.all.parked + HEADS {
-            let entries = &self.entries;
-            line.turns.retain(|_, ticket| entries.contains_key(ticket));
-        }
-    }
-
-    fn next_parked(&mut self, key: &Key) -> Option<(Flow, Ticket)> {
-        let line = self.lines.get_mut(key)?;
-        if line.all.places >= self.limits.places {
-            return None;
-        }
-        let (heads, flows) = (line.heads(self.limits, self.places), &line.flows);
-        let first = line.first_window;
-        let has_place = |flow: Flow| flows.get(&flow).is_none_or(|it| it.has_room(heads, first));
-        line.turns.pop_where(has_place)
     }
 
     fn ticket(&mut self, id: QueueId) -> Ticket {
@@ -590,13 +408,19 @@ impl Board {
         if let Some(shard) = self.shards.get_mut(&ticket.id.shard()) {
             shard.waiting += usize::from(entry.state != State::Loaded);
         }
+        if entry.has_seat() {
+            self.seats.shares.take(entry.flow);
+        }
         self.entries.insert(ticket, entry);
         line
     }
 
-    /// The reverse of [`Self::insert`]. The caller advances the entry's line.
+    /// The reverse of [`Self::insert`]. The caller advances the entry's line, and passes its seat on.
     fn take(&mut self, ticket: Ticket) -> Option<Entry> {
         let entry = self.entries.remove(&ticket)?;
+        if entry.has_seat() {
+            self.seats.shares.release(entry.flow);
+        }
         self.places -= usize::from(entry.state != State::Parked);
         if let Some(shard) = self.shards.get_mut(&ticket.id.shard()) {
             shard.waiting -= usize::from(entry.state != State::Loaded);
@@ -614,8 +438,7 @@ impl Board {
     }
 
     fn of(&self, id: QueueId) -> impl Iterator<Item = (&Ticket, &Entry)> {
-        let ticket = |number| Ticket { id, number };
-        self.entries.range(ticket(0)..=ticket(u64::MAX))
+        self.entries.range(Ticket::all_of(id))
     }
 
     fn of_shard(&self, shard: ShardId) -> impl Iterator<Item = (&Ticket, &Entry)> {

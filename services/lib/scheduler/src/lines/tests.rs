@@ -1,6 +1,6 @@
 use std::collections::VecDeque;
 
-use super::board::HEADS;
+use super::line::HEADS;
 use super::*;
 
 const SHARD: ShardId = ShardId::new(1);
@@ -80,7 +80,7 @@ fn in_a_full_lane_the_next_place_goes_by_turns() {
         assert_eq!(board.next_woken(SHARD), None);
         board.release(place, 0);
         board.release(place, 0);
-        let woken = board.next_woken(SHARD).expect("woken");
+        let (woken, _) = board.next_woken(SHARD).expect("woken");
         assert_eq!(woken.id, id(expected));
     }
 }
@@ -137,7 +137,7 @@ impl Backlog {
     }
 
     fn load(&mut self, now: u64) {
-        while let Some(ticket) = self.board.next_woken(SHARD) {
+        while let Some((ticket, _)) = self.board.next_woken(SHARD) {
             self.arrive(ticket.id.unix_millis(), Standing::Woken(ticket), now);
         }
     }
@@ -196,7 +196,7 @@ fn a_listed_backlog_joins_its_lane_unread() {
         assert!(board.park_unread(id(n), (NEWS, 7), DEADLINES, 0));
     }
     let mut reads = 0;
-    while let Some(ticket) = board.next_woken(SHARD) {
+    while let Some((ticket, _)) = board.next_woken(SHARD) {
         read(&mut board, ticket.id.unix_millis(), Some(ticket), 0);
         reads += 1;
     }
@@ -244,5 +244,63 @@ fn a_leaving_shard_passes_its_places_on() {
     assert_eq!(board.parked(SHARD), 2, "that was an earlier lease");
     board.close(SHARD, 1, 0);
     assert_eq!(read(&mut board, 1, None, 0), Verdict::Closed);
-    assert_eq!(board.next_woken(other).map(|it| it.id), Some(waiting.id));
+    assert_eq!(
+        board.next_woken(other).map(|(it, _)| it.id),
+        Some(waiting.id)
+    );
+}
+
+#[test]
+fn without_configured_limits_a_parked_message_does_not_expire() {
+    let mut board = board(1, 1_000);
+    fill(&mut board, 0..1, NEWS);
+    let mut unlimited = arrival(1, NEWS);
+    (unlimited.is_limited, unlimited.deadlines.notice_ms) = (false, u64::MAX);
+    for now in [0, 5_000, 10_000] {
+        assert!(board.due_for_review(SHARD, now).is_empty());
+        let standings = board.standings(id(1), None, &[&[0]], &BTreeSet::new(), now);
+        assert_eq!(board.arrive(&unlimited, standings[0], now), Verdict::Parked);
+    }
+}
+
+fn unrouted(n: u64, flow: Flow) -> Unrouted {
+    Unrouted {
+        id: id(n),
+        flow,
+        route_key: 7,
+        notice_ms: DEADLINES.notice_ms,
+    }
+}
+
+#[test]
+fn a_flow_without_a_seat_leaves_its_place_to_others() {
+    let mut board = board(1, 1_000);
+    let first = fill(&mut board, 0..2, NEWS)[0];
+    while board.take_seat(NEWS) {}
+    board.start(first, 0);
+    assert_eq!(board.next_woken(SHARD), None);
+    let reset = fill(&mut board, 2..3, RESETS)[0];
+    board.start(reset, 0);
+    board.release_seat(NEWS, 0);
+    let (woken, seat) = board.next_woken(SHARD).expect("woken");
+    assert_eq!((woken.id, seat), (id(1), Some(NEWS)));
+    assert!(!board.take_seat(NEWS));
+}
+
+#[test]
+fn messages_without_a_seat_are_bounded_keep_their_order_and_get_their_notice() {
+    let mut board = board(200, 40);
+    while board.take_seat(NEWS) {}
+    assert!(board.park_unread(id(39), (NEWS, 7), DEADLINES, 0));
+    for n in (0..39).chain([0]) {
+        board.standings(id(n), None, &[&[0]], &BTreeSet::new(), 0);
+        assert_eq!(board.park_unrouted(unrouted(n, NEWS), 0), Verdict::Parked);
+    }
+    assert_eq!(board.park_unrouted(unrouted(40, NEWS), 0), Verdict::Full);
+    assert_eq!(board.due_for_review(SHARD, 500).len(), 40);
+    board.release_seat(NEWS, 0);
+    // The seat of a removed message is passed on.
+    board.forget(id(39), 0);
+    assert_eq!(board.next_woken(SHARD).map(|(it, _)| it.id), Some(id(0)));
+    assert_eq!(board.next_woken(SHARD), None);
 }

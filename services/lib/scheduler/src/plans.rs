@@ -9,17 +9,13 @@ mod tests;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use postino_proto::NEVER_MS;
-use postino_types::{QueueId, ShardId};
+use postino_types::{Flow, QueueId, ShardId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::agenda::Agenda;
-use crate::asked::Asked;
-use crate::shard::flight::Flight;
-use crate::shard::lines::{Deadlines, Lines, Place};
-use crate::shard::listing::Due;
+use crate::flight::Flight;
+use crate::lines::{Deadlines, Lines, Place, Seat};
 use crate::schedule::Schedule;
-use crate::work::Next;
 
 /// A listing with more unseen due messages than this is a backlog, which is read by turns.
 const BACKLOG: usize = 64;
@@ -27,27 +23,75 @@ const BACKLOG: usize = 64;
 /// Concurrent reads for reviews. A command for a whole line must not delay new mail.
 const REVIEWS: usize = 16;
 
-/// A reason to read a message.
-pub(crate) struct Wake {
-    pub(crate) id: QueueId,
-    pub(crate) flight: Arc<Flight>,
-    /// Set if an operator may have asked for the attempt.
-    pub(crate) asked: Option<Asked>,
-    /// The place that one of its groups has got.
-    pub(crate) place: Option<Place>,
-    /// The record may have changed, or a deadline has passed: parked groups are routed again.
-    pub(crate) is_review: bool,
-    /// To be dropped after the read.
-    pub(crate) reading: Option<OwnedSemaphorePermit>,
+/// The store's due time for a message that is held or removed.
+const NEVER_MS: u64 = u64::MAX;
+
+/// When a letter comes up again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Next {
+    /// Never: it is settled.
+    Done,
+    /// At this time, which the store knows; Unix milliseconds.
+    Scheduled(u64),
+    /// At this time, which only this process knows; Unix milliseconds.
+    Postponed(u64),
 }
 
-pub(crate) struct Plans {
+impl Next {
+    /// The earlier of two.
+    pub fn earlier(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Done, next) | (next, Self::Done) => next,
+            (a, b) if a.at() <= b.at() => a,
+            (_, b) => b,
+        }
+    }
+
+    pub fn at(self) -> u64 {
+        match self {
+            Self::Done => u64::MAX,
+            Self::Scheduled(at) | Self::Postponed(at) => at,
+        }
+    }
+}
+
+/// A row of the index.
+#[derive(Debug, Clone, Copy)]
+pub struct Due {
+    /// The message.
+    pub id: QueueId,
+    /// Its earliest time, in Unix milliseconds.
+    pub due_ms: u64,
+    /// The flow and the route key, if the store has described the message.
+    pub hints: Option<(Flow, u64)>,
+}
+
+/// A reason to read a message.
+pub struct Wake {
+    /// The message.
+    pub id: QueueId,
+    /// Its recipients that are in an attempt.
+    pub flight: Arc<Flight>,
+    /// When an operator may have asked for the attempt, in Unix milliseconds.
+    pub asked_ms: Option<u64>,
+    /// The place that one of its groups has got.
+    pub place: Option<Place>,
+    /// The seat that came with the place.
+    pub seat: Option<Seat>,
+    /// The record may have changed, or a deadline has passed: parked groups are routed again.
+    pub is_review: bool,
+    /// To be dropped after the read.
+    pub reading: Option<OwnedSemaphorePermit>,
+}
+
+/// The wake-ups of one shard under one lease.
+pub struct Plans {
     shard: ShardId,
     lines: Arc<Lines>,
     schedule: Schedule,
     horizon_ms: u64,
     /// The part of the due-time index that is in memory.
-    pub(crate) agenda: Agenda,
+    pub agenda: Agenda,
     /// The times of messages that are in flight or parked. The index has only a message's earliest time, so no
     /// listing would bring these back.
     pinned: Agenda,
@@ -61,7 +105,7 @@ pub(crate) struct Plans {
 
 impl Plans {
     /// `waiting` and `horizon_ms` are the values of `queue.waiting_messages` and `queue.horizon`.
-    pub(crate) fn new(
+    pub fn new(
         shard: ShardId,
         lines: Arc<Lines>,
         schedule: Schedule,
@@ -83,7 +127,7 @@ impl Plans {
     }
 
     /// Notes an event of the store: a message has arrived, or its record has changed.
-    pub(crate) fn told(&mut self, id: QueueId, due_ms: u64, now: u64) {
+    pub fn told(&mut self, id: QueueId, due_ms: u64, now: u64) {
         if due_ms > now {
             self.lines.forget(id);
             self.agenda.note(id, due_ms);
@@ -99,7 +143,7 @@ impl Plans {
     }
 
     /// Notes a part of the due-time index.
-    pub(crate) fn listed(&mut self, listed: Vec<Due>, now: u64) {
+    pub fn listed(&mut self, listed: Vec<Due>, now: u64) {
         let mut unseen = Vec::new();
         for due in listed {
             if self.flights.contains_key(&due.id) {
@@ -127,7 +171,7 @@ impl Plans {
 
     /// Has the parked messages read that a listing of the whole index lacks: the event of their removal may have
     /// been lost. The listing began at `began_ms`.
-    pub(crate) fn review_missing(&mut self, listed: &[Due], began_ms: u64) {
+    pub fn review_missing(&mut self, listed: &[Due], began_ms: u64) {
         let parked = self.lines.parked_before(self.shard, began_ms);
         let mut missing: HashSet<QueueId> = parked.into_iter().collect();
         for due in listed {
@@ -137,13 +181,13 @@ impl Plans {
     }
 
     /// Has the parked messages read whose delay notice or expiry is due.
-    pub(crate) fn review_late(&mut self, now: u64) {
+    pub fn review_late(&mut self, now: u64) {
         let late = self.lines.due_for_review(self.shard, now);
         self.reviews.extend(late);
     }
 
     /// Notes when some recipients of a message come up again.
-    pub(crate) fn plan(&mut self, id: QueueId, next: Next) {
+    pub fn plan(&mut self, id: QueueId, next: Next) {
         match next {
             Next::Done | Next::Scheduled(NEVER_MS) => {}
             Next::Scheduled(at_ms) | Next::Postponed(at_ms) if self.is_under_way(id) => {
@@ -155,7 +199,7 @@ impl Plans {
     }
 
     /// Notes the end of the task that a [`Wake`] has started.
-    pub(crate) fn ended(&mut self, id: QueueId, next: Next, now: u64) {
+    pub fn ended(&mut self, id: QueueId, next: Next, now: u64) {
         if let Some((_, tasks)) = self.flights.get_mut(&id) {
             *tasks -= 1;
             if *tasks == 0 {
@@ -173,22 +217,22 @@ impl Plans {
     }
 
     /// Whether [`Self::next_wake`] may return something.
-    pub(crate) fn has_work(&self, now: u64) -> bool {
+    pub fn has_work(&self, now: u64) -> bool {
         self.next_due_ms().is_some_and(|due_ms| due_ms <= now)
             || (self.has_reviews() && self.reading.available_permits() > 0)
             || self.lines.has_woken(self.shard)
     }
 
     /// The next message to read. The caller starts a task for it, and reports its end.
-    pub(crate) fn next_wake(&mut self, now: u64) -> Option<Wake> {
-        let (id, place, reading) = (0..4).find_map(|_| {
+    pub fn next_wake(&mut self, now: u64) -> Option<Wake> {
+        let (id, woken, reading) = (0..4).find_map(|_| {
             self.source = (self.source + 1) % 4;
             match self.source {
                 0 => Some((self.agenda.first_due(now)?, None, None)),
                 1 => Some((self.pinned.first_due(now)?, None, None)),
                 2 => {
-                    let place = self.lines.next_woken(self.shard)?;
-                    Some((place.id(), Some(place), None))
+                    let (place, seat) = self.lines.next_woken(self.shard)?;
+                    Some((place.id(), Some((place, seat)), None))
                 }
                 _ => {
                     let id = *self.reviews.first()?;
@@ -197,7 +241,8 @@ impl Plans {
                 }
             }
         })?;
-        let asked = self.agenda.take_asked(id).map(Asked::at);
+        let (place, seat) = woken.unzip();
+        let asked_ms = self.agenda.take_asked(id);
         self.agenda.remove(id);
         self.pinned.remove(id);
         let (flight, tasks) = self.flights.entry(id).or_default();
@@ -205,31 +250,39 @@ impl Plans {
         Some(Wake {
             id,
             flight: Arc::clone(flight),
-            asked,
+            asked_ms,
             place,
+            seat: seat.flatten(),
             is_review: self.reviews.remove(&id),
             reading,
         })
     }
 
     /// The earliest time that is planned, in Unix milliseconds.
-    pub(crate) fn next_due_ms(&self) -> Option<u64> {
+    pub fn next_due_ms(&self) -> Option<u64> {
         let times = [self.agenda.next_due_ms(), self.pinned.next_due_ms()];
         times.into_iter().flatten().min()
     }
 
-    pub(crate) fn has_reviews(&self) -> bool {
+    /// Whether a message waits for a review.
+    pub fn has_reviews(&self) -> bool {
         !self.reviews.is_empty()
     }
 
     /// The number of entries in lines that no task owns.
-    pub(crate) fn parked(&self) -> usize {
+    pub fn parked(&self) -> usize {
         self.lines.parked(self.shard)
     }
 
     /// The number of messages that have a task.
-    pub(crate) fn active(&self) -> usize {
+    pub fn active(&self) -> usize {
         self.flights.len()
+    }
+
+    /// The messages that have a task.
+    pub fn flights(&self) -> HashMap<QueueId, Arc<Flight>> {
+        let flights = self.flights.iter();
+        flights.map(|(id, it)| (*id, Arc::clone(&it.0))).collect()
     }
 
     fn is_under_way(&self, id: QueueId) -> bool {

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Shared by all tasks that work on a message.
 #[derive(Debug, Default)]
-pub(crate) struct Flight {
+pub struct Flight {
     loading: tokio::sync::Mutex<()>,
     /// By their first recipient.
     attempts: Mutex<BTreeMap<Option<u32>, Attempt>>,
@@ -27,22 +27,23 @@ struct Attempt {
 
 /// Ends a remote attempt before its final dot.
 #[derive(Debug)]
-pub(crate) struct Withdrawal {
-    pub(crate) token: CancellationToken,
+pub struct Withdrawal {
+    /// Cancelled to withdraw the attempt.
+    pub token: CancellationToken,
     /// The next hop that the recipients had when they were loaded.
-    pub(crate) next_hop: String,
+    pub next_hop: String,
 }
 
 /// The right to read the message and to claim its recipients.
-pub(crate) struct Loader<'a> {
+pub struct Loader<'a> {
     flight: &'a Flight,
     _loading: tokio::sync::MutexGuard<'a, ()>,
     /// The recipients to leave out, whatever the read says about them.
-    pub(crate) in_flight: BTreeSet<u32>,
+    pub in_flight: BTreeSet<u32>,
 }
 
 /// Keeps other tasks away from some recipients until it is dropped.
-pub(crate) struct Claim<'a> {
+pub struct Claim<'a> {
     flight: &'a Flight,
     first: Option<u32>,
     is_released: bool,
@@ -51,7 +52,7 @@ pub(crate) struct Claim<'a> {
 impl Flight {
     /// Waits until no other task loads the message. With `is_news`, the attempts in flight are told to have the
     /// message read again when they end.
-    pub(crate) async fn load(&self, is_news: bool) -> Loader<'_> {
+    pub async fn load(&self, is_news: bool) -> Loader<'_> {
         let loading = self.loading.lock().await;
         let mut in_flight = BTreeSet::new();
         for attempt in self.lock().values_mut() {
@@ -65,6 +66,13 @@ impl Flight {
         }
     }
 
+    /// The recipients that remote attempts have claimed.
+    pub fn remote_recipients(&self) -> Vec<u32> {
+        let attempts = self.lock();
+        let remote = attempts.values().filter(|it| it.withdrawal.is_some());
+        remote.flat_map(|it| &it.recipients).copied().collect()
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Option<u32>, Attempt>> {
         self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -72,7 +80,7 @@ impl Flight {
 
 impl<'a> Loader<'a> {
     /// Claims recipients that are not in flight.
-    pub(crate) fn claim(&self, recipients: &[u32], withdrawal: Option<Withdrawal>) -> Claim<'a> {
+    pub fn claim(&self, recipients: &[u32], withdrawal: Option<Withdrawal>) -> Claim<'a> {
         let first = recipients.first().copied();
         let attempt = Attempt {
             recipients: recipients.to_vec(),
@@ -89,7 +97,7 @@ impl<'a> Loader<'a> {
 
     /// Withdraws the remote attempts that an operator has overtaken. They may otherwise wait for hours at a site.
     /// `is_wanted` gets a recipient, and the next hop that its attempt uses.
-    pub(crate) fn withdraw_unless(&self, is_wanted: impl Fn(u32, &str) -> bool) {
+    pub fn withdraw_unless(&self, is_wanted: impl Fn(u32, &str) -> bool) {
         for attempt in self.flight.lock().values() {
             if let Some(Withdrawal { token, next_hop }) = &attempt.withdrawal
                 && !attempt.recipients.iter().all(|it| is_wanted(*it, next_hop))
@@ -102,7 +110,7 @@ impl<'a> Loader<'a> {
 
 impl Claim<'_> {
     /// Ends the claim. True if the message must be read again, since a wake-up was missed.
-    pub(crate) fn release(mut self) -> bool {
+    pub fn release(mut self) -> bool {
         self.is_released = true;
         let attempt = self.flight.lock().remove(&self.first);
         attempt.is_some_and(|it| it.was_missed)
