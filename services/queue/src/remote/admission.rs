@@ -27,7 +27,7 @@ const RECHECK: Duration = Duration::from_secs(30);
 const LONGEST: Duration = Duration::from_secs(45 * 60);
 
 /// What a message's record says of its earlier attempts.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Past {
     /// The class of the reply with which a host last deferred it; `Other` if the host fell silent.
     pub(super) refusal: Option<ReplyClass>,

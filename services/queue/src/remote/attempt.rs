@@ -32,6 +32,9 @@ use crate::work::group::GroupEnd;
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;
 
+/// Up to this many untried recipients come back at once. Each of them may end another connection.
+const AT_ONCE: usize = 10;
+
 /// The longest wait for each turn after the first. Meanwhile earlier results are not settled, and a call from
 /// a peer must end within an hour.
 const FURTHER_TURN: Duration = Duration::from_secs(120);
@@ -294,9 +297,11 @@ impl Remote {
             alone,
             end: GroupEnd {
                 // Another recipient has a result, so this cannot go on for ever.
-                postponed: course
-                    .has_untried()
-                    .then(|| Postponed::briefly(Duration::ZERO)),
+                postponed: match course.untried() {
+                    0 => None,
+                    1..=AT_ONCE => Some(Postponed::briefly(Duration::ZERO)),
+                    _ => Some(self.soon()),
+                },
                 ..GroupEnd::results(course.end())
             },
         }
@@ -329,6 +334,8 @@ impl Remote {
             }
             let idle = slot.take_idle(|it| untried.rank(it.target()).filter(|_| it.is_fresh()));
             let target = &idle.as_ref().map_or(first, Session::target).clone();
+            let preference = preference(route, target);
+            course.turn_to(preference);
             let part = parcel.part(course);
             let span = deliver_span(&part, target);
             let tried = async {
@@ -360,10 +367,9 @@ impl Remote {
                 }) => {
                     // An address that drops only extra connections keeps its place.
                     self.unreachable.answered(target.address);
-                    let preference = preference(route, target);
                     match Some(preference) == best {
                         true => course.answered(target, verdicts),
-                        false => course.answered_early(target, preference, verdicts),
+                        false => course.answered_early(target, verdicts),
                     }
                     course.note_pushback(pushback);
                     // No transaction follows one that delivered, so this counts once.

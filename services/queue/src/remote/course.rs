@@ -8,12 +8,13 @@
 //! At most [`TRANSFERS`] hosts get the content.
 //!
 //! A message may skip a host that was recently down. That alone must not bounce it, so the permanent refusal
-//! of a worse host counts only after the better ones have failed again.
+//! of a worse host counts only after the better ones have failed again. It does not count at all if a better host
+//! has deferred the recipient: a backup may be stale.
 
 use postino_proto::store::v1::SmtpStage;
 use postino_scheduler::site::Kind;
 use postino_smtp::client::Stage;
-use postino_types::{EmailAddress, EnhancedStatus, Reply, ReplyClass, Scope};
+use postino_types::{EmailAddress, EnhancedStatus, Reply, Scope};
 
 use super::attempt::Target;
 use super::options::lacks_tls;
@@ -106,13 +107,13 @@ pub(super) struct Course {
     rate: Option<Pushback>,
     /// Whether that ends the course.
     shares_rate: bool,
-    /// Whether a host has said that it gets too much.
-    has_overload: bool,
+    /// The MX preference of the current host.
+    preference: u32,
     /// From the last host that took part.
     last_pushback: Option<Pushback>,
     /// The hosts that have got the content.
     transfers: u32,
-    has_untried: bool,
+    untried: usize,
     /// Whether a host was left out because its proxies failed.
     has_skipped: bool,
 }
@@ -125,6 +126,8 @@ struct Open {
     last: Option<RecipientResult>,
     /// The preference and the permanent refusal of a host that was asked before a better one.
     unconfirmed: Option<(u32, RecipientResult)>,
+    /// The preference of the best working host that has deferred it; `u32::MAX` if none has.
+    deferred_at: u32,
 }
 
 impl Course {
@@ -135,6 +138,7 @@ impl Course {
             address: address.clone(),
             last: None,
             unconfirmed: None,
+            deferred_at: u32::MAX,
         };
         Self {
             open: recipients.iter().map(open).collect(),
@@ -145,10 +149,10 @@ impl Course {
             failures: Vec::new(),
             rate: None,
             shares_rate: true,
-            has_overload: false,
+            preference: 0,
             last_pushback: None,
             transfers: 0,
-            has_untried: false,
+            untried: 0,
             has_skipped: false,
         }
     }
@@ -171,9 +175,9 @@ impl Course {
             || (self.rate.is_some() && self.shares_rate)
     }
 
-    /// Whether a recipient has [`Verdict::Untried`].
-    pub(super) fn has_untried(&self) -> bool {
-        self.has_untried
+    /// The number of recipients with [`Verdict::Untried`].
+    pub(super) fn untried(&self) -> usize {
+        self.untried
     }
 
     /// Whether a recipient has its final result.
@@ -200,6 +204,11 @@ impl Course {
         self.tried.iter().any(|tried| tried.is_same_host(target))
     }
 
+    /// The next host has this MX preference.
+    pub(super) fn turn_to(&mut self, preference: u32) {
+        self.preference = preference;
+    }
+
     /// A host took part; a verdict for each of the [`recipients`](Self::recipients), in their order.
     pub(super) fn answered(&mut self, target: &Target, verdicts: Vec<Verdict>) {
         self.tried.push(target.clone());
@@ -209,16 +218,17 @@ impl Course {
         let open = std::mem::take(&mut self.open);
         for (mut recipient, verdict) in open.into_iter().zip(verdicts) {
             recipient.unconfirmed = None;
+            let is_backup = recipient.deferred_at < self.preference;
             match verdict {
-                // A stale backup must not bounce the mail that a busy host will take later.
-                Verdict::Final(said)
-                    if self.has_overload && recipient.last.is_some() && is_denial(&said) =>
-                {
+                Verdict::Final(said) if is_backup && said.outcome == Outcome::Permanent => {
                     self.open.push(recipient)
                 }
-                Verdict::Untried => self.has_untried = true,
+                Verdict::Untried => self.untried += 1,
                 Verdict::Final(attempted) => self.ended.push(attempted),
                 Verdict::Open(attempted) => {
+                    if attempted.outcome == Outcome::Temporary {
+                        recipient.defer(self.preference);
+                    }
                     recipient.note(attempted);
                     self.open.push(recipient);
                 }
@@ -229,17 +239,15 @@ impl Course {
 
     /// Like [`answered`](Self::answered), for a host that was asked before a better one. Its permanent
     /// refusals wait for [`confirm`](Self::confirm).
-    pub(super) fn answered_early(
-        &mut self,
-        target: &Target,
-        preference: u32,
-        verdicts: Vec<Verdict>,
-    ) {
+    pub(super) fn answered_early(&mut self, target: &Target, verdicts: Vec<Verdict>) {
         let (mut refused, mut others) = (Vec::new(), Vec::new());
         for (mut recipient, verdict) in std::mem::take(&mut self.open).into_iter().zip(verdicts) {
             match verdict {
-                Verdict::Final(said) if said.outcome == Outcome::Permanent => {
-                    recipient.unconfirmed = Some((preference, said));
+                Verdict::Final(said)
+                    if said.outcome == Outcome::Permanent
+                        && recipient.deferred_at >= self.preference =>
+                {
+                    recipient.unconfirmed = Some((self.preference, said));
                     refused.push(recipient);
                 }
                 verdict => {
@@ -274,12 +282,11 @@ impl Course {
 
     /// Notes what the host has said of limits whose verdicts were just given.
     pub(super) fn note_pushback(&mut self, pushback: Option<Pushback>) {
-        self.note_limit(pushback.as_ref());
+        self.note_rate(pushback.as_ref());
         self.last_pushback = pushback;
     }
 
-    fn note_limit(&mut self, pushback: Option<&Pushback>) {
-        self.has_overload |= pushback.is_some_and(Pushback::is_overload);
+    fn note_rate(&mut self, pushback: Option<&Pushback>) {
         if let Some(rate) = pushback.filter(|it| it.is_rate()) {
             self.rate = Some(rate.clone());
         }
@@ -343,15 +350,22 @@ impl Course {
             .pushback
             .as_ref()
             .is_some_and(|it| it.scope == Scope::Host);
+        let is_up = failure
+            .pushback
+            .as_ref()
+            .is_some_and(|it| it.scope <= Scope::Sender || it.is_overload());
         for recipient in &mut self.open {
             let last = recipient.last.as_ref();
             if is_silent && last.is_some_and(|it| it.outcome == Outcome::Temporary) {
                 continue;
             }
+            if is_up {
+                recipient.defer(self.preference);
+            }
             recipient.note(failure.result(recipient.index));
         }
         self.transfers += u32::from(failure.stage == Some(Stage::EndOfData));
-        self.note_limit(failure.pushback.as_ref());
+        self.note_rate(failure.pushback.as_ref());
         self.failures.push(failure.clone());
     }
 
@@ -381,6 +395,10 @@ impl Course {
 }
 
 impl Open {
+    fn defer(&mut self, preference: u32) {
+        self.deferred_at = self.deferred_at.min(preference);
+    }
+
     /// The last word counts, but nothing is for good while a host may take the letter tomorrow.
     fn note(&mut self, said: RecipientResult) {
         let keeps = |last: &RecipientResult| {
@@ -390,13 +408,6 @@ impl Open {
             self.last = Some(said);
         }
     }
-}
-
-/// Whether a host refuses by its policy, as one does that does not relay for the domain.
-fn is_denial(result: &RecipientResult) -> bool {
-    result.outcome == Outcome::Permanent
-        && result.record.stage() != SmtpStage::EndOfData
-        && ReplyClass::of(&result.reply) == ReplyClass::Policy
 }
 
 fn no_address() -> Reply {
@@ -472,7 +483,8 @@ mod tests {
     fn a_backup_bounces_a_recipient_only_if_the_skipped_primary_fails_again() {
         let after = |step: &dyn Fn(&mut Course)| {
             let mut course = course(1);
-            course.answered_early(&target(2), 20, vec![Verdict::Final(said(0, 554, 2))]);
+            course.turn_to(20);
+            course.answered_early(&target(2), vec![Verdict::Final(said(0, 554, 2))]);
             course.confirm(Some(10));
             assert!(course.has_unconfirmed() && !course.has_results());
             step(&mut course);
@@ -592,6 +604,7 @@ mod tests {
         course.go_on_after_rate();
         course.failed(&target(1), &failure(Some((Kind::Rate, Scope::Sender))));
         assert!(!course.is_over());
+        course.turn_to(20);
         let denial = RecipientResult::ours(0, &Reply::plain(554, "Relay access denied"));
         course.answered(&target(2), vec![Verdict::Final(denial)]);
         assert_eq!(told(course.end()), ["0 421 x "]);

@@ -115,6 +115,7 @@ mod tests {
             redirect_fields: String::new(),
             split_fields: String::new(),
             options: Default::default(),
+            past: Default::default(),
             started: Default::default(),
         };
         let minute = Duration::from_secs(60);

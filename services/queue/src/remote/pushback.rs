@@ -89,9 +89,10 @@ impl Pushback {
         }
         let closing = (reply.code() == 421).then_some(Kind::Closing);
         let kind = match (class(reply), stage) {
-            (ReplyClass::TooManyConnections, _) => {
-                return Some(Self::new(Kind::Connection, Scope::Source, reply));
+            (ReplyClass::TooManyConnections, _) if reply.to_string().contains("mailbox") => {
+                closing?
             }
+            (ReplyClass::TooManyConnections, _) => Kind::Connection,
             (ReplyClass::Greylisting | ReplyClass::FullMailbox, _) => closing?,
             (ReplyClass::Rate, Stage::Mail) if names(reply, sender) => Kind::Sender,
             (ReplyClass::Rate, Stage::Mail) => Kind::ClientRate,
@@ -161,7 +162,7 @@ mod tests {
     #[test]
     fn the_wording_gives_the_kind_and_the_stage_the_scope() {
         use Kind::{ClientRate, Closing, Connection, Rate};
-        use Scope::{Message, Recipient, Sender, Source};
+        use Scope::{Message, Recipient, Sender};
         use Stage::{Data, EndOfData, Mail, Rcpt};
         let sender: ReversePath = "bob@example.org".parse().expect("valid");
         let of = |stage, code, text: &str| {
@@ -174,8 +175,8 @@ mod tests {
             (Rcpt, 452, "4.4.5 Rate limit exceeded", Rate, Recipient),
             (Rcpt, 421, "4.7.1 excessive volume", Closing, Recipient),
             (Rcpt, 421, "greylisted", Closing, Recipient),
-            (Mail, 451, "4.7.652 no", Connection, Source),
-            (EndOfData, 432, "connection limit", Connection, Source),
+            (Mail, 451, "4.7.652 no", Connection, Sender),
+            (EndOfData, 432, "connection limit", Connection, Message),
             (Data, 452, "10 messages per session", Closing, Message),
             (Mail, 421, "sender rate limited", Kind::Sender, Sender),
             (Mail, 421, "bob@example.org throttled", Kind::Sender, Sender),
@@ -183,6 +184,7 @@ mod tests {
             assert_eq!(of(stage, code, text), Some((kind, scope)), "{text}");
         }
         assert_eq!(of(Mail, 451, "greylisted"), None);
+        assert_eq!(of(Rcpt, 451, "connection limit of this mailbox"), None);
         assert_eq!(of(Mail, 550, "rate limited"), None);
         assert_eq!(of(Rcpt, 450, "4.2.1 rate limited"), None);
     }

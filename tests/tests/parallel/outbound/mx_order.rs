@@ -4,7 +4,7 @@ use anyhow::Result;
 use postino_tests::dns::Dns;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::port::Port;
-use postino_tests::wait::seconds;
+use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, PASSWORD, Postino, smtp};
 
 use crate::outbound::scripted::{Script, Server, say};
@@ -34,13 +34,20 @@ async fn an_idle_connection_to_a_stale_backup_mx_bounces_no_good_mail() -> Resul
         .set("queue.remote.idle", "5m")
         .start()
         .await?;
-    // The first message leaves the queue only if the backup refuses it.
     for (delivered, to) in [full, good, good, good].into_iter().enumerate() {
         let message = letter(&fresh_id(), ALICE, to, 500);
         let submission = postino.address("submission");
-        smtp::submit(submission, ALICE, PASSWORD, &[to], &message).await?;
-        postino.until_queue_is_empty(seconds(30)).await?;
-        assert_eq!(primary.transfers(), delivered);
+        let id = smtp::submit(submission, ALICE, PASSWORD, &[to], &message).await?;
+        // The full mailbox keeps the primary's reply, and stays in the queue.
+        let is_tried = async || match delivered {
+            0 => {
+                let shown = postino.done(&["queue", "show", &id, "--json"]).await.ok()?;
+                shown.contains("452 4.2.2").then_some(())
+            }
+            _ => (primary.transfers() == delivered).then_some(()),
+        };
+        until("the primary has answered", seconds(30), is_tried).await?;
     }
+    assert_eq!((primary.transfers(), backup.transfers()), (3, 0));
     Ok(())
 }

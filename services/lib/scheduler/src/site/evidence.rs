@@ -28,7 +28,7 @@ pub(super) enum Novelty {
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
     history: VecDeque<Started>,
-    /// When each recipient was last refused.
+    /// When each recipient was last refused, or a message dropped.
     recipients: HashMap<u64, Instant>,
     /// By message and first refused recipient.
     repeats: HashMap<(u64, u64), Repeat>,
@@ -102,6 +102,10 @@ impl Evidence {
         let mut is_known = refusal.is_repeat;
         for recipient in &refusal.recipients {
             is_known |= self.recipients.insert(key(recipient), now).is_some();
+        }
+        if refusal.kind == Kind::Dropped {
+            // A message comes back without the recipient at which its connection ended.
+            is_known |= self.recipients.insert(mail.message, now).is_some();
         }
         let novelty = match self.take_repeat(mail) {
             Some(repeat) => Novelty::Repeat(repeat.times + 1),

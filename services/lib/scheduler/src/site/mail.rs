@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use postino_types::{EmailAddress, EnhancedStatus, Flow, Reply, ReversePath, Scope};
 
-use super::Cause;
-
 /// A message with the recipients of one transaction. Addresses are kept as hashes.
 #[derive(Debug, Clone, Default)]
 pub struct Mail {
@@ -114,19 +112,12 @@ impl Postponed {
         }
     }
 
-    /// The reply was to another message, perhaps of another organisation, so its addresses are left out.
-    pub(super) fn paused(wait: Duration, cause: &Cause) -> Self {
-        let words = cause.reply.split(' ');
-        let words = words.map(|it| if it.contains('@') { "[address]" } else { it });
-        Self::after(wait, Some(cause.scope), &Vec::from_iter(words).join(" "))
-    }
-
     /// For a pause at an older process, which gives no reason.
     pub fn paused_elsewhere(wait: Duration) -> Self {
         Self::after(wait, None, "failures reported by another process")
     }
 
-    fn after(wait: Duration, scope: Option<Scope>, reply: &str) -> Self {
+    pub(super) fn after(wait: Duration, scope: Option<Scope>, reply: &str) -> Self {
         let whom = match scope {
             Some(Scope::Sender) => " for this sender",
             _ => "",
@@ -137,23 +128,5 @@ impl Postponed {
             reason: Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text)),
             scope,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_reason_for_a_pause_names_no_address() {
-        let cause = Cause {
-            reply: "450 <secret@b.test>: rate limit".to_owned(),
-            scope: Scope::Site,
-            address: String::new(),
-            at: tokio::time::Instant::now(),
-        };
-        let reason = Postponed::paused(Duration::ZERO, &cause).reason;
-        let text = reason.expect("a reason").to_string();
-        assert!(text.ends_with("after: 450 [address] rate limit"), "{text}");
     }
 }

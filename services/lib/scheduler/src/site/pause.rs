@@ -32,6 +32,32 @@ impl Pause {
     pub(super) fn stops(&self, mail: &Mail, now: Instant) -> Option<Postponed> {
         let left = self.health.pause(now)?;
         let cause = self.cause.as_ref()?;
-        (self.is_outage || !mail.is_expiring).then(|| Postponed::paused(left, cause))
+        let reply = match self.is_outage {
+            true => cause.reply.clone(),
+            false if mail.is_expiring => return None,
+            false => without_names(&cause.reply),
+        };
+        Some(Postponed::after(left, Some(cause.scope), &reply))
+    }
+}
+
+/// Leaves out addresses and domains. The reply was to another message, perhaps of another organisation.
+fn without_names(reply: &str) -> String {
+    let is_name = |word: &str| {
+        let mut labels = word.split('.').skip(1);
+        word.contains('@') || labels.any(|it| it.starts_with(char::is_alphabetic))
+    };
+    let words = reply
+        .split(' ')
+        .map(|it| if is_name(it) { "[name]" } else { it });
+    Vec::from_iter(words).join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_reason_for_a_pause_names_no_address_or_domain() {
+        let text = super::without_names("450 4.7.1 <x@b.test>: [a.test] at 192.0.2.1 is too fast.");
+        assert_eq!(text, "450 4.7.1 [name] [name] at 192.0.2.1 is too fast.");
     }
 }

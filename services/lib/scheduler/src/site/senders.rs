@@ -102,7 +102,6 @@ impl Senders {
             .entry(who)
             .or_insert_with(|| Pause::new(self.limits));
         known.cause = Some(Cause::new(refusal, Scope::Sender, now));
-        known.is_outage = refusal.kind == Kind::Dropped;
         Some(&mut known.health)
     }
 
@@ -132,15 +131,22 @@ impl Senders {
         self.of(mail).find_map(|known| known.stops(mail, now))
     }
 
-    /// Whether the sender may have only one delivery at a time, as after a pause.
-    pub(super) fn is_probing(&self, mail: &Mail) -> bool {
-        self.of(mail).any(|known| known.health.is_halted())
+    /// Whether a message must wait for a running one: after a pause, a sender has one delivery at a time.
+    pub(super) fn waits_for(&self, mail: &Mail, running: &Mail) -> bool {
+        let mut pairs = Who::of(mail).into_iter().zip(Who::of(running));
+        pairs.any(|(who, other)| {
+            who == other
+                && self
+                    .refused
+                    .get(&who)
+                    .is_some_and(|it| it.health.is_halted())
+        })
     }
 
-    /// Whether the sender was paused for a rate, and has not passed since.
-    pub(super) fn is_over_rate(&self, mail: &Mail) -> bool {
+    /// Whether all mail of the flow's sender was paused, and none has passed since.
+    pub(super) fn is_halted(&self, mail: &Mail) -> bool {
         let known = self.refused.get(&Who::Flow(mail.flow.sender));
-        known.is_some_and(|it| it.health.is_halted() && !it.is_outage)
+        known.is_some_and(|it| it.health.is_halted())
     }
 
     /// For how long all senders that were tried lately are paused. The site gets no mail meanwhile.

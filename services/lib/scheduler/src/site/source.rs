@@ -206,10 +206,9 @@ impl<W> Source<W> {
             return None;
         }
         let is_ready = |flow: Flow, next: &Waiting<W>| {
-            let is_probe = senders.is_probing(&next.mail);
-            let is_in_the_way = |other: &Delivery| match is_probe {
-                true => other.mail.flow.sender == flow.sender,
-                false => other.link == Link::Blocked && other.mail.flow == flow,
+            let is_in_the_way = |other: &Delivery| {
+                (other.link == Link::Blocked && other.mail.flow == flow)
+                    || (!senders.is_empty() && senders.waits_for(&next.mail, &other.mail))
             };
             !(is_closed && rate.applies_to(flow.sender) || running.values().any(is_in_the_way))
         };

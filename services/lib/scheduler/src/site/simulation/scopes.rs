@@ -172,6 +172,8 @@ fn only_an_outage_lets_a_message_expire_untried() {
         ((Kind::Sender, Scope::Sender), 1),
         ((Kind::Rate, Scope::Recipient), 1),
         ((Kind::ClientRate, Scope::Source), 1),
+        ((Kind::Dropped, Scope::Recipient), 1),
+        ((Kind::Connection, Scope::Recipient), 2),
         ((Kind::NoSession, Scope::Host), 0),
     ] {
         let mut run = unlimited();

@@ -17,7 +17,7 @@ use crate::site::{Cause, Kind, Mail, REPEATS, Refusal, Retry, SEVERAL};
 const WORKING: Duration = Duration::from_secs(30);
 /// Time for a site to notice that we closed a connection.
 const CLOSING: Duration = Duration::from_millis(200);
-/// A sender is paused after this many transactions in a row without a reply, each for new recipients.
+/// A sender is paused after this many transactions in a row without a reply, each for a new message and new recipients.
 const DROPPED: usize = 10;
 
 /// A refusal, and the delivery that got it.
@@ -107,7 +107,7 @@ impl<W> Source<W> {
             start: delivery.start,
             now,
         };
-        if refusal.scope <= Scope::Sender || refusal.kind.is_rate() {
+        if !matches!(refusal.kind, Kind::NoSession | Kind::Connection) {
             self.note_answer(now);
         }
         match refusal.kind {
@@ -160,7 +160,10 @@ impl<W> Source<W> {
             (self.is_failing, self.hold) = (true, now + CLOSING);
             return Retry::Again;
         }
-        self.failed(refused);
+        // A host that has accepted MAIL is not down.
+        if refused.refusal.scope >= Scope::Sender {
+            self.failed(refused);
+        }
         Retry::Defer
     }
 
@@ -242,9 +245,9 @@ impl<W> Source<W> {
         are_several
     }
 
-    /// Whether the delivery follows a pause for a rate.
+    /// Whether the delivery follows a pause that was no outage.
     fn is_probe(&self, mail: &Mail) -> bool {
-        self.pause.health.is_halted() || self.senders.is_over_rate(mail)
+        self.pause.health.is_halted() || self.senders.is_halted(mail)
     }
 
     /// Lowers the rate for the sender, or pauses if nothing passes.
@@ -283,7 +286,7 @@ impl<W> Source<W> {
             self.rate.forget();
             return (Retry::Defer, self.widest());
         }
-        if is_lasting || self.senders.is_over_rate(mail) {
+        if is_lasting || self.senders.is_halted(mail) {
             self.rate.exclude(sender);
             return (Retry::Defer, Scope::Sender);
         }
