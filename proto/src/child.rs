@@ -1,4 +1,8 @@
-//! The replies by which a recipient's state leads to the message that carries out its treatment.
+//! How a recipient's outcome leads to the message that carries out its treatment.
+
+use postino_types::QueueId;
+
+use crate::store::v1::{OutcomeCause, OutcomeRecord};
 
 /// Why the queue has moved a recipient to a child message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +20,14 @@ pub enum ChildKind {
 }
 
 impl ChildKind {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Edited,
+        Self::Released,
+        Self::Journal,
+        Self::Scheduled,
+        Self::Reclaimed,
+    ];
+
     /// The text of the reply 250 2.0.0, before the child's queue id. It is stored, so it must not change.
     pub fn text(self) -> &'static str {
         match self {
@@ -27,52 +39,33 @@ impl ChildKind {
         }
     }
 
-    /// The kind and the queue id of the child that a reply names. `remote` is the host that gave the reply.
-    pub fn named_by<'a>(reply: &'a str, remote: &str) -> Option<(Self, &'a str)> {
-        let text = reply.strip_prefix("250 2.0.0 ");
-        let text = text.filter(|_| remote.is_empty())?;
-        let mut kinds = [
-            Self::Edited,
-            Self::Released,
-            Self::Journal,
-            Self::Scheduled,
-            Self::Reclaimed,
-        ]
-        .into_iter();
-        kinds.find_map(|kind| Some((kind, text.strip_prefix(kind.text())?)))
+    /// The cause in the parent's outcome record.
+    pub fn cause(self) -> OutcomeCause {
+        match self {
+            Self::Edited => OutcomeCause::Edited,
+            Self::Released => OutcomeCause::Released,
+            Self::Journal => OutcomeCause::Journaled,
+            Self::Scheduled => OutcomeCause::Scheduled,
+            Self::Reclaimed => OutcomeCause::Reclaimed,
+        }
     }
 }
 
-/// Starts the text of a group's reply 250 2.0.0. It is stored, so it must not change.
-pub const GROUP_EXPANDED: &str = "group expanded";
-
-/// The queue id of the last page of members that a group's reply names. `remote` is the host that gave the reply.
-pub fn page_named_by<'a>(reply: &'a str, remote: &str) -> Option<&'a str> {
-    let text = reply.strip_prefix("250 2.0.0 ")?;
-    let (_, id) = text
-        .strip_prefix(GROUP_EXPANDED)?
-        .split_once("; queued as ")?;
-    remote.is_empty().then_some(id)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_our_own_reply_names_a_child() {
-        let reply = "250 2.0.0 changed by a rule; queued as X";
-        let named = ChildKind::named_by(reply, "");
-        assert_eq!(named, Some((ChildKind::Edited, "X")));
-        assert_eq!(ChildKind::named_by(reply, "mx.far.test"), None);
-        assert_eq!(ChildKind::named_by("250 2.0.0 queued as X", ""), None);
+impl OutcomeRecord {
+    /// The child that the recipient has moved to.
+    #[doc(hidden)]
+    pub fn moved_to(&self) -> Option<(ChildKind, QueueId)> {
+        let mut kinds = ChildKind::ALL.into_iter();
+        let kind = kinds.find(|kind| kind.cause() == self.cause())?;
+        Some((kind, self.child.parse().ok()?))
     }
 
-    #[test]
-    fn only_our_own_reply_names_a_page() {
-        let reply = "250 2.0.0 group expanded; members skipped: 1; queued as X";
-        assert_eq!(page_named_by(reply, ""), Some("X"));
-        assert_eq!(page_named_by(reply, "mx.far.test"), None);
-        assert_eq!(page_named_by("250 2.0.0 group expanded", ""), None);
+    /// The last page of an expanded group's members.
+    #[doc(hidden)]
+    pub fn last_page(&self) -> Option<QueueId> {
+        match self.cause() {
+            OutcomeCause::GroupExpanded => self.child.parse().ok(),
+            _ => None,
+        }
     }
 }

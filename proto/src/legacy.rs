@@ -1,8 +1,14 @@
-//! Facts that releases before 0.4.0 store and send only as a fixed text or a special value.
+//! Facts that older releases store and send only as a fixed text or a special value.
 //!
 //! Each has a field now. Writers set both forms, because older processes may run at any feature level. Readers
 //! take the field, and else the old form. These constants are part of the wire format, and never change.
 
+mod outcome;
+
+pub use self::outcome::{
+    DELETED_FROM_QUARANTINE, EXPIRED_IN_QUARANTINE, GROUP_EXPANDED, MORE_MEMBERS, PASSED_ON,
+    QUEUED_AS, REDIRECT_FAILED, SENT_THERE, UNREAD,
+};
 use crate::admin::v1::{ControlMessagesRequest, QueueFilter};
 use crate::store::v1::{CancelCause, ExternalOutcome, PastHolder, PastHolders, RecipientState};
 
@@ -35,6 +41,7 @@ impl RecipientState {
         self.set_cancel_cause(CancelCause::SenderRefused);
         self.cancel_detail = reason.to_owned();
         self.last_reply = format!("{NOT_RELEASED}{reason}");
+        self.record = None;
     }
 }
 

@@ -26,13 +26,16 @@ mod flow;
 pub mod groups;
 #[doc(hidden)]
 pub mod keywords;
-mod legacy;
+mod late;
+#[doc(hidden)]
+pub mod legacy;
 #[doc(hidden)]
 pub mod level_hold;
 pub mod login;
 mod options;
 #[doc(hidden)]
 pub mod outcome;
+mod outcome_record;
 pub mod packed;
 mod past_holders;
 #[doc(hidden)]

@@ -2,13 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::CANCELED_BY_SENDER;
 use crate::admin::v1::{StopCause, Timeline};
 use crate::mail::v1::Envelope;
-use crate::store::v1::{TrackingEvent, TrackingKind};
-
-/// Part of the reply for a redirect's target that was refused, if the account keeps the message.
-pub const REDIRECT_FAILED: &str = "since the redirect failed";
+use crate::store::v1::{FolderRole, OutcomeCause, TrackingEvent, TrackingKind};
 
 /// What has become of a recipient. Of several, the least describes their attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,7 +77,7 @@ impl Outcome {
             TrackingKind::Bounced => Some(Self::Bounced),
             TrackingKind::Discarded => Some(Self::Discarded),
             TrackingKind::Delivered => Some(Self::of_delivery(event)),
-            TrackingKind::Cancelled => Self::of_stop(removal_cause(&event.reason)),
+            TrackingKind::Cancelled => Self::of_stop(event.record().stop_cause()),
             TrackingKind::Refused
             | TrackingKind::TlsFailed
             | TrackingKind::Complained
@@ -89,23 +85,18 @@ impl Outcome {
         }
     }
 
-    /// Released processes record every success as `delivered`, so the other fields decide.
+    /// Every success is a `delivered` event, so the record decides.
     fn of_delivery(event: &TrackingEvent) -> Self {
-        let (mailboxes, reason) = (event.mailbox.as_str(), event.reason.as_str());
-        let has = |name: &str| mailboxes.split(", ").any(|it| it == name);
-        // The Junk folder may have another name.
-        let is_junk = event.spam.starts_with("junk") && !reason.contains("fileinto ");
-        match mailboxes {
+        let record = event.record();
+        match (record.folder(), record.cause()) {
             _ if !event.remote.is_empty() => Self::Remote,
-            "" if reason.contains(REDIRECT_FAILED) => Self::Bounced,
-            // A script has discarded it, and sent a reply or a notification.
-            "" if reason.starts_with("250 2.1.5") && !reason.contains("redirect ") => {
-                Self::Discarded
-            }
-            "" => Self::Forwarded,
-            _ if has("INBOX") => Self::Inbox,
-            _ if has("Junk") || is_junk => Self::Junk,
-            _ => Self::Folder,
+            (FolderRole::Inbox, _) => Self::Inbox,
+            (FolderRole::Junk, _) => Self::Junk,
+            (FolderRole::Other, _) | (_, OutcomeCause::Stored) => Self::Folder,
+            (_, OutcomeCause::RedirectFailed | OutcomeCause::Rejected) => Self::Bounced,
+            // The script has also sent a reply or a notification.
+            (_, OutcomeCause::Discarded) => Self::Discarded,
+            _ => Self::Forwarded,
         }
     }
 
@@ -118,15 +109,6 @@ impl Outcome {
             StopCause::Cancelled => Some(Self::Cancelled),
             StopCause::Removed => Some(Self::Removed),
         }
-    }
-}
-
-/// Why a recipient has the status "removed", by the fixed reply that apply has given it.
-pub fn removal_cause(reply: &str) -> StopCause {
-    match reply {
-        CANCELED_BY_SENDER => StopCause::Cancelled,
-        _ if reply.ends_with(" the quarantine") => StopCause::Deleted,
-        _ => StopCause::Removed,
     }
 }
 
@@ -213,6 +195,8 @@ impl Envelope {
 mod tests {
     use super::*;
     use crate::admin::v1::StoppedRecipient;
+    use crate::legacy::REDIRECT_FAILED;
+    use crate::store::v1::OutcomeRecord;
 
     #[test]
     fn a_delivered_event_is_a_delivery_only_with_a_mailbox_or_a_host() {
@@ -248,7 +232,9 @@ mod tests {
         timeline.stopped.push(StoppedRecipient {
             address: "bob@a".to_owned(),
             original: "info@a".to_owned(),
-            cause: removal_cause("expired in the quarantine").into(),
+            cause: OutcomeRecord::from(OutcomeCause::QuarantineExpired)
+                .stop_cause()
+                .into(),
         });
         assert_eq!(timeline.outcomes(), [("bob@a", Outcome::Deleted)]);
     }

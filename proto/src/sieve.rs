@@ -119,6 +119,7 @@ impl FilterReport {
 impl TrackingEvent {
     /// Corrects the event of a local delivery by what the recipient's scripts and sender lists did.
     pub fn describe_filter(&mut self, report: &FilterReport) {
+        self.record = Some(report.record());
         self.mailbox = report.mailboxes.join(", ");
         crate::senders::without_tokens(&report.spam).clone_into(&mut self.spam);
         if report.is_discarded() {

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 
 use crate::mail::v1::{Envelope, Recipient, TraceContext};
-use crate::store::v1::{FilterReport, TrackingEvent, TrackingKind};
+use crate::store::v1::{FilterReport, FolderRole, TrackingEvent, TrackingKind};
 
 /// Recipients in one stored event.
 const RECIPIENTS: usize = 100;
@@ -104,6 +104,7 @@ impl TrackingEvent {
             message_id: self.message_id.clone(),
             reason: "250 2.1.5 filed in the mailbox".to_owned(),
             mailbox: mailbox.to_owned(),
+            record: Some(FolderRole::of_usual(mailbox).into()),
             ..Self::default()
         };
         if let Some(report) = report {

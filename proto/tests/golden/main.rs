@@ -2,6 +2,7 @@
 //! what an earlier one wrote. The bytes are another implementation's.
 
 mod legacy;
+mod outcome;
 mod policy;
 
 use data_encoding::HEXLOWER;

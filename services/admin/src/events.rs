@@ -125,7 +125,19 @@ pub(crate) fn summary(event: &TrackingEvent) -> String {
     };
     let hold = hold(event.at_ms, event.release_ms).unwrap_or_default();
     let hold = part("; ", &hold, "");
-    format!("{what}: {}{hold}{class}{next}{spam}{rules}", event.reason)
+    let record = event.record();
+    let refusal = refusal(record.stage().name(), record.scope().name());
+    format!(
+        "{what}: {}{hold}{class}{next}{refusal}{spam}{rules}",
+        event.reason
+    )
+}
+
+/// The stage and the scope of a refusal, as they follow its reply.
+pub(crate) fn refusal(stage: Option<&str>, scope: Option<&str>) -> String {
+    let stage = stage.map(|name| format!("; stage: {name}"));
+    let scope = scope.map(|name| format!("; scope: {name}"));
+    stage.into_iter().chain(scope).collect()
 }
 
 /// The delay that a sender has asked for, in words. The times are Unix milliseconds.

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
-use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::{Envelope, Origin};
-use postino_proto::outcome::REDIRECT_FAILED;
-use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus, StoryEntry};
+use postino_proto::store::v1::{
+    AttemptEnd, Letter, OutcomeCause, OutcomeRecord, RecipientState, RecipientStatus, StoryEntry,
+};
 use postino_types::QueueId;
 use serde::Serialize;
 
@@ -48,6 +48,11 @@ pub(super) struct Event {
     /// The spam verdict and its reasons, as in `X-Postino-Spam`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) spam: String,
+    /// Of a refusal: the SMTP stage, and whom it concerns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stage: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) scope: Option<&'static str>,
 }
 
 impl Event {
@@ -60,6 +65,8 @@ impl Event {
             remote: String::new(),
             reply: String::new(),
             spam: String::new(),
+            stage: None,
+            scope: None,
         }
     }
 
@@ -74,7 +81,7 @@ impl Event {
         };
         Self {
             what,
-            reply,
+            reply: reply + &crate::events::refusal(self.stage, self.scope),
             ..self
         }
     }
@@ -150,13 +157,12 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
     let mut events = Vec::new();
     for entry in story {
         for end in &entry.ends {
+            let record = end.record();
             let what = match end.status() {
-                RecipientStatus::Removed if end.reply == postino_proto::CANCELED_BY_SENDER => {
-                    "removed".to_owned()
-                }
-                _ if is_page(end, envelope) => "members queued".to_owned(),
+                _ if record.cause() == OutcomeCause::CancelledBySender => "removed".to_owned(),
+                _ if is_page(&record) => "members queued".to_owned(),
                 RecipientStatus::Delivered if is_resubmitted(envelope) => {
-                    resolved(envelope, &end.reply)
+                    resolved(envelope, &record)
                 }
                 status => ended(end.attempt, status),
             };
@@ -170,17 +176,15 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 recipient: address(envelope, *recipient),
                 remote: end.remote.clone(),
                 reply: end.reply.clone(),
+                stage: record.stage().name(),
+                scope: record.scope().name(),
                 ..Event::new(entry.at_ms, what(*recipient))
             }));
         }
-        // A page of group members is no DSN, and its reply names it.
+        // A child or a page of group members is no DSN.
         let is_named = |id: &String| {
             let mut ends = entry.ends.iter();
-            let has_child = |end: &postino_proto::store::v1::AttemptEnd| {
-                is_page(end, envelope) || ChildKind::named_by(&end.reply, &end.remote).is_some()
-            };
-            ends.any(|end| has_child(end) && end.reply.ends_with(id))
-                || resubmitted(envelope, entry) == Some(id)
+            ends.any(|end| end.record().child == *id) || resubmitted(envelope, entry) == Some(id)
         };
         let notifications = entry.notifications.iter().filter(|id| !is_named(id));
         let what = |id: &String| match envelope.is_journal_copy() && !envelope.is_unresolved() {
@@ -202,28 +206,24 @@ fn is_resubmitted(envelope: &Envelope) -> bool {
 pub(super) fn resubmitted<'a>(envelope: &Envelope, entry: &'a StoryEntry) -> Option<&'a String> {
     let id = entry.resubmitted().filter(|_| is_resubmitted(envelope))?;
     // A redirect that only leads back to its account makes no message, so the id may be a DSN's.
-    let mut replies = entry.ends.iter().map(|end| end.reply.as_str());
+    let mut records = entry.ends.iter().map(AttemptEnd::record);
     let is_new = envelope.is_unresolved_itip()
-        || replies.any(|reply| reply.ends_with(id.as_str()) || reply.contains(REDIRECT_FAILED));
+        || records.any(|it| it.child == *id || it.cause() == OutcomeCause::RedirectFailed);
     is_new.then_some(id)
 }
 
-/// What a successful reply means for a recipient of such a message.
-fn resolved(envelope: &Envelope, reply: &str) -> String {
-    match reply.strip_prefix("250 2.0.0 queued as ") {
+/// What a success means for a recipient of such a message.
+fn resolved(envelope: &Envelope, record: &OutcomeRecord) -> String {
+    match record.cause() {
         _ if envelope.redirected_by().is_empty() => "resolved".to_owned(),
-        Some(id) => format!("forwarded as {id}"),
-        None => "not forwarded".to_owned(),
+        OutcomeCause::Resubmitted => format!("forwarded as {}", record.child),
+        _ => "not forwarded".to_owned(),
     }
 }
 
 /// Whether an attempt has queued a page of a group's members.
-fn is_page(end: &postino_proto::store::v1::AttemptEnd, envelope: &Envelope) -> bool {
-    let first = end
-        .recipients
-        .first()
-        .and_then(|it| envelope.recipient(*it));
-    first.is_some_and(|it| it.group().is_some()) && end.reply.contains("queued as ")
+fn is_page(record: &OutcomeRecord) -> bool {
+    record.cause() == OutcomeCause::GroupPage || record.last_page().is_some()
 }
 
 /// A recipient's address, or its place if the envelope was not kept.
@@ -251,9 +251,12 @@ fn last_attempt(state: &RecipientState, accepted_ms: u64) -> Option<Event> {
         (_, 0) => return None,
         (status, attempts) => Event::new(state.last_attempt_ms, ended(attempts, status)),
     };
+    let record = state.record();
     Some(Event {
         remote: state.last_remote.clone(),
         reply: state.last_reply.clone(),
+        stage: record.stage().name(),
+        scope: record.scope().name(),
         ..last
     })
 }

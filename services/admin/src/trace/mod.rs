@@ -12,7 +12,6 @@ use std::collections::{HashSet, VecDeque};
 
 use clap::Args;
 use postino_proto::admin::v1::{TraceLetterRequest, TraceLetterResponse};
-use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::store::v1::{LetterFate, RecipientStatus};
 use postino_types::QueueId;
@@ -58,9 +57,9 @@ struct Story {
     /// The sites at which it, or a message that was made of it, waits for its turn.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waits_for: Vec<Wait>,
-    /// The queue ids of those among them that may wait.
+    /// The queue ids of those among them that may wait, each with its envelope sender.
     #[serde(skip)]
-    remote_ids: Vec<String>,
+    remote_ids: Vec<(String, String)>,
 }
 
 /// Runs `postino trace`.
@@ -94,9 +93,10 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     story.events.splice(place..place, matched);
     add_resubmitted(&mut story, &known, &target).await?;
     story.events.extend(tracked.iter().flat_map(reports::of));
-    let mut waits = Waits::of(&target.admin()?, &story.remote_ids).await;
+    let ids: Vec<String> = story.remote_ids.iter().map(|(id, _)| id.clone()).collect();
+    let mut waits = Waits::of(&target.admin()?, &ids).await;
     let ids = story.remote_ids.iter();
-    story.waits_for = ids.flat_map(|id| waits.take(id)).collect();
+    story.waits_for = ids.flat_map(|(id, from)| waits.take(id, from)).collect();
     waits.warn();
     if target.json {
         output::done(true, "", &story);
@@ -161,18 +161,18 @@ fn successors(known: &TraceLetterResponse) -> VecDeque<QueueId> {
     let mut ids = VecDeque::new();
     for entry in &known.story {
         let resubmitted = envelope.and_then(|it| event::resubmitted(it, entry));
-        let resubmitted = resubmitted.map(String::as_str);
+        let resubmitted = resubmitted.and_then(|id| id.parse::<QueueId>().ok());
         let mut ends = entry.ends.iter();
-        let child = ends.find_map(|end| ChildKind::named_by(&end.reply, &end.remote));
-        let id = resubmitted.or(child.map(|(_, id)| id));
-        ids.extend(id.and_then(|id| id.parse::<QueueId>().ok()));
+        let child = ends.find_map(|end| end.record().moved_to());
+        ids.extend(resubmitted.or(child.map(|(_, id)| id)));
     }
     ids
 }
 
 /// `None` if there never was such a letter.
 fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
-    let is_remote = known.letter.as_ref().is_some_and(may_wait);
+    let remote = known.letter.as_ref().filter(|letter| may_wait(letter));
+    let remote = remote.and_then(|letter| letter.envelope.as_ref());
     let story = |state, trace_id, events| Story {
         queue_id: id.to_string(),
         trace_id,
@@ -180,7 +180,7 @@ fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
         events,
         outcomes: Vec::new(),
         waits_for: Vec::new(),
-        remote_ids: Vec::from_iter(is_remote.then(|| id.to_string())),
+        remote_ids: Vec::from_iter(remote.map(|it| (id.to_string(), it.reverse_path.clone()))),
     };
     if let Some(letter) = &known.letter {
         let mut events = event::of_queue(id, letter, &known.story);
@@ -332,6 +332,7 @@ mod tests {
                 status: status.into(),
                 remote: "mx.b.test".into(),
                 reply: "a reply".into(),
+                record: None,
             }],
             notifications: Vec::new(),
         }

@@ -24,7 +24,7 @@ pub(super) fn ended(envelope: &Envelope, recipient: u32, end: &AttemptEnd) -> Op
     let treatment = envelope.treatment(recipient);
     let rule = treatment.and_then(|it| it.rule.as_ref());
     let rule = rule.map(RuleMatch::full_name).unwrap_or_default();
-    if let Some((kind, _)) = ChildKind::named_by(&end.reply, &end.remote) {
+    if let Some((kind, _)) = end.record().moved_to() {
         return Some(match kind {
             ChildKind::Edited => "queued with changes".to_owned(),
             ChildKind::Released => "queued after its release".to_owned(),

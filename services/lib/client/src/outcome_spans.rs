@@ -1,7 +1,7 @@
 //! `mail.delivery`: one span for each outcome of each recipient. Unsampled traces get none.
 
 use postino_proto::mail::v1::{Envelope, TraceContext};
-use postino_proto::outcome::{Outcome, removal_cause};
+use postino_proto::outcome::Outcome;
 use postino_proto::store::v1::{RecipientStatus, StoryEntry, TrackingEvent};
 use postino_telemetry::{current_trace_id, mark, propagate};
 use tracing::Span;
@@ -48,7 +48,7 @@ pub fn removed(queue_id: &str, envelope: &Envelope, trace: &TraceContext, histor
     };
     let queue_id = envelope.first_id(queue_id);
     for end in &entry.ends {
-        let Some(outcome) = Outcome::of_stop(removal_cause(&end.reply)) else {
+        let Some(outcome) = Outcome::of_stop(end.record().stop_cause()) else {
             continue;
         };
         let recipients = end

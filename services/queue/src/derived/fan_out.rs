@@ -8,29 +8,30 @@ mod members;
 
 use bytes::Bytes;
 use postino_clock::now_ms;
-use postino_proto::child::GROUP_EXPANDED;
+use postino_proto::legacy::{GROUP_EXPANDED, MORE_MEMBERS, QUEUED_AS};
 use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
-    Deferred, Letter, LetterOutcome, NewLetter, RecipientOutcome, RecipientState, RecipientStatus,
+    Deferred, Letter, LetterOutcome, NewLetter, OutcomeCause, RecipientOutcome, RecipientState,
+    RecipientStatus,
 };
 use postino_rules::Stage;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 
 pub(crate) use self::members::Members;
 use self::members::{Paths, Tally};
-use crate::derived::ids::Parent;
 use crate::derived::evaluation::{Evaluator, Source, has_rules};
-use crate::work::group::GroupEnd;
-use crate::outcome::Attempted;
-use crate::ports::CallError;
-use crate::work::record::state_of;
-use crate::derived::resubmit::{QUEUED_AS, resolved};
-use crate::shard::settle::Settler;
-use crate::remote::sites::Postponed;
-use crate::telemetry::tracking;
+use crate::derived::ids::Parent;
+use crate::derived::resubmit::resolved;
 use crate::derived::treatment::{child_id, clear_spam};
+use crate::ports::CallError;
+use crate::remote::sites::Postponed;
+use crate::shard::settle::Settler;
+use crate::telemetry::tracking;
 use crate::work::Desk;
+use crate::work::group::GroupEnd;
+use crate::work::record::{flow, state_of};
+use crate::work::result::RecipientResult;
 
 /// The messages that one process expands at once.
 pub(crate) const AT_ONCE: usize = 16;
@@ -46,7 +47,7 @@ impl Desk {
         groups: &[u32],
         settler: &Settler,
     ) -> (GroupEnd, Option<NewLetter>) {
-        let _permit = self.expansions.acquire().await;
+        let _permit = self.expansions.acquire(flow(letter)).await;
         let paged = self.spool_pages(id, letter, groups, settler).await;
         paged.unwrap_or_else(|error| {
             tracing::debug!(queue_id = %id, %error, "a group cannot be expanded yet");
@@ -88,7 +89,7 @@ impl Desk {
                 last => {
                     let result = |state: &RecipientState| {
                         let tally = members.tally(state.recipient);
-                        Attempted::ours(state.recipient, &reply(tally, last.as_ref()))
+                        result_of(state.recipient, tally, last.as_ref())
                     };
                     return Ok((GroupEnd::results(states.iter().map(result).collect()), last));
                 }
@@ -109,9 +110,10 @@ impl Desk {
             recipient: state.recipient,
             attempt: state.attempts.saturating_add(1),
             cause: None,
+            record: Some(OutcomeCause::GroupPage.with_child(&page.queue_id)),
             outcome: Some(Outcome::Deferred(Deferred {
                 next_attempt_ms: state.next_attempt_ms,
-                reply: format!("more members follow; {QUEUED_AS}{}", page.queue_id),
+                reply: format!("{MORE_MEMBERS}; {QUEUED_AS}{}", page.queue_id),
                 expanded_to: last_key.max(&state.expanded_to).clone(),
                 ..Deferred::default()
             })),
@@ -188,10 +190,11 @@ async fn page(
     })
 }
 
-fn reply(tally: Tally, last: Option<&NewLetter>) -> Reply {
+fn result_of(group: u32, tally: Tally, last: Option<&NewLetter>) -> RecipientResult {
     if !tally.is_reached {
         let text = "no member of the group accepts this message";
-        return Reply::new(550, EnhancedStatus::permanent(2, 4), text);
+        let reply = Reply::new(550, EnhancedStatus::permanent(2, 4), text);
+        return RecipientResult::ours(group, &reply);
     }
     let mut text = GROUP_EXPANDED.to_owned();
     if tally.skipped > 0 {
@@ -200,5 +203,7 @@ fn reply(tally: Tally, last: Option<&NewLetter>) -> Reply {
     if let Some(page) = last {
         text += &format!("; {QUEUED_AS}{}", page.queue_id);
     }
-    Reply::new(250, EnhancedStatus::success(0, 0), text)
+    let reply = Reply::new(250, EnhancedStatus::success(0, 0), text);
+    let page = last.map_or("", |page| &page.queue_id);
+    RecipientResult::new(group, &reply, OutcomeCause::GroupExpanded.with_child(page))
 }

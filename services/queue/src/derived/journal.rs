@@ -12,11 +12,12 @@ use postino_types::{EnhancedStatus, Reply};
 
 use crate::derived::ids::Parent;
 use crate::derived::notify::is_temporary;
-use crate::outcome::{Attempted, Decision};
+use crate::derived::treatment::{Treated, child_envelope, child_id, moved, queue_child, unchanged};
+use crate::outcome::Decision;
 use crate::ports::CallError;
-use crate::work::record::{history, state_of};
-use crate::derived::treatment::{Treated, child_envelope, child_id, queue_child, queued_as, unchanged};
 use crate::work::Desk;
+use crate::work::record::{history, state_of};
+use crate::work::result::RecipientResult;
 
 impl Desk {
     /// Makes the report for the journal recipient `index`.
@@ -45,7 +46,7 @@ impl Desk {
             && is_temporary(reply)
             && now_ms() < expiry_ms
         {
-            return Ok((vec![Attempted::ours(index, reply)], None));
+            return Ok((vec![RecipientResult::ours(index, reply)], None));
         }
         let mut envelope = Envelope {
             eight_bit: original.eight_bit || original.utf8_header,
@@ -81,7 +82,7 @@ impl Desk {
             trace: parent.letter.trace.clone(),
             ..content
         };
-        let result = Attempted::ours(index, &queued_as(ChildKind::Journal, id));
+        let result = moved(index, ChildKind::Journal, id);
         Ok((vec![result], Some(child)))
     }
 
@@ -272,7 +273,7 @@ fn quarantine(report: &mut Envelope, reason: String, unresolved: Option<Journal>
 /// The quarantined child for the recipients of a report that these decisions give up.
 pub(crate) fn rescue(
     parent: Parent<'_>,
-    results: &[Attempted],
+    results: &[RecipientResult],
     decisions: &[Decision],
 ) -> Option<NewLetter> {
     let report = parent
@@ -288,12 +289,12 @@ pub(crate) fn rescue(
     {
         return None;
     }
-    let has_failed = |(result, decision): &(&Attempted, &Decision)| {
+    let has_failed = |(result, decision): &(&RecipientResult, &Decision)| {
         matches!(decision, Decision::Bounced(_))
             && state_of(parent.letter, result.recipient).is_none_or(|it| !it.cancelled)
     };
     let failed = results.iter().zip(decisions).filter(has_failed);
-    let failed: Vec<&Attempted> = failed.map(|(result, _)| result).collect();
+    let failed: Vec<&RecipientResult> = failed.map(|(result, _)| result).collect();
     let first = failed.first()?;
     let indexes: Vec<u32> = failed.iter().map(|it| it.recipient).collect();
     let mut child = child_envelope(parent.id, report, &indexes);
@@ -345,7 +346,7 @@ mod tests {
             letter: &letter,
             lifetime: Duration::ZERO,
         };
-        let results = [0, 1, 2].map(|index| Attempted::ours(index, &Reply::plain(550, "no")));
+        let results = [0, 1, 2].map(|index| RecipientResult::ours(index, &Reply::plain(550, "no")));
         let failed = || Decision::Bounced(Reason::Expired);
         let child = rescue(parent, &results, &[Decision::Delivered, failed(), failed()]).unwrap();
         let envelope = child.envelope.unwrap();

@@ -16,15 +16,15 @@ use postino_telemetry::propagate;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, QueueId, Reply, ReversePath};
 use tracing::{Instrument, Span};
 
+use crate::derived::evaluation::{Evaluator, Source};
 use crate::derived::ids::Parent;
 use crate::dkim::Keyring;
-use crate::derived::evaluation::{Evaluator, Source};
-use crate::telemetry::metrics::{Metrics, Notified};
-use crate::outcome::{Attempted, Decision, status_of};
+use crate::outcome::{Decision, status_of};
 use crate::ports::{CallError, Routing, Store};
-use crate::remote::PASSED_ON;
 use crate::schedule::{Notice, Schedule};
+use crate::telemetry::metrics::{Metrics, Notified};
 use crate::telemetry::spans::notification_span;
+use crate::work::result::RecipientResult;
 
 /// Makes notifications.
 pub(crate) struct Notifier {
@@ -51,7 +51,7 @@ pub(crate) struct Reported<'a> {
     /// The recipient, as the envelope has it.
     pub(crate) recipient: &'a Recipient,
     /// How its attempt ended.
-    pub(crate) attempted: &'a Attempted,
+    pub(crate) attempted: &'a RecipientResult,
     /// What was decided.
     pub(crate) decision: &'a Decision,
 }
@@ -61,7 +61,7 @@ impl Reported<'_> {
     pub(crate) fn is_wanted(&self) -> bool {
         let notify = self.recipient.notified();
         match self.decision {
-            Decision::Delivered => notify.success && !self.attempted.reply.ends_with(PASSED_ON),
+            Decision::Delivered => notify.success && !self.attempted.record.dsn_passed_on,
             Decision::Deferred { notice, .. } => notify.delay && *notice == Notice::Due,
             Decision::Bounced(_) => notify.failure,
         }
@@ -79,7 +79,7 @@ impl Reported<'_> {
 
     /// The report of a success. It does not name the server of a forwarding target.
     fn success<'a>(&'a self, address: &'a EmailAddress) -> Success<'a> {
-        let Attempted { remote, reply, .. } = self.attempted;
+        let RecipientResult { remote, reply, .. } = self.attempted;
         Success {
             original: non_empty(&self.recipient.orcpt),
             address,
@@ -446,7 +446,7 @@ fn non_empty(text: &str) -> Option<&str> {
 
 /// What is told of an attempt: a server's reply as it is, our own words without the code that only
 /// stands for a reply in them.
-fn diagnostic(attempted: &Attempted) -> &str {
+fn diagnostic(attempted: &RecipientResult) -> &str {
     let reply = attempted.reply.as_str();
     if !attempted.remote.is_empty() {
         return reply;
@@ -523,11 +523,12 @@ mod tests {
             ("451", "", "451"),
             ("", "", ""),
         ] {
-            let attempted = Attempted {
+            let attempted = RecipientResult {
                 recipient: 0,
                 outcome: crate::outcome::Outcome::Temporary,
                 reply: reply.to_owned(),
                 remote: remote.to_owned(),
+                record: Default::default(),
             };
             assert_eq!(diagnostic(&attempted), expected);
         }
@@ -540,13 +541,18 @@ mod tests {
             next_attempt_ms: 1,
             notice,
         };
-        let passed_on = format!("250 ok{PASSED_ON}");
+        let result = |code| RecipientResult::ours(0, &Reply::plain(code, "x"));
+        let mut passed_on = result(250);
+        passed_on.pass_dsn_on();
         let outcomes = [
-            ("250 ok", Decision::Delivered),
-            (passed_on.as_str(), Decision::Delivered),
-            ("451 later", deferred(Notice::Due)),
-            ("451 later", deferred(Notice::NotDue)),
-            ("550 no", Decision::Bounced(crate::outcome::Reason::Refused)),
+            (result(250), Decision::Delivered),
+            (passed_on, Decision::Delivered),
+            (result(451), deferred(Notice::Due)),
+            (result(451), deferred(Notice::NotDue)),
+            (
+                result(550),
+                Decision::Bounced(crate::outcome::Reason::Refused),
+            ),
         ];
         let asked = |success, failure, delay| {
             Some(Notify {
@@ -575,14 +581,10 @@ mod tests {
                 notify,
                 ..Recipient::default()
             };
-            let wanted = outcomes.each_ref().map(|(reply, decision)| {
-                let attempted = Attempted {
-                    reply: (*reply).to_owned(),
-                    ..Attempted::ours(0, &Reply::plain(250, "ok"))
-                };
+            let wanted = outcomes.each_ref().map(|(attempted, decision)| {
                 Reported {
                     recipient: &recipient,
-                    attempted: &attempted,
+                    attempted,
                     decision,
                 }
                 .is_wanted()

@@ -10,12 +10,13 @@ use postino_proto::store::v1::{Letter, NewLetter, PrincipalEntry};
 use postino_types::{EnhancedStatus, Reply};
 
 use crate::derived::ids::Parent;
-use crate::work::group::{Group, GroupEnd, recipient};
-use crate::outcome::{Attempted, Outcome};
-use crate::ports::CallError;
 use crate::derived::resubmit::resolved;
 use crate::derived::treatment::{Treated, child_envelope, queue_child};
+use crate::outcome::Outcome;
+use crate::ports::CallError;
 use crate::work::Desk;
+use crate::work::group::{Group, GroupEnd, recipient};
+use crate::work::result::RecipientResult;
 
 /// Whether the group goes to an old server, and has an account among its recipients.
 pub(crate) fn applies(letter: &Letter, group: &Group) -> bool {
@@ -28,13 +29,13 @@ fn account(letter: &Letter, index: u32) -> Option<u64> {
 }
 
 /// Whether the mailbox gets a message that has failed like this; `None`: no attempt was made.
-fn belongs_here(account: &PrincipalEntry, failure: Option<&Attempted>) -> bool {
+fn belongs_here(account: &PrincipalEntry, failure: Option<&RecipientResult>) -> bool {
     !account.waits || failure.is_some_and(names_no_mailbox)
 }
 
 /// The reply may be to `MAIL` or to the content, so it must itself say that the recipient is unknown.
 /// A refusal of content for several recipients never gets here: each of them is retried alone.
-fn names_no_mailbox(failure: &Attempted) -> bool {
+fn names_no_mailbox(failure: &RecipientResult) -> bool {
     /// RFC 3463 section 3.2. Exchange uses the last two.
     const STATUSES: [&str; 5] = ["5.1.1", "5.1.3", "5.1.6", "5.1.10", "5.4.1"];
     const PHRASES: [&str; 5] = [
@@ -53,7 +54,7 @@ fn names_no_mailbox(failure: &Attempted) -> bool {
     says_so && failure.outcome == Outcome::Permanent && !failure.remote.is_empty()
 }
 
-fn result_of(end: &GroupEnd, index: u32) -> Option<&Attempted> {
+fn result_of(end: &GroupEnd, index: u32) -> Option<&RecipientResult> {
     end.results.iter().find(|it| it.recipient == index)
 }
 
@@ -129,13 +130,13 @@ impl Desk {
 }
 
 /// No recipient bounces while it is unknown whether its mailbox would take the message.
-fn deferrals(open: &[(u32, u64)], end: &GroupEnd) -> Vec<Attempted> {
+fn deferrals(open: &[(u32, u64)], end: &GroupEnd) -> Vec<RecipientResult> {
     let text = "the old server has refused the recipient, and the store does not answer";
     let reply = Reply::new(451, EnhancedStatus::temporary(3, 0), text);
     let results = open.iter().filter_map(|(index, _)| result_of(end, *index));
     let refused = results.filter(|it| it.outcome == Outcome::Permanent);
     refused
-        .map(|it| Attempted::ours(it.recipient, &reply))
+        .map(|it| RecipientResult::ours(it.recipient, &reply))
         .collect()
 }
 
@@ -143,12 +144,13 @@ fn deferrals(open: &[(u32, u64)], end: &GroupEnd) -> Vec<Attempted> {
 mod tests {
     use super::*;
 
-    fn failure(recipient: u32, outcome: Outcome, reply: &str) -> Attempted {
-        Attempted {
+    fn failure(recipient: u32, outcome: Outcome, reply: &str) -> RecipientResult {
+        RecipientResult {
             recipient,
             outcome,
             reply: reply.to_owned(),
             remote: "old.test".to_owned(),
+            record: Default::default(),
         }
     }
 
@@ -190,7 +192,7 @@ mod tests {
             );
             assert!(belongs_here(&account(false), Some(&failure)), "{reply}");
         }
-        let ours = Attempted::ours(0, &Reply::plain(550, "cannot be converted"));
+        let ours = RecipientResult::ours(0, &Reply::plain(550, "cannot be converted"));
         assert!(!belongs_here(&account(true), Some(&ours)));
         assert!(!belongs_here(&account(true), None));
         assert!(belongs_here(&account(false), None));

@@ -6,26 +6,27 @@ mod order;
 use bytes::Bytes;
 use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
+use postino_proto::legacy::{QUEUED_AS, REDIRECT_FAILED};
 use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
-use postino_proto::outcome::REDIRECT_FAILED;
-use postino_proto::store::v1::NewLetter;
+use postino_proto::store::v1::{NewLetter, OutcomeCause};
 use postino_rules::Stage;
 use postino_types::{EnhancedStatus, Reply, ReversePath};
 
-use crate::derived::ids::Parent;
-use crate::dkim::author;
 use crate::derived::evaluation::{Evaluator, Source};
-use crate::telemetry::metrics::Metrics;
+use crate::derived::ids::Parent;
 use crate::derived::notify::is_temporary;
-use crate::outcome::Attempted;
-use crate::ports::{CallError, Routing, Store};
-use crate::work::record::history;
 use crate::derived::splice::Spooled;
 use crate::derived::treatment::child_id;
 use crate::derived::whole::{self, Reserved};
+use crate::dkim::author;
+use crate::ports::{CallError, Routing, Store};
+use crate::telemetry::metrics::Metrics;
+use crate::work::record::flow;
+use crate::work::record::history;
+use crate::work::result::RecipientResult;
 
-/// Precedes the new queue id in the result of a recipient that was submitted again.
-pub(crate) const QUEUED_AS: &str = "queued as ";
+/// The reply for a recipient that is not submitted again, and its cause.
+type Ended = (Reply, OutcomeCause);
 
 /// Resolves some recipients of an unresolved message. Returns their results, and the new message
 /// unless routing refused them all. The store takes at most `recipients_limit` recipients in it.
@@ -36,7 +37,7 @@ pub(crate) async fn resubmit(
     indexes: &[u32],
     recipients_limit: usize,
     memory: &mut Reserved,
-) -> Result<(Vec<Attempted>, Option<NewLetter>), CallError> {
+) -> Result<(Vec<RecipientResult>, Option<NewLetter>), CallError> {
     let Parent { id, letter, .. } = parent;
     let mut envelope = letter.envelope.clone().unwrap_or_default();
     let script = envelope.script.clone().unwrap_or_default();
@@ -79,7 +80,8 @@ pub(crate) async fn resubmit(
             }
             if targets.is_empty() {
                 let status = EnhancedStatus::success(0, 0);
-                success = Some(Reply::new(250, status, "already delivered"));
+                let reply = Reply::new(250, status, "already delivered");
+                success = Some((reply, OutcomeCause::Duplicate));
             }
         }
         // A redirect to a full mailbox is deferred, as mail to an alias of it is.
@@ -94,7 +96,8 @@ pub(crate) async fn resubmit(
                 resolved = Err(reply);
             }
         }
-        replies.push(resolved.as_ref().err().cloned().or(success));
+        let refusal = resolved.as_ref().err().cloned();
+        replies.push(refusal.map(|it| (it, OutcomeCause::Attempted)).or(success));
         for mut target in resolved.unwrap_or_default() {
             target.notify = bare.notify;
             // The next account may redirect too, and must know of an SRS address.
@@ -126,7 +129,7 @@ pub(crate) async fn resubmit(
         recipients = own;
     }
     if recipients.is_empty() {
-        return Ok((results(indexes, &replies, "no recipient".to_owned()), None));
+        return Ok((results(indexes, &replies, None), None));
     }
     let mut new = NewLetter {
         trace: letter.trace.clone(),
@@ -150,7 +153,7 @@ pub(crate) async fn resubmit(
     } else {
         // It may hold a reservation.
         drop(evaluator);
-        let (content, reserved) = whole::read(store, id, letter.size).await?;
+        let (content, reserved) = whole::read(store, id, flow(letter), letter.size).await?;
         *memory = reserved;
         new.message = with_allowed_author(routing, &script, content).await?.into();
         new.email = Some(describe(&mut envelope, &new.message));
@@ -166,8 +169,7 @@ pub(crate) async fn resubmit(
     evaluator.annotate(&mut envelope, Stage::Resolved).await?;
     new.queue_id = child_id(parent, "resolved", indexes, &envelope.recipients)?.to_string();
     new.envelope = Some(envelope);
-    let queued = format!("{QUEUED_AS}{}", new.queue_id);
-    Ok((results(indexes, &replies, queued), Some(new)))
+    Ok((results(indexes, &replies, Some(&new.queue_id)), Some(new)))
 }
 
 /// The targets of one address of a redirect, or the refusal by routing or by a rule.
@@ -185,12 +187,21 @@ async fn permitted(
     Ok(evaluator.refusal(trial).await?.map_or(Ok(targets), Err))
 }
 
-/// The result of each index: its own reply, or else success with the text `queued`.
-fn results(indexes: &[u32], replies: &[Option<Reply>], queued: String) -> Vec<Attempted> {
-    let queued = Reply::new(250, EnhancedStatus::success(0, 0), queued);
-    let both = indexes.iter().zip(replies);
-    both.map(|(index, reply)| Attempted::ours(*index, reply.as_ref().unwrap_or(&queued)))
-        .collect()
+/// The result of each index: its own reply, or else a success that names the new message.
+fn results(indexes: &[u32], replies: &[Option<Ended>], new: Option<&str>) -> Vec<RecipientResult> {
+    let (text, record) = match new {
+        Some(id) => (
+            format!("{QUEUED_AS}{id}"),
+            OutcomeCause::Resubmitted.with_child(id),
+        ),
+        None => ("no recipient".to_owned(), OutcomeCause::Attempted.into()),
+    };
+    let queued = Reply::new(250, EnhancedStatus::success(0, 0), text);
+    let result = |(index, own): (&u32, &Option<Ended>)| match own {
+        Some((reply, cause)) => RecipientResult::new(*index, reply, *cause),
+        None => RecipientResult::new(*index, &queued, record.clone()),
+    };
+    indexes.iter().zip(replies).map(result).collect()
 }
 
 /// Parses a message that an account has written, and completes its envelope.
@@ -222,19 +233,20 @@ fn is_own(script: &ScriptOrigin, target: &Recipient) -> bool {
 }
 
 /// The result of a redirect that failed, when the account keeps the message.
-fn kept(script: &ScriptOrigin, refusal: &Reply) -> Reply {
+fn kept(script: &ScriptOrigin, refusal: &Reply) -> Ended {
     let text = format!("kept by {}, {REDIRECT_FAILED}: {refusal}", script.address);
-    Reply::new(250, EnhancedStatus::success(0, 0), text)
+    let reply = Reply::new(250, EnhancedStatus::success(0, 0), text);
+    (reply, OutcomeCause::RedirectFailed)
 }
 
 /// The result and the targets of redirects that together expand to too many recipients. As after any
 /// exceeded limit, the account keeps the message.
-fn over_limit(script: &ScriptOrigin, own: Option<Vec<Recipient>>) -> (Reply, Vec<Recipient>) {
+fn over_limit(script: &ScriptOrigin, own: Option<Vec<Recipient>>) -> (Ended, Vec<Recipient>) {
     let why = "alias expansion exceeds store.recipients_limit";
     let refusal = Reply::new(550, EnhancedStatus::permanent(5, 3), why);
     match own {
         Some(own) => (kept(script, &refusal), own),
-        None => (refusal, Vec::new()),
+        None => ((refusal, OutcomeCause::Attempted), Vec::new()),
     }
 }
 

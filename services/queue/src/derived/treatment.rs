@@ -6,23 +6,23 @@
 use postino_clock::now_ms;
 use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::{Edits, Envelope, Recipient, TreatmentKind};
-use postino_proto::store::v1::{Letter, NewLetter};
+use postino_proto::store::v1::{Letter, NewLetter, OutcomeCause};
 use postino_rules::Stage;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 
-use crate::derived::ids::Parent;
 use crate::derived::evaluation::{Evaluator, Source};
 use crate::derived::fan_out::Members;
-use crate::work::group::GroupEnd;
-use crate::outcome::{Attempted, UNREAD};
-use crate::ports::CallError;
-use crate::work::record::state_of;
-use crate::remote::sites::Postponed;
+use crate::derived::ids::Parent;
 use crate::derived::splice::Spooled;
+use crate::ports::CallError;
+use crate::remote::sites::Postponed;
 use crate::work::Desk;
+use crate::work::group::GroupEnd;
+use crate::work::record::state_of;
+use crate::work::result::RecipientResult;
 
 /// The results of some recipients, and the child that is spooled with them.
-pub(crate) type Treated = (Vec<Attempted>, Option<NewLetter>);
+pub(crate) type Treated = (Vec<RecipientResult>, Option<NewLetter>);
 
 impl Desk {
     /// The attempt for recipients that have the same treatment, and are all local or all remote.
@@ -37,8 +37,8 @@ impl Desk {
             Ok((results, child)) => (GroupEnd::results(results), child),
             Err(CallError::Refused(why)) => {
                 tracing::error!(queue_id = %id, why, "a rule's action cannot be carried out");
-                let reply = Reply::new(451, EnhancedStatus::temporary(3, 0), UNREAD);
-                (GroupEnd::results(alike(indexes, &reply)), None)
+                let results = indexes.iter().copied().map(RecipientResult::unread);
+                (GroupEnd::results(results.collect()), None)
             }
             Err(error) => {
                 tracing::debug!(queue_id = %id, %error, "a rule's action is deferred");
@@ -58,7 +58,7 @@ impl Desk {
             Some((TreatmentKind::Bounce | TreatmentKind::Drop, treatment)) => {
                 let status = EnhancedStatus::permanent(7, 1);
                 let reply = Reply::new(550, status, treatment.reason.clone());
-                Ok((alike(indexes, &reply), None))
+                Ok((alike(indexes, &reply, OutcomeCause::StoppedByRule), None))
             }
             Some((TreatmentKind::Journal, treatment)) => {
                 self.journal(parent, envelope, first, treatment).await
@@ -100,6 +100,7 @@ impl Desk {
         let mut results = alike(
             &covered,
             &Reply::new(250, EnhancedStatus::success(0, 0), text),
+            OutcomeCause::Duplicate,
         );
         if indexes.is_empty() {
             return Ok((results, None));
@@ -214,7 +215,8 @@ pub(crate) fn queue_child(
         trace: parent.letter.trace.clone(),
         ..content
     };
-    Ok((alike(indexes, &queued_as(kind, id)), Some(child)))
+    let results = indexes.iter().map(|index| moved(*index, kind, id));
+    Ok((results.collect(), Some(child)))
 }
 
 pub(crate) fn child_id(
@@ -227,18 +229,17 @@ pub(crate) fn child_id(
     id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))
 }
 
-pub(crate) fn queued_as(kind: ChildKind, id: QueueId) -> Reply {
-    Reply::new(
-        250,
-        EnhancedStatus::success(0, 0),
-        format!("{}{id}", kind.text()),
-    )
+/// The result of a recipient that has moved to the child `id`.
+pub(crate) fn moved(index: u32, kind: ChildKind, id: QueueId) -> RecipientResult {
+    let text = format!("{}{id}", kind.text());
+    let reply = Reply::new(250, EnhancedStatus::success(0, 0), text);
+    RecipientResult::new(index, &reply, kind.cause().with_child(&id.to_string()))
 }
 
-fn alike(indexes: &[u32], reply: &Reply) -> Vec<Attempted> {
+fn alike(indexes: &[u32], reply: &Reply, cause: OutcomeCause) -> Vec<RecipientResult> {
     indexes
         .iter()
-        .map(|it| Attempted::ours(*it, reply))
+        .map(|it| RecipientResult::new(*it, reply, cause))
         .collect()
 }
 
@@ -277,7 +278,7 @@ pub(crate) fn clear_spam(envelope: &mut Envelope) {
 }
 
 /// Whether a result may get a DSN. A child reports its own success, and a dropped recipient has none.
-pub(crate) fn is_reportable(letter: &Letter, result: &Attempted) -> bool {
+pub(crate) fn is_reportable(letter: &Letter, result: &RecipientResult) -> bool {
     let treatment = letter
         .envelope
         .as_ref()
@@ -294,8 +295,8 @@ pub(crate) fn is_reportable(letter: &Letter, result: &Attempted) -> bool {
 }
 
 /// Whether the recipient has moved to a child.
-pub(crate) fn is_handed_on(result: &Attempted) -> bool {
-    ChildKind::named_by(&result.reply, &result.remote).is_some()
+pub(crate) fn is_handed_on(result: &RecipientResult) -> bool {
+    result.record.moved_to().is_some()
 }
 
 #[cfg(test)]
@@ -337,9 +338,9 @@ mod tests {
 
     #[test]
     fn a_parent_reports_no_success_for_its_child() {
-        let result = Attempted::ours(0, &queued_as(ChildKind::Edited, id()));
+        let result = moved(0, ChildKind::Edited, id());
         assert!(!is_reportable(&Letter::default(), &result));
-        let delivered = Attempted::ours(0, &Reply::plain(250, "ok"));
+        let delivered = RecipientResult::ours(0, &Reply::plain(250, "ok"));
         assert!(is_reportable(&Letter::default(), &delivered));
     }
 }

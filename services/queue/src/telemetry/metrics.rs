@@ -7,10 +7,11 @@ use postino_clock::now_ms;
 use postino_telemetry::metric::{Buckets, Counter, Durations, Family, Gauge, Labels};
 use postino_telemetry::{Registry, Role};
 
-use crate::outcome::{Attempted, Outcome};
+use crate::outcome::Outcome;
+use crate::remote::sites::Sites;
 use crate::telemetry::overdue::NextTimes;
 use crate::telemetry::site_outcomes::SiteOutcomes;
-use crate::remote::sites::Sites;
+use crate::work::result::RecipientResult;
 
 /// Where an attempt goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -206,7 +207,7 @@ impl Metrics {
     }
 
     /// Recipients were tried together, and that began then.
-    pub(crate) fn attempted(&self, to: To, results: &[Attempted], began: Instant) {
+    pub(crate) fn attempted(&self, to: To, results: &[RecipientResult], began: Instant) {
         if results.is_empty() {
             // They only wait for a site that is left alone.
             return;
@@ -219,7 +220,7 @@ impl Metrics {
     }
 
     /// The same of a site, whoever asked for it.
-    pub(crate) fn attempted_at(&self, site: &str, results: &[Attempted]) {
+    pub(crate) fn attempted_at(&self, site: &str, results: &[RecipientResult]) {
         let outcomes: Vec<Outcome> = results.iter().map(|result| result.outcome).collect();
         self.sites.count(site, &outcomes, Instant::now());
     }

@@ -15,11 +15,12 @@ use postino_types::{EmailAddress, QueueId};
 use tracing::Span;
 use tracing::field::Empty;
 
-use crate::work::group::{Group, recipient};
-use crate::outcome::{Attempted, Decision, Reason};
-use crate::work::record::worst;
-use crate::schedule::millis;
+use crate::outcome::{Decision, Reason};
 use crate::remote::sites::Postponed;
+use crate::schedule::millis;
+use crate::work::group::{Group, recipient};
+use crate::work::record::worst;
+use crate::work::result::RecipientResult;
 
 /// The span that a letter's record names.
 fn letter_span(letter: &Letter) -> RemoteSpan {
@@ -131,7 +132,7 @@ pub(crate) fn record_outcome(decisions: &[Decision], events: &[(u32, TrackingEve
 }
 
 /// Records on the current attempt's span why its worst outcome came about, and the earliest retry.
-pub(crate) fn record_failure(results: &[Attempted], decisions: &[Decision]) {
+pub(crate) fn record_failure(results: &[RecipientResult], decisions: &[Decision]) {
     let all = || results.iter().zip(decisions);
     let bounced = all().find(|(_, it)| matches!(it, Decision::Bounced(_)));
     let deferred = || all().find(|(_, it)| matches!(it, Decision::Deferred { .. }));
@@ -159,7 +160,7 @@ pub(crate) fn record_failure(results: &[Attempted], decisions: &[Decision]) {
 pub(crate) fn record_postponed(postponed: Option<&Postponed>, now: u64) {
     let span = Span::current();
     span.record("mail.outcome", "postponed");
-    if let Some(Postponed { wait, reason }) = postponed {
+    if let Some(Postponed { wait, reason, .. }) = postponed {
         record_retry(&span, now.saturating_add(millis(*wait)));
         if let Some(reason) = reason {
             mark::text(&span, "mail.reason", reason);

@@ -3,18 +3,19 @@
 use postino_client::{Tracker, outcome_spans};
 use postino_proto::mail::v1::{Envelope, Recipient, TraceContext, TreatmentKind};
 use postino_proto::store::v1::{
-    FilterReport, Letter, LetterOutcome, NewLetter, RecipientEvent, TrackingEvent, TrackingKind,
+    FilterReport, FolderRole, Letter, LetterOutcome, NewLetter, OutcomeCause, RecipientEvent,
+    TrackingEvent, TrackingKind,
 };
 use postino_types::QueueId;
 use tracing::Instrument;
 
-use crate::outcome::{Attempted, Decision};
-use crate::work::record::history;
+use crate::derived::treatment::is_handed_on;
+use crate::outcome::Decision;
 use crate::remote::Parcel;
-use crate::derived::resubmit::QUEUED_AS;
 use crate::shard::settle::{NotSettled, Settler};
 use crate::telemetry::spans::spooled_span;
-use crate::derived::treatment::is_handed_on;
+use crate::work::record::history;
+use crate::work::result::RecipientResult;
 
 /// Bytes of one attempt's events that its commit records. The store refuses a command that is too large,
 /// and the attempt would then be repeated.
@@ -23,7 +24,7 @@ const COMMITTED_BYTES: usize = 2 << 20;
 /// One event for each recipient of an attempt, with its index.
 pub(crate) fn attempted(
     letter: &Letter,
-    results: &[Attempted],
+    results: &[RecipientResult],
     decisions: &[Decision],
     filtered: &[FilterReport],
 ) -> Vec<(u32, TrackingEvent)> {
@@ -34,7 +35,7 @@ pub(crate) fn attempted(
         let attempt = history(letter, result.recipient).attempts;
         // The message that is submitted again has its own events. After a deferral, this event is
         // still needed to end the timeline.
-        if envelope.is_unresolved() && attempt <= 1 && result.reply.contains(QUEUED_AS) {
+        if attempt <= 1 && result.record.cause() == OutcomeCause::Resubmitted {
             continue;
         }
         let recipient = envelope.recipient(result.recipient).unwrap_or(&unknown);
@@ -43,6 +44,7 @@ pub(crate) fn attempted(
             continue;
         }
         let treatment = envelope.treatment_of(recipient);
+        let mut record = result.record_for(decision);
         let mut event = TrackingEvent {
             reason: result.reply.clone(),
             remote: result.remote.clone(),
@@ -54,6 +56,10 @@ pub(crate) fn attempted(
                 event.set_kind(TrackingKind::Delivered);
                 if recipient.local.is_some() && recipient.group().is_none() {
                     envelope.usual_mailbox().clone_into(&mut event.mailbox);
+                    // The member has a group's copy, and the timeline must go on showing a delivery.
+                    if record.cause() == OutcomeCause::Duplicate {
+                        record.set_folder(FolderRole::of_usual(&event.mailbox));
+                    }
                 }
             }
             Decision::Deferred {
@@ -75,6 +81,7 @@ pub(crate) fn attempted(
             }
             event.describe_filter(report);
         }
+        event.record = Some(record);
         events.push((result.recipient, event));
     }
     events

@@ -10,10 +10,11 @@ use std::sync::{Mutex, PoisonError};
 use postino_proto::store::v1::Letter;
 use postino_types::Domain;
 
-use crate::work::group::{Group, GroupEnd};
-use crate::outcome::{Attempted, Decision};
-use crate::work::record::history;
+use crate::outcome::Decision;
 use crate::schedule::{Schedule, millis};
+use crate::work::group::{Group, GroupEnd};
+use crate::work::record::history;
+use crate::work::result::RecipientResult;
 
 /// Each postponement adds this to the debt of its domain: 10 per second are free.
 const DOMAIN_COST_MS: u64 = 100;
@@ -43,7 +44,7 @@ impl Backlog {
         group: &Group,
         end: &GroupEnd,
         now: u64,
-    ) -> Option<Vec<(Attempted, Decision)>> {
+    ) -> Option<Vec<(RecipientResult, Decision)>> {
         let Group::Remote { domain, .. } = group else {
             return None;
         };
@@ -61,7 +62,10 @@ impl Backlog {
                 next_attempt_ms: (now + wait_ms).min(schedule.expiry_ms(history.accepted_ms)),
                 notice: schedule.notice(history, now),
             };
-            (Attempted::ours(recipient, reason), decision)
+            (
+                RecipientResult::untried(recipient, reason, postponed.scope),
+                decision,
+            )
         };
         Some(untried.map(deferral).collect())
     }

@@ -1,27 +1,32 @@
-//! What the DSN says of a cancelled recipient. A merge recognises [`QUARANTINE_DELETED`]; the other texts may be
-//! reworded.
+//! What the DSN says of a cancelled recipient. Older releases recognise [`QUARANTINE_DELETED`]; the other texts
+//! may be reworded.
 
 use postino_proto::QUARANTINE_DELETED;
-use postino_proto::store::v1::{CancelCause, Letter, RecipientState};
+use postino_proto::store::v1::{CancelCause, Letter, OutcomeCause, RecipientState};
 use postino_types::{EnhancedStatus, Reply};
 
-use crate::outcome::Attempted;
 use crate::work::record::state_of;
+use crate::work::result::RecipientResult;
 
 /// The permanent failure of a cancelled recipient.
-pub(crate) fn result(letter: &Letter, recipient: u32) -> Attempted {
+pub(crate) fn result(letter: &Letter, recipient: u32) -> RecipientResult {
     let refused = |why: String| Reply::new(550, EnhancedStatus::permanent(7, 1), why);
-    let reply = match state_of(letter, recipient).map(RecipientState::cancellation) {
-        Some((CancelCause::QuarantineDeleted, _)) => refused(QUARANTINE_DELETED.to_owned()),
+    let (cause, reply) = match state_of(letter, recipient).map(RecipientState::cancellation) {
+        Some((CancelCause::QuarantineDeleted, _)) => (
+            OutcomeCause::QuarantineBounced,
+            refused(QUARANTINE_DELETED.to_owned()),
+        ),
         Some((CancelCause::SenderRefused, reason)) => {
-            refused(format!("the scheduled message was not sent: {reason}"))
+            let why = format!("the scheduled message was not sent: {reason}");
+            (OutcomeCause::SenderRefused, refused(why))
         }
         Some((CancelCause::Unspecified, _)) | None => {
             let why = "an operator has cancelled the delivery";
-            Reply::new(554, EnhancedStatus::permanent(0, 0), why)
+            let reply = Reply::new(554, EnhancedStatus::permanent(0, 0), why);
+            (OutcomeCause::RemovedByOperator, reply)
         }
     };
-    Attempted::ours(recipient, &reply)
+    RecipientResult::new(recipient, &reply, cause)
 }
 
 #[cfg(test)]

@@ -7,19 +7,25 @@ use postino_proto::mail::v1::Recipient;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
 use postino_telemetry::mark;
+use tokio::time::sleep;
 use tracing::Span;
 
 use super::{Desk, Job, Next};
-use crate::work::group::{GroupEnd, recipient};
 use crate::derived::journal;
 use crate::derived::notify::{NotNow, Reported};
-use crate::outcome::{Attempted, Decision, decide};
-use crate::work::record::{all_legal, history, is_reported, outcome_of};
+use crate::derived::treatment::{is_handed_on, is_reportable};
+use crate::outcome::{Decision, decide};
+use crate::ports::CallError;
 use crate::schedule::{Notice, millis};
 use crate::shard::settle::NotSettled;
 use crate::telemetry::spans::{record_failure, record_outcome};
 use crate::telemetry::tracking;
-use crate::derived::treatment::{is_handed_on, is_reportable};
+use crate::work::group::{GroupEnd, recipient};
+use crate::work::record::{all_legal, history, is_reported, outcome_of};
+use crate::work::result::RecipientResult;
+
+/// How often the DSN for a server's final reply is tried again, before a bounce becomes a deferral.
+const DSN_REPEATS: u32 = 3;
 
 impl Desk {
     /// Decides what the results mean and records it, and what is decided of others.
@@ -27,7 +33,7 @@ impl Desk {
         &self,
         job: &Job<'_>,
         end: GroupEnd,
-        decided: Vec<(Attempted, Decision)>,
+        decided: Vec<(RecipientResult, Decision)>,
         resubmitted: Option<NewLetter>,
     ) -> Next {
         let GroupEnd {
@@ -109,14 +115,19 @@ impl Desk {
                 }
                 next_of(&decisions)
             }
-            // A late renewal can revive a lease that has only run out.
             Err(NotSettled::LeaseLost | NotSettled::Refused) => {
                 Next::Postponed(now + millis(self.schedule.min_backoff))
             }
         }
     }
 
-    fn decision(&self, letter: &Letter, result: &Attempted, now: u64, jitter: u64) -> Decision {
+    fn decision(
+        &self,
+        letter: &Letter,
+        result: &RecipientResult,
+        now: u64,
+        jitter: u64,
+    ) -> Decision {
         let mut schedule = self.schedule;
         let both = letter
             .envelope
@@ -139,7 +150,7 @@ impl Desk {
     async fn notifications(
         &self,
         job: &Job<'_>,
-        results: &[Attempted],
+        results: &[RecipientResult],
         decisions: &[Decision],
         now: u64,
     ) -> Result<Vec<NewLetter>, NotNow> {
@@ -159,11 +170,22 @@ impl Desk {
         if pairs.is_empty() {
             return Ok(Vec::new());
         }
-        let made = self
-            .notifier
-            .notification(job.id, job.letter, &pairs, now)
-            .await?;
-        Ok(made.into_iter().collect())
+        let is_final = pairs.iter().any(|it| {
+            !it.attempted.remote.is_empty() && !matches!(it.decision, Decision::Deferred { .. })
+        });
+        let mut repeats = 0;
+        loop {
+            let made = self.notifier.notification(job.id, job.letter, &pairs, now);
+            match made.await {
+                Err(_) if is_final && repeats < DSN_REPEATS => repeats += 1,
+                made => return Ok(made?.into_iter().collect()),
+            }
+            // Nothing can be recorded during an outage of the shard, so all of it counts as one failure.
+            while let Err(CallError::Unavailable(_)) = self.store.letter(job.id).await {
+                sleep(self.internal_retry).await;
+            }
+            sleep(self.internal_retry).await;
+        }
     }
 
     /// Turns a decision that needs a notification into one that does not: a bounce is put off, a

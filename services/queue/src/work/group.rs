@@ -6,10 +6,10 @@ use postino_proto::mail::v1::{Recipient, TreatmentKind};
 use postino_proto::store::v1::{Cause, FilterReport, Letter, RecipientState, RecipientStatus};
 use postino_types::{Domain, EmailAddress};
 
-use crate::telemetry::metrics::To;
-use crate::outcome::Attempted;
 use crate::remote::sites::Postponed;
+use crate::telemetry::metrics::To;
 use crate::work::Next;
+use crate::work::result::RecipientResult;
 
 /// Recipients of one letter that are tried together.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,7 +70,7 @@ impl Group {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupEnd {
     /// Results of the recipients that were tried.
-    pub(crate) results: Vec<Attempted>,
+    pub(crate) results: Vec<RecipientResult>,
     /// No attempt was made for the others.
     pub(crate) postponed: Option<Postponed>,
     /// What the scripts of local recipients did.
@@ -81,7 +81,7 @@ pub(crate) struct GroupEnd {
 
 impl GroupEnd {
     /// All were tried.
-    pub(crate) fn results(results: Vec<Attempted>) -> Self {
+    pub(crate) fn results(results: Vec<RecipientResult>) -> Self {
         Self {
             results,
             postponed: None,

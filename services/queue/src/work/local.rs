@@ -7,20 +7,23 @@ use std::time::Duration;
 
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
-    DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, Letter, ShardTargets,
+    DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, FolderRole, Letter,
+    ShardTargets,
 };
-use postino_types::{EnhancedStatus, Reply};
+use postino_scheduler::{Permit, Permits};
+use postino_types::{EnhancedStatus, Flow, Reply, Scope};
 use tokio::sync::{AcquireError, OnceCell, Semaphore, SemaphorePermit};
 
-use crate::work::group::{Group, GroupEnd};
-use crate::outcome::Attempted;
 use crate::ports::{CallError, Store};
 use crate::remote::sites::Postponed;
+use crate::work::group::{Group, GroupEnd};
+use crate::work::record::flow;
+use crate::work::result::RecipientResult;
 
 /// Files letters.
 pub(crate) struct Local {
     store: Arc<dyn Store>,
-    permits: Semaphore,
+    permits: Arc<Permits>,
     memory: Memory,
     retry: Duration,
 }
@@ -34,7 +37,7 @@ pub(crate) struct NodeCall {
 }
 
 /// A call's memory and permit.
-type Turn<'a> = (Option<SemaphorePermit<'a>>, SemaphorePermit<'a>);
+type Turn<'a> = (Option<SemaphorePermit<'a>>, Permit);
 
 /// A bound on what letters under way take: a large one flows through windows of some MiB at both
 /// ends, whatever its size.
@@ -42,6 +45,8 @@ struct Memory {
     /// In KiB.
     room: Semaphore,
     all: u32,
+    /// One message at a time waits for memory, so that senders take turns.
+    next: Arc<Permits>,
 }
 
 /// What a letter takes at most while it flows.
@@ -55,14 +60,20 @@ impl Memory {
         Self {
             room: Semaphore::new(usize::try_from(all).unwrap_or(usize::MAX)),
             all,
+            next: Permits::new(1),
         }
     }
 
-    async fn take(&self, octets: u64) -> Result<Option<SemaphorePermit<'_>>, AcquireError> {
+    async fn take(
+        &self,
+        flow: Flow,
+        octets: u64,
+    ) -> Result<Option<SemaphorePermit<'_>>, AcquireError> {
         if octets <= SMALL {
             return Ok(None);
         }
         let share = u32::try_from(octets.min(WINDOWS) >> 10).unwrap_or(u32::MAX);
+        let _next = self.next.acquire(flow).await;
         let taken = self.room.acquire_many(share.min(self.all)).await?;
         Ok(Some(taken))
     }
@@ -74,7 +85,7 @@ impl Local {
     pub(crate) fn new(store: Arc<dyn Store>, at_once: usize, memory: u64, retry: Duration) -> Self {
         Self {
             store,
-            permits: Semaphore::new(at_once),
+            permits: Permits::new(at_once),
             memory: Memory::new(memory),
             retry,
         }
@@ -133,9 +144,10 @@ impl Local {
     /// Waits until a call may be made.
     async fn turn(&self, letter: &Letter) -> Result<Turn<'_>, CallError> {
         let closed = |error: AcquireError| CallError::Unavailable(error.to_string());
+        let flow = flow(letter);
         // The memory first: a large letter that waits must not hold up the small ones.
-        let memory = self.memory.take(letter.size).await.map_err(closed)?;
-        Ok((memory, self.permits.acquire().await.map_err(closed)?))
+        let memory = self.memory.take(flow, letter.size).await.map_err(closed)?;
+        Ok((memory, self.permits.acquire(flow).await))
     }
 
     /// Files a letter for recipients whose mailboxes live on one shard. If its node's call leaves any of
@@ -159,11 +171,7 @@ impl Local {
             Ok(results) => {
                 let result = |&recipient: &u32| {
                     let found = results.iter().find(|result| result.recipient == recipient);
-                    let reply = match found.and_then(|result| result.filter.as_ref()) {
-                        Some(report) => filtered_reply(report),
-                        None => reply(found.map(|result| result.status())),
-                    };
-                    Attempted::ours(recipient, &reply)
+                    result_of(letter, recipient, found)
                 };
                 let mut end = GroupEnd::results(recipients.iter().map(result).collect());
                 let cause = |result: &DeliverResult| Some((result.recipient, result.cause?));
@@ -260,6 +268,24 @@ fn targets(letter: &Letter, recipients: &[u32]) -> Vec<DeliverTarget> {
         })
     };
     recipients.iter().filter_map(target).collect()
+}
+
+fn result_of(letter: &Letter, recipient: u32, found: Option<&DeliverResult>) -> RecipientResult {
+    if let Some(report) = found.and_then(|result| result.filter.as_ref()) {
+        return RecipientResult::new(recipient, &filtered_reply(report), report.record());
+    }
+    let status = found.map(DeliverResult::status);
+    let reply = reply(status);
+    match (status, &letter.envelope) {
+        (Some(DeliverStatus::Filed | DeliverStatus::Duplicate), Some(envelope)) => {
+            let folder = FolderRole::of_usual(envelope.usual_mailbox());
+            RecipientResult::new(recipient, &reply, folder)
+        }
+        (Some(DeliverStatus::NoAccount), _) => {
+            RecipientResult::ours(recipient, &reply).with_scope(Scope::Recipient)
+        }
+        _ => RecipientResult::ours(recipient, &reply),
+    }
 }
 
 fn reply(status: Option<DeliverStatus>) -> Reply {

@@ -8,9 +8,6 @@ use crate::schedule::{History, Notice, Schedule, Verdict};
 /// outcomes have to fit into one commit: else the letter is sent again and again.
 const MAX_REPLY: usize = 1000;
 
-/// What is said of a letter that the store has, and cannot read.
-pub(crate) const UNREAD: &str = "the store cannot read the message";
-
 /// How an attempt ended for one recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Outcome {
@@ -88,10 +85,7 @@ pub fn decide(
 /// A reply without one, or with one of another class than what is reported, gives `x.0.0`. A letter
 /// that expired failed with 4.4.7, "delivery time expired" (RFC 3463 section 3.5).
 pub fn status_of(reply: &str, decision: &Decision) -> EnhancedStatus {
-    let told: Option<EnhancedStatus> = reply
-        .split_whitespace()
-        .nth(1)
-        .and_then(|word| word.parse().ok());
+    let told = status_in(reply);
     match decision {
         Decision::Delivered => EnhancedStatus::success(0, 0),
         Decision::Bounced(Reason::Expired) => EnhancedStatus::temporary(4, 7),
@@ -104,6 +98,11 @@ pub fn status_of(reply: &str, decision: &Decision) -> EnhancedStatus {
             _ => EnhancedStatus::temporary(0, 0),
         },
     }
+}
+
+/// The enhanced status that follows a reply's code (RFC 2034 section 4).
+pub(crate) fn status_in(reply: &str) -> Option<EnhancedStatus> {
+    reply.split_whitespace().nth(1)?.parse().ok()
 }
 
 impl Attempted {
@@ -127,11 +126,6 @@ impl Attempted {
             reply,
             remote: String::new(),
         }
-    }
-
-    /// Whether there was no attempt at all, since the store cannot read the letter.
-    pub(crate) fn is_unread(&self) -> bool {
-        self.remote.is_empty() && self.reply.ends_with(UNREAD)
     }
 }
 

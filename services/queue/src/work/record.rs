@@ -4,10 +4,18 @@ use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
     Bounced, Cause, Deferred, Delivered, Letter, RecipientOutcome, RecipientState, RecipientStatus,
 };
+use postino_types::Flow;
 
-use crate::outcome::{Attempted, Decision};
+use crate::outcome::Decision;
 use crate::schedule::{History, Notice};
 use crate::state::{Commit, Event, State};
+use crate::work::result::RecipientResult;
+
+/// The flow in which a message takes its turns.
+pub(crate) fn flow(letter: &Letter) -> Flow {
+    let envelope = letter.envelope.as_ref();
+    envelope.map(|it| it.flow()).unwrap_or_default()
+}
 
 /// What the letter's record says of a recipient.
 pub(crate) fn state_of(letter: &Letter, recipient: u32) -> Option<&RecipientState> {
@@ -51,8 +59,12 @@ fn attempt(letter: &Letter, recipient: u32) -> u32 {
 }
 
 /// Whether every outcome may be settled, as the table of states has it.
-pub(crate) fn all_legal(letter: &Letter, results: &[Attempted], decisions: &[Decision]) -> bool {
-    let legal = |(result, decision): (&Attempted, &Decision)| {
+pub(crate) fn all_legal(
+    letter: &Letter,
+    results: &[RecipientResult],
+    decisions: &[Decision],
+) -> bool {
+    let legal = |(result, decision): (&RecipientResult, &Decision)| {
         let state = state_of(letter, result.recipient);
         let state = state.and_then(|state| State::of(state.status()));
         let event = match decision {
@@ -69,7 +81,7 @@ pub(crate) fn all_legal(letter: &Letter, results: &[Attempted], decisions: &[Dec
 /// What is recorded of a recipient.
 pub(crate) fn outcome_of(
     letter: &Letter,
-    result: &Attempted,
+    result: &RecipientResult,
     decision: &Decision,
     cause: Option<Cause>,
 ) -> RecipientOutcome {
@@ -93,6 +105,7 @@ pub(crate) fn outcome_of(
         outcome: Some(outcome),
         attempt: attempt(letter, result.recipient),
         cause,
+        record: Some(result.record_for(decision)),
     }
 }
 

@@ -3,11 +3,12 @@
 use postino_proto::store::v1::Letter;
 use postino_types::{EnhancedStatus, Reply};
 
-use crate::work::group::{Group, GroupEnd};
-use crate::outcome::{Attempted, Decision, Outcome};
-use crate::work::record::{history, state_of};
-use crate::schedule::{Notice, Schedule, millis};
+use crate::outcome::{Decision, Outcome};
 use crate::remote::sites::Postponed;
+use crate::schedule::{Notice, Schedule, millis};
+use crate::work::group::{Group, GroupEnd};
+use crate::work::record::{history, state_of};
+use crate::work::result::RecipientResult;
 
 /// For recipients whose time is over, and whose site is known to be dead: what was last said of them. Who
 /// waits for another reason is tried first, however late: it may be the queue that stood still.
@@ -17,8 +18,9 @@ pub(crate) fn expired(
     group: &Group,
     end: &GroupEnd,
     now: u64,
-) -> Option<Vec<Attempted>> {
-    let reason = end.postponed.as_ref()?.reason.as_ref()?;
+) -> Option<Vec<RecipientResult>> {
+    let postponed = end.postponed.as_ref()?;
+    let reason = postponed.reason.as_ref()?;
     let recipients = group.recipients().iter();
     let accepted_ms = recipients
         .map(|one| history(letter, *one).accepted_ms)
@@ -27,15 +29,16 @@ pub(crate) fn expired(
         return None;
     }
     let result = |&recipient: &u32| {
-        let last = state_of(letter, recipient).map(|state| Attempted {
+        let last = state_of(letter, recipient).map(|state| RecipientResult {
             recipient,
             outcome: Outcome::Temporary,
             reply: state.last_reply.clone(),
             remote: state.last_remote.clone(),
+            record: state.record(),
         });
         // That the store could not read it is no word on the site.
         let last = last.filter(|last| !last.reply.is_empty() && !last.is_unread());
-        last.unwrap_or_else(|| Attempted::ours(recipient, reason))
+        last.unwrap_or_else(|| RecipientResult::untried(recipient, reason, postponed.scope))
     };
     Some(
         group
@@ -55,7 +58,7 @@ pub(crate) fn unanswered(
     group: &Group,
     end: &GroupEnd,
     now: u64,
-) -> Vec<(Attempted, Decision)> {
+) -> Vec<(RecipientResult, Decision)> {
     let (Group::Local { recipients, .. }, Some(postponed)) = (group, &end.postponed) else {
         return Vec::new();
     };
@@ -72,7 +75,7 @@ pub(crate) fn unanswered(
     recipients
         .iter()
         .filter(is_late)
-        .map(|&recipient| (Attempted::ours(recipient, &reply), decision.clone()))
+        .map(|&recipient| (RecipientResult::ours(recipient, &reply), decision.clone()))
         .collect()
 }
 
@@ -85,10 +88,11 @@ pub(crate) fn suspended(
     group: &Group,
     end: &GroupEnd,
     now: u64,
-) -> Vec<(Attempted, Decision)> {
+) -> Vec<(RecipientResult, Decision)> {
     let Some(Postponed {
         wait,
         reason: Some(reason),
+        scope,
     }) = &end.postponed
     else {
         return Vec::new();
@@ -106,7 +110,12 @@ pub(crate) fn suspended(
                 notice,
             };
             let is_news = state.last_reply.is_empty() || notice == Notice::Due;
-            is_news.then(|| (Attempted::ours(state.recipient, reason), decision))
+            is_news.then(|| {
+                (
+                    RecipientResult::untried(state.recipient, reason, *scope),
+                    decision,
+                )
+            })
         })
         .collect()
 }
@@ -118,14 +127,15 @@ pub(crate) fn parked(
     group: &Group,
     reason: &Reply,
     now: u64,
-) -> Vec<(Attempted, Decision)> {
+) -> Vec<(RecipientResult, Decision)> {
     let late = |&recipient: &u32| {
         let notice = schedule.notice(history(letter, recipient), now);
         let decision = Decision::Deferred {
             next_attempt_ms: state_of(letter, recipient)?.next_attempt_ms,
             notice,
         };
-        (notice == Notice::Due).then(|| (Attempted::ours(recipient, reason), decision))
+        (notice == Notice::Due)
+            .then(|| (RecipientResult::untried(recipient, reason, None), decision))
     };
     group.recipients().iter().filter_map(late).collect()
 }
@@ -134,11 +144,12 @@ pub(crate) fn parked(
 mod tests {
     use std::time::Duration;
 
+    use postino_proto::legacy::UNREAD;
     use postino_proto::mail::v1::Envelope;
     use postino_proto::store::v1::RecipientState;
+    use postino_types::Scope;
 
     use super::*;
-    use crate::outcome::UNREAD;
 
     const SCHEDULE: Schedule = Schedule {
         min_backoff: Duration::from_secs(1),
@@ -166,7 +177,10 @@ mod tests {
         };
         let expired = |reason, now| {
             let wait = Duration::from_secs(1);
-            let end = GroupEnd::postponed(Postponed { wait, reason });
+            let end = GroupEnd::postponed(Postponed {
+                reason,
+                ..Postponed::briefly(wait)
+            });
             let results = expired(&SCHEDULE, &letter, &group, &end, now)?;
             let replies = results.into_iter().map(|result| result.reply);
             Some(replies.collect::<Vec<_>>())
@@ -212,17 +226,21 @@ mod tests {
         let paused = Postponed {
             wait,
             reason: Some(reason.clone()),
+            scope: Some(Scope::Sender),
         };
         let group = Group::Broken {
             recipients: vec![0, 1, 2],
         };
         let mut end = GroupEnd::postponed(paused);
-        end.results.push(Attempted::ours(2, &reason));
+        end.results.push(RecipientResult::ours(2, &reason));
         let decision = Decision::Deferred {
             next_attempt_ms: 1_050,
             notice: Notice::NotDue,
         };
-        let expected = [(Attempted::ours(0, &reason), decision)];
+        let expected = [(
+            RecipientResult::untried(0, &reason, Some(Scope::Sender)),
+            decision,
+        )];
         assert_eq!(suspended(&SCHEDULE, &letter, &group, &end, 1_000), expected);
         end.postponed = Some(Postponed::briefly(wait));
         assert_eq!(suspended(&SCHEDULE, &letter, &group, &end, 1_000), []);
@@ -248,6 +266,7 @@ mod tests {
         let end = GroupEnd::postponed(Postponed {
             wait: Duration::from_millis(50),
             reason: Some(reason.clone()),
+            scope: None,
         });
         let schedule = Schedule {
             delay_notice: Some(Duration::from_secs(1)),
@@ -258,7 +277,7 @@ mod tests {
             next_attempt_ms: 1_050,
             notice: Notice::Due,
         };
-        let expected = [(Attempted::ours(0, &reason), decision)];
+        let expected = [(RecipientResult::untried(0, &reason, None), decision)];
         assert_eq!(suspended(&schedule, &letter, &group, &end, 1_000), expected);
     }
 }

@@ -197,6 +197,9 @@ pub const APPLICATIONS: u32 = 11;
 /// The level at which a node stores bodies in arrival order. Older builds cannot open its volume then.
 #[doc(hidden)]
 pub const ARRIVAL_ORDER: u32 = 12;
+/// The level at which recipient states, delivery histories and filter reports have outcome records.
+#[doc(hidden)]
+pub const OUTCOME_RECORDS: u32 = 12;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;

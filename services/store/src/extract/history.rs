@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use postino_proto::CANCELED_BY_SENDER;
-use postino_proto::child::{ChildKind, page_named_by};
-use postino_proto::store::v1::{AttemptEnd, RecipientState, RecipientStatus};
+use postino_proto::child::ChildKind;
+use postino_proto::store::v1::{AttemptEnd, OutcomeCause, RecipientState, RecipientStatus};
 use postino_store_state::model::merge::final_states;
 use postino_store_state::model::spool::{self, StoryRow};
 use postino_types::QueueId;
@@ -23,22 +22,20 @@ pub struct SavedHistory {
     notable: BTreeSet<QueueId>,
 }
 
-fn page(end: &AttemptEnd) -> Option<QueueId> {
-    page_named_by(&end.reply, &end.remote)?.parse().ok()
-}
-
 impl SavedHistory {
     pub(super) fn add(&mut self, id: QueueId, row: StoryRow, promoted_ms: u64) {
         let is_recent = row.at_ms.saturating_add(LAG_MS) >= promoted_ms;
         for end in row.ends {
-            let is_notable = match ChildKind::named_by(&end.reply, &end.remote) {
+            let record = end.record();
+            let is_notable = match record.moved_to() {
                 // The child's id depends on the release time, so it differs between the clusters.
                 Some((ChildKind::Released, _)) => true,
                 Some((kind, _)) => is_recent && kind != ChildKind::Journal,
-                None => is_recent && end.reply == CANCELED_BY_SENDER,
+                None => is_recent && record.cause() == OutcomeCause::CancelledBySender,
             };
             // So does a page's id, which otherwise has its parent's time.
-            if is_notable || page(&end).is_some_and(|it| it.unix_millis() != id.unix_millis()) {
+            let page = record.last_page();
+            if is_notable || page.is_some_and(|it| it.unix_millis() != id.unix_millis()) {
                 self.notable.insert(id);
             }
             if end.status() != RecipientStatus::Pending {
@@ -63,10 +60,10 @@ impl SavedHistory {
             let Some(ends) = ends.or_else(|| all.remove(&spool::late_story_id(&id))) else {
                 continue;
             };
-            let children = ends.iter();
-            let children = children.filter_map(|it| ChildKind::named_by(&it.reply, &it.remote));
-            open.extend(children.filter_map(|(_, child)| child.parse::<QueueId>().ok()));
-            open.extend(ends.iter().filter_map(page));
+            for record in ends.iter().map(AttemptEnd::record) {
+                open.extend(record.moved_to().map(|(_, child)| child));
+                open.extend(record.last_page());
+            }
             taken.insert(id, final_states(&ends));
         }
         taken

@@ -289,6 +289,7 @@ fn settle(id: &QueueId) -> Kind {
                 outcome: Some(delivered),
                 attempt: 1,
                 cause: None,
+                record: None,
             }],
             notifications: Vec::new(),
             events: Vec::new(),

@@ -248,8 +248,10 @@ async fn a_letter_waits_in_the_spool_until_it_is_settled() {
         outcome: Some(Outcome::Delivered(Delivered::default())),
         attempt: 1,
         cause: None,
+        record: None,
     };
     let settle = |lease_epoch, recipients| SettleRequest {
+        late: false,
         shard,
         holder: "q1".into(),
         lease_epoch,

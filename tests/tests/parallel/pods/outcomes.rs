@@ -268,6 +268,7 @@ async fn every_path_shows_every_outcome_alike_in_spans_trace_and_console() -> Re
     }
     incoming_mail_goes_to_junk_or_is_deleted(&site).await?;
     a_sender_cancels_and_sees_only_a_review(&site).await?;
+    names_do_not_change_an_outcome(&site).await?;
     assert_eq!(site.collector.unlisted(), BTreeSet::new());
     Ok(())
 }
@@ -284,6 +285,45 @@ async fn incoming_mail_goes_to_junk_or_is_deleted(site: &Site) -> Result<()> {
     site.expect(&id, &[(HELD, "discarded quarantine")]).await?;
     let traced = site.run(&format!("trace --queue-id {id}")).await?;
     assert!(traced.contains(">: discarded (quarantine)"), "{traced}");
+    Ok(())
+}
+
+/// The names of scripts and folders are part of the reply, from which the outcome was once read.
+async fn names_do_not_change_an_outcome(site: &Site) -> Result<()> {
+    let mut imap = Imap::login(site.postino.imap(), BOB, PASSWORD).await?;
+    imap.ok("RENAME Junk Spam").await?;
+    let script = r#"require ["fileinto", "mailbox", "vacation"];
+        if header :contains "Subject" "ads" { fileinto :create "Ads, Junk"; }
+        elsif header :contains "Subject" "renamed" { fileinto "Spam"; }
+        else { vacation "gone"; discard; }"#;
+    let file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&file, script)?;
+    let path = file.path().to_str().context("a path in UTF-8")?;
+    let name = "--name=old redirect rules";
+    site.postino
+        .done(&["sieve", "put", BOB, path, name, "--activate"])
+        .await?;
+    let mut sent = Vec::new();
+    // The queue delivers a message that gets a footer.
+    for (subject, outcome) in [
+        ("away", "discarded filter"),
+        ("ads", "delivered folder"),
+        ("renamed", "delivered junk"),
+        ("renamed footer", "delivered junk"),
+    ] {
+        let content = message(ALICE, &format!("{subject}\r\nTo: {BOB}"), "text");
+        let port = site.postino.address("submission");
+        let id = smtp::submit(port, ALICE, PASSWORD, &[BOB], &content).await?;
+        sent.push((id, outcome));
+    }
+    for (id, outcome) in &sent {
+        site.expect(id, &[(BOB, outcome)]).await?;
+    }
+    let traced = site.run(&format!("trace {}", sent[0].0)).await?;
+    assert!(
+        traced.contains("; queued as "),
+        "no vacation reply: {traced}"
+    );
     Ok(())
 }
 

@@ -195,6 +195,7 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
     let route = format!("remote.test={}", remote_host().await?);
     let builder = Postino::builder().arguments(["--route", &route]);
     let postino = builder.set("telemetry.format", "json").start().await?;
+    postino.until_risen().await?;
     let to = ["busy@remote.test", "nobody@remote.test", "ok@remote.test"];
     let message = letter("out@id.test", ALICE, to[0], 600);
     smtp::submit(
@@ -215,6 +216,11 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
     assert_eq!(events[0]["user"], ALICE);
     let id = found[0]["queue_id"].as_str().context("a queue id")?;
     assert_eq!(dsn[0]["events"][0]["reason"], format!("DSN about {id}"));
+    let table = postino.done(&["trace", id]).await?;
+    let refusal = "no such user; stage: rcpt; scope: recipient";
+    assert!(table.contains(refusal), "{table}");
+    let history: Value = serde_json::from_str(&postino.done(&["trace", id, "--json"]).await?)?;
+    let history = history["events"].as_array().context("events")?;
     for (to, kind, reply) in [
         (to[0], "deferred", "451 4.2.1 busy"),
         (to[1], "bounced", "550 5.1.1 no such user"),
@@ -231,6 +237,12 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
         assert_eq!(event["next_attempt"].is_string(), kind == "deferred");
         assert_eq!(event["class"].is_string(), kind != "delivered");
         assert_eq!(event["class"] == "bad_mailbox", kind == "bounced");
+        let line = history.iter().find(|line| line["recipient"] == to);
+        for shown in [event, line.context(to)?] {
+            let is_refusal = kind != "delivered";
+            assert_eq!(shown["stage"].as_str(), is_refusal.then_some("rcpt"));
+            assert_eq!(shown["scope"].as_str(), is_refusal.then_some("recipient"));
+        }
     }
     Ok(())
 }

@@ -30,6 +30,8 @@ pub struct EventJson<'a> {
     message_id: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
     stage: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scope: Option<&'static str>,
     reason: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
     class: &'a str,
@@ -72,6 +74,7 @@ fn time(unix_ms: u64) -> String {
 
 impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
     fn from(event: &'a TrackingEvent) -> Self {
+        let record = event.record();
         Self {
             cursor: event.cursor,
             at: time(event.at_ms),
@@ -86,7 +89,8 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             recipients: &event.recipients,
             original_recipient: &event.original_recipient,
             message_id: &event.message_id,
-            stage: &event.stage,
+            stage: record.stage().name().unwrap_or(&event.stage),
+            scope: record.scope().name(),
             reason: &event.reason,
             class: &event.class,
             authentication: &event.authentication,

@@ -7,9 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use postino_client::outcome_spans;
 use postino_proto::admin::v1::{StopCause, StoppedRecipient, Timeline};
-use postino_proto::child::ChildKind;
 use postino_proto::mail::v1::{Envelope, Recipient};
-use postino_proto::outcome::removal_cause;
 use postino_proto::store::v1::{
     FindMarksResponse, Letter, RecipientState, RecipientStatus, TrackingEvent,
 };
@@ -65,8 +63,8 @@ async fn annotate_one(
             let Some(to) = to.filter(|to| !envelope.is_journal(to)) else {
                 continue;
             };
-            if let Some((_, child)) = ChildKind::named_by(&state.last_reply, &state.last_remote) {
-                open.insert(child.to_owned());
+            if let Some((_, child)) = state.record().moved_to() {
+                open.insert(child.to_string());
             }
             timeline.stopped.extend(stopped(view, &envelope, to, state));
         }
@@ -83,7 +81,7 @@ fn stopped(
 ) -> Option<StoppedRecipient> {
     let cause = match &state.quarantine {
         Some(why) if view.side_of_domain(&why.domain) == Side::Own => StopCause::Quarantined,
-        None if state.status() == RecipientStatus::Removed => removal_cause(&state.last_reply),
+        None if state.status() == RecipientStatus::Removed => state.record().stop_cause(),
         _ => return None,
     };
     let user = envelope.origin.as_ref().map(|it| &it.authenticated_address);
@@ -148,13 +146,7 @@ fn settled(known: FindMarksResponse) -> Letter {
     };
     let ends = known.story.iter().flat_map(|entry| &entry.ends);
     for end in ends.filter(|end| end.status() != RecipientStatus::Pending) {
-        let state = |recipient: &u32| RecipientState {
-            recipient: *recipient,
-            status: end.status,
-            last_reply: end.reply.clone(),
-            last_remote: end.remote.clone(),
-            ..RecipientState::default()
-        };
+        let state = |recipient: &u32| end.state_of(*recipient);
         letter.recipients.extend(end.recipients.iter().map(state));
     }
     letter

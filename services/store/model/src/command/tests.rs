@@ -75,6 +75,7 @@ fn settled() -> proto::SettledLetter {
         outcome: Some(outcome),
         attempt: 5,
         cause: None,
+        record: None,
     };
     proto::SettledLetter {
         queue_id: ID.into(),

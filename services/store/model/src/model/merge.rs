@@ -66,15 +66,7 @@ pub fn final_states(ends: &[AttemptEnd]) -> Vec<RecipientState> {
         .filter(|it| it.status() != RecipientStatus::Pending)
     {
         for &recipient in &end.recipients {
-            let state = RecipientState {
-                recipient,
-                status: end.status,
-                attempts: end.attempt,
-                last_reply: end.reply.clone(),
-                last_remote: end.remote.clone(),
-                ..RecipientState::default()
-            };
-            states.insert(recipient, state);
+            states.insert(recipient, end.state_of(recipient));
         }
     }
     states.into_values().collect()

@@ -218,6 +218,7 @@ mod tests {
             rejection: "r".into(),
             pending: false,
             spam: String::new(),
+            record: None,
         };
         assert_eq!((report(mark), report(&mark[..9])), (Some(expected), None));
     }

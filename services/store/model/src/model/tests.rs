@@ -306,6 +306,7 @@ fn rows_of_the_spool_are_golden() {
             status: RecipientStatus::Delivered.into(),
             remote: "h".into(),
             reply: "r".into(),
+            record: None,
         }],
         notifications: vec!["n".into()],
         envelope: Bytes::from_static(b"V"),

@@ -9,12 +9,12 @@ mod itip;
 use std::collections::HashMap;
 
 use postino_clock::now_ms;
+use postino_proto::NEVER_MS;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::{
-    DeliveryState, LetterFate, MessageProgress, MessageStage, RecipientProgress, RecipientState,
-    RecipientStatus,
+    DeliveryState, LetterFate, MessageProgress, MessageStage, OutcomeCause, RecipientProgress,
+    RecipientState, RecipientStatus,
 };
-use postino_proto::{CANCELED_BY_SENDER, NEVER_MS};
 use postino_store_db::{DbError, Space};
 use postino_store_state::model::Rows;
 use postino_types::QueueId;
@@ -52,14 +52,11 @@ impl Known {
         let history = trace::story(rows, space, id)?;
         let mut states = HashMap::new();
         for end in history.story.iter().flat_map(|entry| &entry.ends) {
-            let state = RecipientState {
-                status: end.status,
-                attempts: end.attempt,
-                last_reply: end.reply.clone(),
-                last_remote: end.remote.clone(),
-                ..RecipientState::default()
-            };
-            states.extend(end.recipients.iter().map(|index| (*index, state.clone())));
+            states.extend(
+                end.recipients
+                    .iter()
+                    .map(|index| (*index, end.state_of(*index))),
+            );
         }
         Ok(Self {
             fate: history.fate(),
@@ -136,9 +133,8 @@ impl Known {
     }
 
     fn stage(&self, account: u64) -> MessageStage {
-        let is_canceled = |state: &RecipientState| {
-            state.status() == RecipientStatus::Removed && state.last_reply == CANCELED_BY_SENDER
-        };
+        let is_canceled =
+            |state: &RecipientState| state.record().cause() == OutcomeCause::CancelledBySender;
         match self.fate {
             _ if self.envelope.as_ref().is_some_and(|it| !is_of(it, account)) => {
                 MessageStage::Forgotten

@@ -194,6 +194,7 @@ fn removals(row: &PendingRow, envelope: &Envelope) -> Vec<TrackingEvent> {
                 kind: TrackingKind::Cancelled.into(),
                 trace_id: trace.trace_id().to_owned(),
                 reason: reason.to_owned(),
+                record: end.record.clone(),
                 ..TrackingEvent::about(&row.queue_id, envelope).with_recipient(to)
             });
         }

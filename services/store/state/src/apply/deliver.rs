@@ -19,7 +19,7 @@ use super::edited::Edits;
 use super::filing::Opened;
 use super::sent_copy::{Saver, SentCopy, with_delegate};
 use super::spool::{queue_id, submit};
-use super::{filter, scheduling};
+use super::{filter, outcome_record, scheduling};
 use crate::levels;
 use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, INBOX};
@@ -177,6 +177,7 @@ impl<'a> Filing<'a> {
         }
         let report = FilterReport {
             recipient: target.recipient,
+            record: commit.storable(Some(outcome_record::role(&opened))),
             mailboxes: vec![opened.mailbox.name],
             spam,
             ..FilterReport::default()
@@ -210,6 +211,7 @@ impl<'a> Filing<'a> {
         }
         Ok(FilterReport {
             recipient: target.recipient,
+            record: commit.storable(Some(outcome_record::role(&opened))),
             mailboxes: vec![opened.mailbox.name],
             ..FilterReport::default()
         })
@@ -247,6 +249,7 @@ impl<'a> Filing<'a> {
         let mut edits = Edits::new(commit, plan, self.body);
         // Copies with the same header share an email.
         let mut emails: BTreeMap<Option<u64>, MessageRow> = BTreeMap::new();
+        let mut folders = Vec::new();
         for (id, copy) in filter::copies(commit, target.account, plan, usual)? {
             let edit = edits.find(copy.edit);
             let form = edit.map(|edit| edit.offset);
@@ -276,8 +279,10 @@ impl<'a> Filing<'a> {
                 self.itip.get_or_insert(message.email);
             }
             emails.insert(form, message);
+            folders.push(outcome_record::role(&opened));
             report.mailboxes.push(opened.mailbox.name);
         }
+        report.record = commit.storable(Some(outcome_record::of_plan(plan, &folders)));
         if !emails.contains_key(&None) {
             self.keep_if_held(commit, target, KeptReason::Received)?;
         }

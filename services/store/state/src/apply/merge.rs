@@ -149,6 +149,7 @@ fn take_states(commit: &mut Commit<'_>, id: &QueueId, states: Vec<RecipientState
         ..old.clone()
     };
     for mut state in states {
+        state.record = commit.storable(state.record.take());
         if is_pending(&state) {
             // This cluster may lack the suspension, and could not resume it.
             (state.held, state.suspended) = (state.held || state.suspended, false);

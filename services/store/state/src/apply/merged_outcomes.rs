@@ -39,7 +39,7 @@ pub(super) fn apply(commit: &mut Commit<'_>, command: &MergedOutcomes) -> Outcom
             answer.known.push(true);
             continue;
         };
-        let is_changed = change(state, command.step(), outcome, commit.stamp_ms());
+        let is_changed = change(commit, state, command.step(), outcome);
         answer.known.push(!is_changed);
         if is_changed {
             let key = spool::recipient(space, &id, state.recipient);
@@ -71,10 +71,10 @@ fn history(commit: &Commit<'_>, id: &QueueId) -> Outcome<Vec<RecipientState>> {
 
 /// Applies the step to one recipient; false if it changes nothing.
 fn change(
+    commit: &Commit<'_>,
     state: &mut RecipientState,
     step: MergeStep,
     outcome: &RecipientState,
-    now_ms: u64,
 ) -> bool {
     // The queue is about to bounce a cancelled recipient.
     if state.status() != RecipientStatus::Pending || state.cancelled {
@@ -83,7 +83,7 @@ fn change(
     match (step, outcome.status()) {
         (MergeStep::Begin, _) if !state.held => {
             if state.paused_since_ms == 0 {
-                state.paused_since_ms = schedule::earliest(state, now_ms);
+                state.paused_since_ms = schedule::earliest(state, commit.stamp_ms());
             }
             (state.held, state.next_attempt_ms) = (true, NEVER_MS);
         }
@@ -101,6 +101,7 @@ fn change(
             state.attempts = state.attempts.max(outcome.attempts);
             state.last_reply.clone_from(&outcome.last_reply);
             state.last_remote.clone_from(&outcome.last_remote);
+            state.record = commit.storable(outcome.record.clone());
         }
         _ => return false,
     }

@@ -58,6 +58,7 @@ mod message_writes;
 mod metadata;
 mod names;
 mod organisations;
+mod outcome_record;
 mod overlay;
 mod packs;
 mod past_holders;

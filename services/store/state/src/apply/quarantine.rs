@@ -3,10 +3,11 @@
 //! A quarantined recipient is pending and due at [`NEVER_MS`], and the queue's controls skip it. It leaves
 //! by a step here, by its sender's cancel, by a merge, or by the final outcome of an attempt that began before.
 
+use postino_proto::legacy::{DELETED_FROM_QUARANTINE, EXPIRED_IN_QUARANTINE};
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    CancelCause, QuarantineChange, QuarantineCommand, QuarantineState, QuarantineStep,
-    QuarantinedRecipients, RecipientState, RecipientStatus, RemoveLettersAnswer,
+    CancelCause, OutcomeCause, QuarantineChange, QuarantineCommand, QuarantineState,
+    QuarantineStep, QuarantinedRecipients, RecipientState, RecipientStatus, RemoveLettersAnswer,
 };
 use postino_proto::{NEVER_MS, QUARANTINE_DELETED};
 use postino_store_db::{DbError, Family};
@@ -88,7 +89,7 @@ fn change_message(
     let (mut changed, mut removed) = (0, Vec::new());
     for state in &mut states {
         let is_named = message.recipients.binary_search(&state.recipient).is_ok();
-        if is_named && step(state, command, &id, commit.stamp_ms(), commit.shard.level()) {
+        if is_named && step(commit, state, command, &id) {
             changed += 1;
             let key = spool::recipient(space, &id, state.recipient);
             commit.put(Family::Spool, key, &*state);
@@ -135,12 +136,12 @@ pub(super) fn update_progress(
 
 /// Applies the command's step to one recipient; false if it changes nothing.
 fn step(
+    commit: &Commit<'_>,
     state: &mut RecipientState,
     command: &QuarantineCommand,
     id: &QueueId,
-    now_ms: u64,
-    level: u32,
 ) -> bool {
+    let now_ms = commit.stamp_ms();
     let expires_ms = state.quarantine.as_ref().map(|it| it.expires_ms);
     match (command.step(), expires_ms) {
         (QuarantineStep::Enter, None) => {
@@ -149,10 +150,12 @@ fn step(
         }
         (QuarantineStep::Release, Some(_)) => release(state, id, now_ms),
         (QuarantineStep::Delete, Some(_)) => {
-            delete(state, "deleted from the quarantine", now_ms, level)
+            let cause = OutcomeCause::QuarantineDeleted;
+            delete(commit, state, cause, DELETED_FROM_QUARANTINE);
         }
         (QuarantineStep::Expire, Some(ms @ 1..)) if ms < command.time_ms => {
-            delete(state, "expired in the quarantine", now_ms, level);
+            let cause = OutcomeCause::QuarantineExpired;
+            delete(commit, state, cause, EXPIRED_IN_QUARANTINE);
         }
         (QuarantineStep::Extend, Some(ms @ 1..)) if ms < command.time_ms => {
             if let Some(quarantine) = &mut state.quarantine {
@@ -175,18 +178,20 @@ fn release(state: &mut RecipientState, id: &QueueId, now_ms: u64) {
 }
 
 /// A bounce is left to the queue, which makes the DSN.
-fn delete(state: &mut RecipientState, reply: &str, now_ms: u64, level: u32) {
+fn delete(commit: &Commit<'_>, state: &mut RecipientState, cause: OutcomeCause, reply: &str) {
     let is_bounced = state.quarantine.take().is_some_and(|it| it.bounce);
     control::clear(state);
     state.last_remote.clear();
     if is_bounced {
-        (state.cancelled, state.next_attempt_ms) = (true, now_ms);
+        (state.cancelled, state.next_attempt_ms) = (true, commit.stamp_ms());
         state.last_reply = QUARANTINE_DELETED.to_owned();
-        if level >= levels::TYPED_MARKERS {
+        state.record = commit.storable(Some(OutcomeCause::QuarantineBounced));
+        if commit.shard.level() >= levels::TYPED_MARKERS {
             state.set_cancel_cause(CancelCause::QuarantineDeleted);
         }
     } else {
         state.set_status(RecipientStatus::Removed);
         state.last_reply = reply.to_owned();
+        state.record = commit.storable(Some(cause));
     }
 }

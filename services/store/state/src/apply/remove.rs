@@ -6,7 +6,8 @@
 use postino_proto::NEVER_MS;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    RecipientState, RecipientStatus, RemoveLettersAnswer, RemoveLettersCommand, RemovedLetter,
+    OutcomeCause, RecipientState, RecipientStatus, RemoveLettersAnswer, RemoveLettersCommand,
+    RemovedLetter,
 };
 use postino_store_db::Family;
 use postino_types::QueueId;
@@ -43,7 +44,7 @@ fn remove_letter(commit: &mut Commit<'_>, letter: &RemovedLetter, bounce: bool) 
     for state in &mut chosen {
         match bounce {
             true => cancel(state, commit.stamp_ms()),
-            false => remove(state),
+            false => remove(commit, state),
         }
         let key = spool::recipient(space, &id, state.recipient);
         commit.put(Family::Spool, key, state);
@@ -83,10 +84,11 @@ fn cancel(state: &mut RecipientState, now_ms: u64) {
     state.next_attempt_ms = state.next_attempt_ms.min(now_ms);
 }
 
-fn remove(state: &mut RecipientState) {
+fn remove(commit: &Commit<'_>, state: &mut RecipientState) {
     state.set_status(RecipientStatus::Removed);
     super::control::clear(state);
     // What a host said last was not the reason.
     state.last_reply.clear();
     state.last_remote.clear();
+    state.record = commit.storable(Some(OutcomeCause::RemovedByOperator));
 }

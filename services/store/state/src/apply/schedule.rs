@@ -5,7 +5,9 @@
 
 use postino_proto::CANCELED_BY_SENDER;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{Done, EndScheduleCommand, RecipientState, RecipientStatus};
+use postino_proto::store::v1::{
+    Done, EndScheduleCommand, OutcomeCause, RecipientState, RecipientStatus,
+};
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome};
@@ -38,6 +40,7 @@ pub(super) fn end(commit: &mut Commit<'_>, command: &EndScheduleCommand) -> Outc
             state.set_status(RecipientStatus::Removed);
             control::clear(state);
             state.last_reply = CANCELED_BY_SENDER.to_owned();
+            state.record = commit.storable(Some(OutcomeCause::CancelledBySender));
         }
         let key = spool::recipient(space, &id, state.recipient);
         commit.put(Family::Spool, key, state);

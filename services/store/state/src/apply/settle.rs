@@ -122,6 +122,7 @@ fn settle_recipient(
     }
     state.last_reply.clone_from(reply);
     state.last_remote.clone_from(remote);
+    state.record = commit.storable(outcome.record.clone());
     let key = spool::recipient(commit.space(), id, outcome.recipient);
     commit.put(Family::Spool, key, &state);
     if was_quarantined {

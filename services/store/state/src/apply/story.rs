@@ -63,6 +63,7 @@ pub(super) fn told(
             status: first.status,
             remote: first.last_remote.clone(),
             reply: left.map_or_else(String::new, |_| first.last_reply.clone()),
+            record: first.record.clone(),
         });
     }
     let ids = notifications.iter().map(|letter| letter.queue_id.clone());
@@ -79,6 +80,7 @@ fn ended_alike(one: &RecipientState, next: &RecipientState) -> bool {
     end(one) == end(next)
         && one.last_remote == next.last_remote
         && one.last_reply == next.last_reply
+        && one.record == next.record
 }
 
 /// The last row also says what letter it was, which nothing else does from then on.

@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use postino_proto::child::{ChildKind, page_named_by};
-use postino_proto::store::v1::{RecipientState, RecipientStatus};
-use postino_proto::{CANCELED_BY_SENDER, QUARANTINE_DELETED};
+use postino_proto::child::ChildKind;
+use postino_proto::store::v1::{OutcomeCause, RecipientState, RecipientStatus};
 use postino_types::QueueId;
 
 /// A queue id, and the index of a recipient in its envelope.
@@ -21,8 +20,6 @@ const DELIVERED: &str = "the former primary has delivered it; if its recipients 
 const NOT_CANCELED: &str = "its sender has canceled it, but this cluster has delivered it";
 pub(super) const TWICE: &str = "possible duplicate: both clusters have released it or passed it on, \
     so a recipient, a group's member or a journal archive may get it twice";
-/// Ends the reply of a recipient that a merge has settled as sent. It is stored, so it must not change.
-pub(super) const SENT_THERE: &str = " (sent by the former primary)";
 const REWOUND: &str = "it was removed or quarantined after the moment of the rewind; repeat that \
     if it was no mistake";
 
@@ -70,16 +67,13 @@ pub(super) fn find(states: &[RecipientState], index: u32) -> Option<&RecipientSt
 
 /// The child that a recipient has moved to.
 pub(super) fn child(state: &RecipientState) -> Option<(ChildKind, QueueId)> {
-    let (kind, id) = ChildKind::named_by(&state.last_reply, &state.last_remote)?;
-    let id: QueueId = id.parse().ok()?;
-    (state.status() == RecipientStatus::Delivered).then_some((kind, id))
+    let child = state.record().moved_to();
+    child.filter(|_| state.status() == RecipientStatus::Delivered)
 }
 
 /// The last page of members that a group has been expanded to.
 pub(super) fn page(state: &RecipientState) -> Option<QueueId> {
-    page_named_by(&state.last_reply, &state.last_remote)?
-        .parse()
-        .ok()
+    state.record().last_page()
 }
 
 fn is_sent(state: &RecipientState) -> bool {
@@ -91,16 +85,16 @@ pub(super) fn is_pending(state: &RecipientState) -> bool {
 }
 
 pub(super) fn is_canceled(state: &RecipientState) -> bool {
-    state.status() == RecipientStatus::Removed && state.last_reply == CANCELED_BY_SENDER
+    state.record().cause() == OutcomeCause::CancelledBySender
 }
 
 /// Whether an administrator has removed it. An expiry follows this cluster's own quarantine period.
 fn is_removed(state: &RecipientState) -> bool {
-    match state.status() {
-        RecipientStatus::Removed => !is_canceled(state) && !state.last_reply.starts_with("expired"),
-        RecipientStatus::Bounced => {
-            state.last_remote.is_empty() && state.last_reply.ends_with(QUARANTINE_DELETED)
+    match state.record().cause() {
+        OutcomeCause::RemovedByOperator | OutcomeCause::QuarantineDeleted => {
+            state.status() == RecipientStatus::Removed
         }
+        OutcomeCause::QuarantineBounced => state.status() == RecipientStatus::Bounced,
         _ => false,
     }
 }
@@ -124,7 +118,7 @@ impl<'a> Route<'a> {
             let all = messages[&route.last.0].iter();
             let earlier = all.take_while(|it| it.recipient < state.recipient);
             let index = earlier
-                .filter(|it| it.last_reply == state.last_reply)
+                .filter(|it| it.record().moved_to() == Some((kind, id)))
                 .count();
             route.is_released |= kind == ChildKind::Released;
             route.last = (id, u32::try_from(index).unwrap_or(u32::MAX));
@@ -161,7 +155,7 @@ pub(super) fn decide<'a>(there: &Route<'a>, here: &Route<'_>) -> Option<Action<'
     }
     let is_delivered = |it: &RecipientState| it.status() == RecipientStatus::Delivered;
     if here.state.map_or(here.has_moved(), is_delivered) {
-        let is_own = |it: &RecipientState| is_sent(it) && !it.last_reply.ends_with(SENT_THERE);
+        let is_own = |it: &RecipientState| is_sent(it) && !it.record().merged;
         return match there.state {
             Some(end) if is_canceled(end) => Some(Action::Warn(NOT_CANCELED)),
             _ if !here.has_moved() && !there.has_moved() => None,
@@ -190,7 +184,9 @@ pub(super) fn decide<'a>(there: &Route<'a>, here: &Route<'_>) -> Option<Action<'
 
 #[cfg(test)]
 mod tests {
+    use postino_proto::legacy::SENT_THERE;
     use postino_proto::store::v1::QuarantineState;
+    use postino_proto::{CANCELED_BY_SENDER, QUARANTINE_DELETED};
     use postino_types::ShardId;
 
     use super::*;
@@ -237,6 +233,16 @@ mod tests {
         states
     }
 
+    /// The states with only their texts, and with only their records, as in a history that drops long replies.
+    fn both_forms(texts: States) -> [States; 2] {
+        let mut records = texts.clone();
+        for state in records.values_mut().flatten() {
+            state.record = Some(state.record());
+            state.last_reply.clear();
+        }
+        [texts, records]
+    }
+
     #[test]
     fn each_pair_of_outcomes_has_its_action() {
         for (there, here, expected) in [
@@ -272,17 +278,19 @@ mod tests {
             ("1 delivered", "2 bounced", "none"),
             ("1 delivered", "1", "none"),
         ] {
-            let (old, new) = (cluster(there), cluster(here));
-            let routes = [&old, &new].map(|it| Route::follow(it, (id(0), 0)));
-            let action = match decide(&routes[0], &routes[1]) {
-                None => "none",
-                Some(Action::Settle(_)) => "settle",
-                Some(Action::Replace(_)) => "replace",
-                Some(Action::Skip) => "skip",
-                Some(Action::Hold(_)) => "hold",
-                Some(Action::Warn(_)) => "warn",
-            };
-            assert_eq!(action, expected, "there: {there}; here: {here}");
+            let (old, new) = (both_forms(cluster(there)), both_forms(cluster(here)));
+            for (one, other) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+                let routes = [&old[one], &new[other]].map(|it| Route::follow(it, (id(0), 0)));
+                let action = match decide(&routes[0], &routes[1]) {
+                    None => "none",
+                    Some(Action::Settle(_)) => "settle",
+                    Some(Action::Replace(_)) => "replace",
+                    Some(Action::Skip) => "skip",
+                    Some(Action::Hold(_)) => "hold",
+                    Some(Action::Warn(_)) => "warn",
+                };
+                assert_eq!(action, expected, "there: {there}; here: {here}");
+            }
         }
     }
 
@@ -307,11 +315,12 @@ mod tests {
             ..state(word)
         };
         let parent: Vec<_> = (0..).zip(["1", "2", "sent", "1"]).map(numbered).collect();
-        let states = States::from([(id(0), parent)]);
-        let last = |index: u32| Route::follow(&states, (id(0), index)).last;
-        assert_eq!(
-            [last(1), last(2), last(3)],
-            [(id(2), 0), (id(0), 2), (id(1), 1)]
-        );
+        for states in both_forms(States::from([(id(0), parent)])) {
+            let last = |index: u32| Route::follow(&states, (id(0), index)).last;
+            assert_eq!(
+                [last(1), last(2), last(3)],
+                [(id(2), 0), (id(0), 2), (id(1), 1)]
+            );
+        }
     }
 }

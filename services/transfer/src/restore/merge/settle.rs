@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::merged_emails::Email;
 use postino_proto::store::v1::{
-    MergeAnswer, MergePoint, MergeStep, MergedMessage, MergedOutcomes, RecipientState,
-    RecipientStatus,
+    MergeAnswer, MergePoint, MergeStep, MergedMessage, MergedOutcomes, OutcomeCause,
+    RecipientState, RecipientStatus,
 };
 use postino_store::backup::LaterMail;
 use postino_types::QueueId;
@@ -17,8 +17,7 @@ use tonic::Code;
 
 use super::Merge;
 use super::compare::{
-    Action, Recipient, Route, SENT_THERE, States, TWICE, child, decide, find, is_canceled,
-    is_pending, page,
+    Action, Recipient, Route, States, TWICE, child, decide, find, is_canceled, is_pending, page,
 };
 use super::live::Live;
 use super::queue::QUEUE;
@@ -129,6 +128,7 @@ impl Settlement {
                     recipient: state.recipient,
                     status: RecipientStatus::Delivered.into(),
                     last_reply: SKIPPED.to_owned(),
+                    record: Some(OutcomeCause::Duplicate.into()),
                     ..RecipientState::default()
                 };
             }
@@ -161,7 +161,7 @@ impl Changes {
             ..outcome.clone()
         };
         if !is_pending(&state) && !state.last_remote.is_empty() {
-            state.last_reply.push_str(SENT_THERE);
+            state.set_merged();
         }
         self.settled.entry(id).or_default().push(state);
     }

@@ -100,7 +100,7 @@ impl<'a> Pairs<'a> {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::child::GROUP_EXPANDED;
+    use postino_proto::legacy::GROUP_EXPANDED;
     use postino_proto::store::v1::RecipientStatus;
     use postino_types::ShardId;
 

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use postino_proto::FLOW_BUCKET_MS;
 use postino_proto::console::v1::{CountEventsRequest, Flow, FlowBucket};
-use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{FolderRole, ReadEventsRequest, TrackingEvent, TrackingKind};
 use postino_store_admin_base::console::View;
 use postino_store_db::{DbError, Space};
 use postino_store_spool::tracking::page;
@@ -93,10 +93,10 @@ pub(super) fn sum(parts: impl Iterator<Item = Flow>) -> Flow {
     flow
 }
 
-/// Whether a local delivery was spam. The verdict covers Junk mailboxes with other names, and the name
+/// Whether a local delivery was spam. The verdict covers spam in other folders, and the folder
 /// covers scripts and events without a verdict.
 fn is_junk(delivery: &TrackingEvent) -> bool {
-    delivery.spam.starts_with("junk") || delivery.mailbox == "Junk"
+    delivery.spam.starts_with("junk") || delivery.record().folder() == FolderRole::Junk
 }
 
 impl Counts {

@@ -107,6 +107,7 @@ impl World {
                 outcome: Some(Outcome::Delivered(Delivered::default())),
                 attempt: 1,
                 cause: None,
+                record: None,
             };
             let settle = Kind::Settle(SettleCommand {
                 holder: id.to_owned(),

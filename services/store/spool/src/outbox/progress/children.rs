@@ -15,20 +15,18 @@ impl Known {
     pub(crate) fn read(rows: &impl Rows, space: Space, id: &QueueId) -> Result<Self, DbError> {
         let mut known = Self::read_own(rows, space, id)?;
         for (child, indexes) in known.children() {
-            if let Ok(child) = child.parse() {
-                known.adopt(&indexes, Self::read(rows, space, &child)?);
-            }
+            known.adopt(&indexes, Self::read(rows, space, &child)?);
         }
         Ok(known)
     }
 
     /// The recipients that each child has taken over, in the order of both envelopes.
-    fn children(&self) -> BTreeMap<String, Vec<u32>> {
-        let mut children: BTreeMap<String, Vec<u32>> = BTreeMap::new();
+    fn children(&self) -> BTreeMap<QueueId, Vec<u32>> {
+        let mut children: BTreeMap<QueueId, Vec<u32>> = BTreeMap::new();
         for (index, state) in &self.states {
-            let named = ChildKind::named_by(&state.last_reply, &state.last_remote);
+            let named = state.record().moved_to();
             if let Some((_, id)) = named.filter(|(kind, _)| *kind != ChildKind::Journal) {
-                children.entry(id.to_owned()).or_default().push(*index);
+                children.entry(id).or_default().push(*index);
             }
         }
         children.values_mut().for_each(|it| it.sort_unstable());

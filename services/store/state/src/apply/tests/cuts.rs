@@ -104,6 +104,7 @@ impl World {
             outcome: Some(delivered()),
             attempt: 0,
             cause: result.cause,
+            record: None,
         };
         self.0[sent.shard].done(Kind::Settle(SettleCommand {
             holder: "q".into(),

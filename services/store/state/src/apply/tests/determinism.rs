@@ -79,6 +79,7 @@ fn put_off_and_deliver(bench: &mut Bench) {
             outcome: Some(outcome),
             attempt: 0,
             cause: None,
+            record: None,
         };
         bench.done(Kind::Settle(SettleCommand {
             holder: "q".into(),

@@ -27,6 +27,7 @@ fn settle(number: u64, outcome: Outcome) -> Kind {
                 outcome: Some(outcome),
                 attempt: 1,
                 cause: None,
+                record: None,
             }],
             notifications: Vec::new(),
             events: Vec::new(),

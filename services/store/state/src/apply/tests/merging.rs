@@ -79,6 +79,7 @@ fn a_queued_message_returns_once_on_hold_and_without_its_settled_recipients() {
     let state = |(recipient, status): (u32, RecipientStatus)| RecipientState {
         recipient,
         status: status.into(),
+        record: Some(OutcomeCause::Attempted.into()),
         ..RecipientState::default()
     };
     let message = MergedMessage {
@@ -100,6 +101,8 @@ fn a_queued_message_returns_once_on_hold_and_without_its_settled_recipients() {
         assert_eq!(super::archiving::rows(&bench, spool::CHUNK), 0);
     }
     let stored = spool::recipient_states(&bench.db, bench.space, &id(1)).unwrap();
+    // Older replicas drop the field at this level.
+    assert!(stored.iter().all(|state| state.record.is_none()));
     let stored: Vec<_> = stored.iter().map(RecipientState::status).collect();
     assert_eq!(stored, statuses);
     let mut letter = Letter::default();

@@ -1,6 +1,6 @@
 use postino_proto::NEVER_MS;
 
-use super::settling::{deferred, delivered, due, lease, settle, states};
+use super::settling::{deferred, delivered, due, lease, settle, states, story};
 use super::*;
 use crate::model::quarantine::{self, QuarantineRow};
 
@@ -157,6 +157,63 @@ fn the_cause_of_a_bounce_is_stored_from_level_11() {
             ..RecipientState::default()
         };
         assert_eq!(states(&bench, 1)[0], expected);
+    }
+}
+
+/// A replica of 0.4.0 writes the same rows at level 11.
+#[test]
+fn outcome_records_are_stored_from_level_12() {
+    use OutcomeCause::{
+        Attempted, QuarantineDeleted, QuarantineExpired, RemovedByOperator, Untried,
+    };
+    for level in [11, 12] {
+        let stored = |cause: OutcomeCause| (level == 12).then(|| OutcomeRecord::from(cause));
+        let start = || {
+            let mut bench = quarantined(&[0], false, 0);
+            bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+            bench
+        };
+        let history = |bench: &Bench| {
+            let ends = story(bench, 1).into_iter().flat_map(|row| row.ends);
+            Vec::from_iter(ends.map(|end| end.record))
+        };
+
+        let mut bench = start();
+        let mut command = settle(1, 1, &[(1, deferred(START_MS + 1))]);
+        command.letters[0].recipients[0].record = Some(Untried.into());
+        bench.done(Kind::Settle(command));
+        assert_eq!(states(&bench, 1)[1].record, stored(Untried));
+        // An older queue sends no record, and the earlier one must not stay.
+        bench.done(Kind::Settle(settle(1, 1, &[(1, deferred(START_MS + 2))])));
+        step(&mut bench, QuarantineStep::Expire, &[0], u64::MAX);
+        bench.apply(Kind::RemoveLetters(RemoveLettersCommand {
+            letters: vec![RemovedLetter {
+                queue_id: id(1).to_string(),
+                recipients: Vec::new(),
+            }],
+            bounce: false,
+        }));
+        let expected = [
+            stored(Untried),
+            None,
+            stored(QuarantineExpired),
+            stored(RemovedByOperator),
+        ];
+        assert_eq!(history(&bench), expected);
+
+        let mut bench = start();
+        step(&mut bench, QuarantineStep::Delete, &[0], 0);
+        let sent = RecipientState {
+            recipient: 1,
+            status: RecipientStatus::Delivered.into(),
+            record: Some(Attempted.into()),
+            ..RecipientState::default()
+        };
+        merge(&mut bench, MergeStep::End, &[sent]);
+        assert_eq!(
+            history(&bench),
+            [stored(QuarantineDeleted), stored(Attempted)]
+        );
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) fn settle(epoch: u64, number: u64, outcomes: &[(u32, Outcome)]) -> Se
         outcome: Some(outcome.clone()),
         attempt: 0,
         cause: None,
+        record: None,
     };
     SettleCommand {
         holder: "q".into(),
