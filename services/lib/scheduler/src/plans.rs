@@ -47,6 +47,7 @@ impl Next {
         }
     }
 
+    /// The time in Unix milliseconds; `u64::MAX` for never.
     pub fn at(self) -> u64 {
         match self {
             Self::Done => u64::MAX,
