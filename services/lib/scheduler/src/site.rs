@@ -190,6 +190,11 @@ impl<W> Site<W> {
         self.set_link(ticket, Link::Open)
     }
 
+    /// A delivery has a session, and begins a transaction.
+    pub fn begin(&mut self, ticket: Ticket, now: Instant) {
+        self.sources[ticket.source].begin(ticket.number, now);
+    }
+
     /// A delivery leaves its connection idle.
     pub fn disconnect(&mut self, ticket: Ticket) -> MaxIdle {
         self.set_link(ticket, Link::Returned)

@@ -353,6 +353,7 @@ impl Remote {
                     Err(NotOpened::Host(failure)) => return Ok(Transacted::NotBegun(failure)),
                     Err(NotOpened::Proxy(error)) => return Err(error),
                 };
+                slot.begin();
                 let transacted = self.transfer(session, &part, tenure).await;
                 if let Transacted::NotBegun(_) = &transacted {
                     source::probe(target, self.config.connect_timeout.get()).await?;
@@ -413,6 +414,7 @@ impl Remote {
         tenure: &Tenure,
     ) -> Option<Transacted> {
         let (messages, began) = (session.messages(), Instant::now());
+        slot.begin();
         let transacted = self.transfer(session, part, tenure).await;
         let Transacted::NotBegun(failure) = &transacted else {
             return Some(transacted);

@@ -8,13 +8,13 @@
 //! At most [`TRANSFERS`] hosts get the content.
 //!
 //! A message may skip a host that was recently down. That alone must not bounce it, so the permanent refusal
-//! of a worse host counts only after the better ones have failed again. It does not count at all if a better host
-//! has deferred the recipient: a backup may be stale.
+//! of a worse host counts only after the better ones have failed again. If a better host has deferred the
+//! recipient, only an unknown mailbox counts: a backup may be stale.
 
 use postino_proto::store::v1::SmtpStage;
 use postino_scheduler::site::Kind;
 use postino_smtp::client::Stage;
-use postino_types::{EmailAddress, EnhancedStatus, Reply, Scope};
+use postino_types::{EmailAddress, EnhancedStatus, Reply, ReplyClass, Scope};
 
 use super::attempt::Target;
 use super::options::lacks_tls;
@@ -220,7 +220,7 @@ impl Course {
             recipient.unconfirmed = None;
             let is_backup = recipient.deferred_at < self.preference;
             match verdict {
-                Verdict::Final(said) if is_backup && said.outcome == Outcome::Permanent => {
+                Verdict::Final(said) if is_backup && self.may_be_stale(&said) => {
                     self.open.push(recipient)
                 }
                 Verdict::Untried => self.untried += 1,
@@ -235,6 +235,13 @@ impl Course {
                 Verdict::RetryAlone => self.alone.push((recipient.index, recipient.address)),
             }
         }
+    }
+
+    /// Whether a backup's refusal may only mean that it no longer serves the domain. An unknown mailbox is
+    /// believed, unless the backup was asked only because of a rate.
+    fn may_be_stale(&self, said: &RecipientResult) -> bool {
+        let is_unknown = ReplyClass::of(&said.reply) == ReplyClass::BadMailbox;
+        said.outcome == Outcome::Permanent && (!is_unknown || self.rate.is_some())
     }
 
     /// Like [`answered`](Self::answered), for a host that was asked before a better one. Its permanent

@@ -349,6 +349,10 @@ impl Session {
             && self.opened.elapsed() < config.connection_age.get()
     }
 
+    pub(super) fn is_pipelined(&self) -> bool {
+        self.machine.capabilities().pipelining
+    }
+
     /// See [`Client::interrupted_at`].
     pub(super) fn interrupted_at(&self) -> Option<(Stage, Option<usize>)> {
         self.machine.interrupted_at()

@@ -194,6 +194,16 @@ impl<C> Entry<C> {
 }
 
 impl<C: Connection> Slot<C> {
+    /// Tells the site that a transaction begins.
+    pub(crate) fn begin(&self) {
+        self.turn
+            .gate
+            .site()
+            .begin(self.turn.ticket, Instant::now());
+        // Sets the timer for a stall.
+        self.turn.gate.wake();
+    }
+
     /// Tells the site that a host took part, and named no limit.
     pub(crate) fn answered(&self) {
         self.turn

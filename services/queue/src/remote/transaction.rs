@@ -183,6 +183,18 @@ impl Remote {
         }
         let report = &report;
         let (pushback, spared) = blame(report, parcel, culprit, target);
+        // RFC 2920 section 3.2: a server may hold its replies back, so any RCPT may have ended the connection.
+        let is_unanswered = pushback.as_ref().is_some_and(|it| {
+            (it.kind, stage) == (Kind::Dropped, Stage::Mail) && it.recipients.len() > 1
+        });
+        if is_unanswered && session.is_pipelined() && session.messages() == 1 {
+            record(&Span::current(), report);
+            return Transacted::Done {
+                verdicts: vec![Verdict::RetryAlone; parcel.recipients.len()],
+                session: None,
+                pushback,
+            };
+        }
         if let Some(failure) =
             not_begun(report, pushback.as_ref(), target).filter(|_| spared.is_empty())
         {

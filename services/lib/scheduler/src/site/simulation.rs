@@ -87,6 +87,8 @@ struct Run {
     /// How the server refuses what exceeds its rate.
     manner: Manner,
     latency: Duration,
+    /// How long a transaction takes that gets no reply.
+    timeout: Duration,
     random: fastrand::Rng,
     zero: Instant,
     elapsed: Duration,
@@ -111,6 +113,7 @@ impl Run {
             limit,
             manner: (Kind::ClientRate, Scope::Sender),
             latency: Duration::from_millis(latency_ms),
+            timeout: Duration::ZERO,
             random: fastrand::Rng::with_seed(seed),
             zero,
             elapsed: Duration::ZERO,
@@ -206,8 +209,10 @@ impl Run {
     fn start(&mut self, message: Message, ticket: Ticket) {
         self.started.push(message.flow);
         self.site.connect(ticket);
+        self.site.begin(ticket, self.now());
         let end = self.elapsed + self.latency.mul_f64(0.9 + 0.2 * self.random.f64());
         let at = match message.fault.unwrap_or(self.manner) {
+            (Kind::Dropped, _) => self.elapsed + self.timeout,
             (_, Scope::Message) => end,
             _ => self.elapsed + Duration::from_millis(2),
         };

@@ -1,6 +1,7 @@
 //! The mail from one of our addresses to one site: what waits, what runs, and the limits in force.
 
 mod learning;
+mod stalls;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -39,6 +40,8 @@ pub(super) struct Source<W> {
     running: BTreeMap<u64, Delivery>,
     /// No delivery starts before this time.
     hold: Instant,
+    /// How long answered transactions take.
+    usual: Duration,
 
     pause: Pause,
     last_answer: Option<Instant>,
@@ -64,6 +67,8 @@ struct Delivery {
     /// Unset if the learnt rate does not count it.
     start: Option<Start>,
     link: Link,
+    /// When its first transaction began.
+    began: Option<Instant>,
     has_passed: bool,
 }
 
@@ -87,6 +92,7 @@ impl<W> Source<W> {
             last_return: now,
             running: BTreeMap::new(),
             hold: now,
+            usual: Duration::ZERO,
             pause: Pause::new(limits),
             last_answer: None,
             is_failing: false,
@@ -179,14 +185,20 @@ impl<W> Source<W> {
         }
     }
 
-    /// Removes a waiting message that a pause concerns.
+    /// Removes a waiting message that a pause or a stall concerns.
     pub(super) fn send_away(&mut self, now: Instant) -> Option<(W, Postponed)> {
-        if !self.pause.health.is_halted() && self.senders.is_empty() {
+        let stalls = self.stalls(now);
+        // With a free connection, nothing has to step aside.
+        let is_crowded = !stalls.is_empty() && self.running() >= self.window(now);
+        if !self.pause.health.is_halted() && self.senders.is_empty() && !is_crowded {
             return None;
         }
         let mut postponed = None;
         let (_, waiting) = self.waiting.pop_if(|_, it| {
             postponed = stopped(&self.pause, &self.senders, &it.mail, now);
+            if postponed.is_none() && is_crowded {
+                postponed = stalls.stop(&it.mail, self.limits.min_pause);
+            }
             postponed.is_some()
         })?;
         Some((waiting.waiter, postponed?))
@@ -195,7 +207,12 @@ impl<W> Source<W> {
     /// Starts delivery `number`, if a connection is free and the limits allow a message.
     pub(super) fn start(&mut self, number: u64, now: Instant) -> Option<W> {
         // During a pause, only expiring messages are left.
-        if now < self.hold || self.running() >= self.window(now).max(1) {
+        let (window, stalls) = (self.window(now).max(1), self.stalls(now));
+        let most = match stalls.is_empty() {
+            true => window,
+            false => self.connection_limit().unwrap_or(u32::MAX),
+        };
+        if now < self.hold || self.running() >= most {
             return None;
         }
         let (rate, senders, running) = (&self.rate, &self.senders, &self.running);
@@ -210,7 +227,9 @@ impl<W> Source<W> {
                 (other.link == Link::Blocked && other.mail.flow == flow)
                     || (!senders.is_empty() && senders.waits_for(&next.mail, &other.mail))
             };
-            !(is_closed && rate.applies_to(flow.sender) || running.values().any(is_in_the_way))
+            running.len() - stalls.passed_by(&next.mail) < window as usize
+                && !(is_closed && rate.applies_to(flow.sender)
+                    || running.values().any(is_in_the_way))
         };
         let mut next = None;
         if rate.is_general() && rate.throttle.streak() > 0 {
@@ -225,6 +244,7 @@ impl<W> Source<W> {
             mail,
             start: self.rate.start(flow.sender, now),
             link: Link::Unused,
+            began: None,
             has_passed: false,
         };
         self.running.insert(number, delivery);
@@ -238,7 +258,8 @@ impl<W> Source<W> {
             .throttle
             .closed_until(now)
             .into_iter()
-            .chain([self.hold]);
+            .chain([self.hold])
+            .chain(self.running.values().filter_map(|it| self.stalls_at(it)));
         let limits = limits.filter(|_| self.waiting() > 0);
         let repeats = self.repeats.iter().map(|(due, _)| *due);
         limits.chain(repeats).filter(|at| *at > now).min()

@@ -95,7 +95,7 @@ impl Gate {
     }
 
     /// Grants the turns that are due, and sends paused messages away.
-    fn wake(self: &Arc<Self>) {
+    pub(super) fn wake(self: &Arc<Self>) {
         loop {
             let mut site = self.site();
             let (waiter, answer) = match site.step(Instant::now()) {

@@ -124,6 +124,22 @@ fn refusals_that_do_not_follow_the_rate_cannot_drive_it_down() {
 }
 
 #[test]
+fn other_mail_passes_a_recipient_or_sender_that_gets_no_reply() {
+    for (scope, other) in [(Scope::Recipient, BOB), (Scope::Sender, ALICE)] {
+        let mut run = unlimited();
+        run.timeout = SECOND * 300;
+        run.add_with(BOB, 30, |it| {
+            it.fault = Some((Kind::Dropped, scope));
+            it.to = if scope == Scope::Recipient { 0 } else { it.to };
+        });
+        run.add_with(other, 5, |it| it.arrived = SECOND / 10);
+        run.until(|run| run.delivered.len() == 5);
+        assert!(run.elapsed < SECOND, "{scope:?}: {:?}", run.elapsed);
+        assert_eq!(run.started.len(), 10);
+    }
+}
+
+#[test]
 fn a_refused_sender_is_paused_alone() {
     for manner in OF_SENDERS {
         let mut run = unlimited();

@@ -32,6 +32,7 @@ struct Refused<'a> {
 impl<W> Source<W> {
     /// A host took part in a delivery, and named no limit.
     pub(in crate::site) fn answered(&mut self, number: u64, now: Instant) {
+        self.time(number, now);
         let running = self.running();
         self.pause.health.learn(Signal::Answered, running, now);
         self.note_answer(now);
