@@ -1,5 +1,6 @@
 //! Letters through a running queue. See `support` for what stands around it.
 
+mod late;
 mod lines;
 mod support;
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 use postino_client::Channels;
 use postino_config::{GrpcConfig, TlsConfig};
 use postino_net::TlsAcceptor;
-use postino_proto::store::v1::RecipientStatus;
+use postino_proto::store::v1::{OutcomeCause, RecipientStatus};
 use support::server::{Extra, MailServer, Manners, NO_REPLY};
 use support::store::{MemoryRouting, MemoryStore};
 use support::{config, settled, start, start_one, start_remote, until};
@@ -694,6 +695,9 @@ async fn a_letter_for_a_dead_site_has_a_reason_and_a_retry_is_tried_at_once() {
         "{:?}",
         state(waiting)
     );
+    let record = state(waiting).record();
+    assert_eq!(record.cause(), OutcomeCause::Untried);
+    assert_eq!(record.scope().name(), Some("site"));
     let server = MailServer::start_at(address, Manners::default()).await;
     store.retry(tried);
     until("it is settled", || store.is_settled(tried)).await;

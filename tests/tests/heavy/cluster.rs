@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -14,6 +16,7 @@ use postino_tests::load::journal::Journal;
 use postino_tests::load::mailboxes::verify;
 use postino_tests::load::smtp as load;
 use postino_tests::otlp::{Receiver, Span};
+use postino_tests::status::is_settled;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, imap, smtp};
 use postino_types::QueueId;
@@ -304,8 +307,10 @@ async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
         size: 400_000,
         ..load::Plan::to_aliases(cluster.smtp()?, 1, seconds(40))
     };
-    let sending = tokio::spawn(load::send(plan, Some(Journal::open(&path)?)));
-    let sending_large = tokio::spawn(load::send(large, Some(Journal::open(&path)?)));
+    let stop = Arc::new(AtomicBool::new(false));
+    let send = |plan, journal| tokio::spawn(load::send_until(plan, Some(journal), stop.clone()));
+    let sending = send(plan, Journal::open(&path)?);
+    let sending_large = send(large, Journal::open(&path)?);
     let lines = || std::fs::read_to_string(&path).map_or(0, |text| text.lines().count());
     let grows = async |n: usize| {
         let before = lines();
@@ -319,6 +324,13 @@ async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
     grows(50).await?;
     cluster.start(&leader).await?;
     grows(50).await?;
+    // The load continues while the store catches up and regains its share of leadership.
+    let is_back = async || {
+        let status = cluster.status_at(&leader).await.ok()?;
+        (is_settled(&status, 4, 3) || sending.is_finished()).then_some(())
+    };
+    until("the store is back", seconds(90), is_back).await?;
+    stop.store(true, Ordering::Relaxed);
     let outcome = sending.await??;
     let outcome_large = sending_large.await??;
     println!(
@@ -446,7 +458,7 @@ async fn a_stopped_lease_owner_cannot_settle_any_more() -> Result<()> {
         shard,
         holder: "queue-1".into(),
         lease_epoch,
-        letters: Vec::new(),
+        ..SettleRequest::default()
     };
     let answer = SpoolClient::connect(store).await?.settle(stale).await;
     let refused = Fault::of(&answer.expect_err("a stale write")).map(|fault| fault.kind);

@@ -1,10 +1,11 @@
-//! Processes that are frozen with SIGSTOP. All timeouts have their defaults.
+//! Processes that are frozen with SIGSTOP. Failures are detected with the default timeouts.
 
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::load::cost::get;
+use postino_tests::next_hop::{Mode, NextHop};
 use postino_tests::smtp::Smtp;
 use postino_tests::status::{is_settled, until_status};
 use postino_tests::wait::{seconds, until};
@@ -101,12 +102,30 @@ async fn frozen_routing_queue_and_access_processes_hold_up_nothing() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn frozen_followers_do_not_tie_a_message_until_its_timeout() -> Result<()> {
+async fn frozen_followers_neither_tie_a_message_nor_repeat_a_delivery() -> Result<()> {
+    let hop = async || NextHop::start(Mode::Stall).await;
+    let (accepts, refuses, slow) = (hop().await?, hop().await?, hop().await?);
+    let hops = [
+        ("a.test", &accepts),
+        ("b.test", &refuses),
+        ("c.test", &slow),
+    ];
+    let routes = hops.map(|(domain, hop)| format!("--route={domain}={}", hop.address()));
+    let arrivals = || hops.map(|(_, hop)| hop.seen().arrivals.len());
     // The test's SMTP client waits for one minute.
     let cluster = Cluster::builder().set("ingress.hand_over_timeout", "10m");
+    let cluster = cluster.set("net.drain", "2m").arguments(routes);
     let cluster = cluster.set("store.shards", 1).start().await?;
     let is_ready = |status: &_| is_settled(status, 2, 3);
     until_status(&cluster, "store-1", "the shards are settled", is_ready).await?;
+    let submission = cluster.address("ingress-1", "submission")?;
+    let submit = async |to: &[&str]| {
+        let message = letter(&fresh_id(), ALICE, to[0], 500);
+        smtp::submit(submission, ALICE, PASSWORD, to, &message).await
+    };
+    submit(&["x@a.test", "x@b.test", "x@c.test"]).await?;
+    let are_sent = async || (arrivals() == [1, 1, 1]).then_some(());
+    until("the final dots are sent", seconds(30), are_sent).await?;
     let mut session = Smtp::greet(cluster.smtp()?).await?;
     // Fills the caches of the next message.
     let first = letter(&fresh_id(), ALICE, BOB, 1000);
@@ -120,11 +139,31 @@ async fn frozen_followers_do_not_tie_a_message_until_its_timeout() -> Result<()>
     for store in &followers {
         cluster.signal(store, Signal::STOP)?;
     }
+    accepts.set(Mode::Accept);
+    refuses.set(Mode::Refuse);
     let reply = session.data(&letter(&fresh_id(), ALICE, BOB, 1000)).await?;
     assert_eq!(reply.code, 451, "{reply:?}");
+    let logs = async |queue, text| cluster.log(queue).contains(text).then_some(());
+    let has_lost = async || logs("queue-1", "lease lost").await;
+    until("the lease ends", seconds(30), has_lost).await?;
     for store in &followers {
         cluster.signal(store, Signal::CONT)?;
     }
+    // The slow reply comes only when another process works the shard.
+    cluster.add("queue", 2).await?;
+    let answer = async {
+        let has_shard = async || logs("queue-2", "shard lease acquired").await;
+        until("queue-2 has the shard", seconds(60), has_shard).await?;
+        submit(&["y@a.test"]).await?;
+        accepts.until_accepted(2).await?;
+        slow.set(Mode::Accept);
+        anyhow::Ok(())
+    };
+    tokio::try_join!(cluster.stop("queue-1"), answer)?;
+    cluster.until_queue_is_empty(seconds(30)).await?;
+    assert_eq!(arrivals(), [2, 1, 1]);
+    let dsns = imap::inbox(cluster.imap()?, ALICE, PASSWORD, 1).await?;
+    assert_eq!(dsns.len(), 1);
     cluster.down().await
 }
 

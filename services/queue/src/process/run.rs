@@ -9,6 +9,8 @@ use postino_config::SettingError;
 use postino_learning::Trainer;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
 use postino_proto::spam;
+use postino_scheduler::Permits;
+use postino_scheduler::lines::{self, Lines};
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use tokio::sync::{Semaphore, watch};
@@ -16,30 +18,29 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::work::backlog::Backlog;
 use crate::config::QueueConfig;
-use crate::dkim::{Keyring, Signer};
-use crate::shard::leases::{Leases, Work};
-use crate::shard::lines::{self, Lines};
-use crate::work::local::Local;
-use crate::telemetry::metrics::Metrics;
 use crate::derived::notify::Notifier;
-use crate::process::options::QueueOptions;
+use crate::dkim::{Keyring, Signer};
 use crate::peers::{Identity, Peers, announce, leave};
 use crate::ports::{Routing, Store};
+use crate::process::options::QueueOptions;
+use crate::process::service::QueueService;
+use crate::process::status::StatusService;
+use crate::remote::shaping::Shaping;
+use crate::remote::sites::{SiteSettings, Sites};
+use crate::remote::smart_hosts::Configured;
 use crate::remote::{
     KEEP_SITES, OldPeers, OldRouting, PeerAttempts, Remote, SessionSettings, check_passwords,
 };
 use crate::reports::Reporter;
 use crate::schedule::millis;
-use crate::process::service::QueueService;
+use crate::shard::leases::{Leases, Work};
 use crate::shard::settle::SettleSettings;
-use crate::remote::shaping::Shaping;
 use crate::shard::{ShardSettings, work_shard};
-use crate::remote::sites::{SiteSettings, Sites};
-use crate::remote::smart_hosts::Configured;
-use crate::process::status::StatusService;
+use crate::telemetry::metrics::Metrics;
 use crate::work::Desk;
+use crate::work::backlog::Backlog;
+use crate::work::local::Local;
 
 /// Who the queue talks to.
 #[derive(Clone)]
@@ -132,12 +133,15 @@ impl DeliveryQueue {
             })),
             shaping: Shaping::new(&section)?,
             peers: view.subscribe(),
-            lines: Lines::new(lines::Limits {
-                places: config.remote.site_waiting,
-                active: config.active_letters,
-                entries: lines::ENTRIES_PER_WAITING.saturating_mul(config.waiting_letters),
-                grace_ms: millis(config.max_backoff.get()),
-            }),
+            lines: Lines::new(
+                lines::Limits {
+                    places: config.remote.site_waiting,
+                    active: config.active_letters,
+                    entries: lines::ENTRIES_PER_WAITING.saturating_mul(config.waiting_letters),
+                    grace_ms: millis(config.max_backoff.get()),
+                },
+                postino_clock::now_ms,
+            ),
             queue: QueueClient::new(clients.channels.clone()),
             old_peers: OldPeers::default(),
             for_peers: PeerAttempts::default(),
@@ -161,7 +165,7 @@ impl DeliveryQueue {
             ),
             remote: Arc::clone(&remote),
             backlog: Backlog::default(),
-            expansions: tokio::sync::Semaphore::new(crate::derived::fan_out::AT_ONCE),
+            expansions: Permits::new(crate::derived::fan_out::AT_ONCE),
             notifier: Notifier {
                 keyring,
                 store: Arc::clone(&store),
@@ -277,7 +281,7 @@ impl DeliveryQueue {
         let active = Arc::new(Semaphore::new(self.config.active_letters));
         let (desk, settings) = (Arc::clone(&self.desk), self.shard_settings());
         let (metrics, trainer) = (self.metrics.clone(), self.trainer.clone());
-        let work: Work = Arc::new(move |lease, leave| {
+        let work: Work = Arc::new(move |lease, predecessors| {
             let (desk, active) = (Arc::clone(&desk), Arc::clone(&active));
             let held = Held::new(&metrics);
             let trainer = trainer.clone().filter(|_| lease.shard == spam::SHARD);
@@ -287,8 +291,9 @@ impl DeliveryQueue {
                 if let Some(trainer) = trainer {
                     training.spawn(role(Role::Queue, async move { trainer.run().await }));
                 }
-                work_shard(desk, active, settings, lease, leave).await;
+                let unfinished = work_shard(desk, active, settings, lease, predecessors).await;
                 drop(held);
+                unfinished
             }
             .boxed()
         });

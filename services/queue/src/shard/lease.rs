@@ -43,8 +43,7 @@ impl Terms {
         Self::in_step(start, self.renewal(deadline), period)
     }
 
-    /// The same for a lease with work, twice as often. It then outlasts a change of the shard's leader: the remote
-    /// deliveries of a lost lease are not settled, and are sent again.
+    /// The same for a lease with work, twice as often. It then outlasts a change of the shard's leader.
     pub(crate) fn busy_renewal(&self, start: Instant, deadline: Instant) -> Instant {
         let period = self.ttl.saturating_sub(self.margin) / 6;
         let latest = deadline.checked_sub(period * 5).unwrap_or(deadline);
@@ -145,9 +144,10 @@ impl Tenure {
         *current = deadline.max(*current);
     }
 
-    /// Ends it: all work under it stops.
+    /// Ends it: all work under it stops, except for awaiting and recording final replies.
     pub fn lose(&self) {
         self.lost.cancel();
+        self.leaving.cancel();
     }
 
     /// Cancelled once it is lost.

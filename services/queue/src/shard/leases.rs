@@ -12,6 +12,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::ended::Unfinished;
+use super::unsettled::Predecessors;
 use crate::lease::{Lease, Renewal, Tenure, Terms};
 use crate::peers::Peers;
 use crate::ports::Store;
@@ -19,10 +21,10 @@ use crate::ports::Store;
 /// The time from which the renewals of all shards are counted.
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Works a shard under its lease: until the lease is lost, or `draining` is cancelled and what was
+/// Works a shard under its lease: until the lease is lost, or its tenure is leaving and what was
 /// begun has ended.
 pub(crate) type Work =
-    Arc<dyn Fn(Lease, CancellationToken) -> BoxFuture<'static, ()> + Send + Sync>;
+    Arc<dyn Fn(Lease, Predecessors) -> BoxFuture<'static, Unfinished> + Send + Sync>;
 
 /// Takes the shards that hashing suggests, and works them.
 pub(crate) struct Leases {
@@ -80,7 +82,10 @@ impl Leases {
     /// Takes and works one shard, again and again.
     async fn keep(self: Arc<Self>, shard: u32, draining: CancellationToken) {
         let mut peers = self.peers.clone();
+        let predecessors = Predecessors::default();
+        let mut ended = JoinSet::new();
         while !draining.is_cancelled() {
+            while ended.try_join_next().is_some() {}
             if !peers.borrow_and_update().suggests_shard(shard) {
                 tokio::select! {
                     _ = peers.changed() => {}
@@ -89,18 +94,33 @@ impl Leases {
                 }
                 continue;
             }
-            match self.acquire(shard, &draining).await {
-                Ok(lease) => self.hold(lease, &mut peers).await,
-                Err(wait) => tokio::select! {
-                    () = sleep(wait) => {}
-                    () = draining.cancelled() => {}
-                },
+            let lease = match self.acquire(shard, &predecessors, &draining).await {
+                Ok(lease) => lease,
+                Err(wait) => {
+                    draining.run_until_cancelled(sleep(wait)).await;
+                    continue;
+                }
+            };
+            if let Some(unfinished) = self.hold(&lease, &predecessors, &mut peers).await {
+                let this = Arc::clone(&self);
+                let (predecessors, draining) = (predecessors.clone(), draining.clone());
+                ended.spawn(postino_telemetry::in_current_role(async move {
+                    this.wind_up(&lease, &predecessors, &draining).await;
+                    drop(unfinished);
+                    predecessors.forget(lease.epoch);
+                }));
             }
         }
+        while ended.join_next().await.is_some() {}
     }
 
     /// The lease, or how long to wait before asking again.
-    async fn acquire(&self, shard: u32, draining: &CancellationToken) -> Result<Lease, Duration> {
+    async fn acquire(
+        &self,
+        shard: u32,
+        predecessors: &Predecessors,
+        draining: &CancellationToken,
+    ) -> Result<Lease, Duration> {
         let asked = Instant::now();
         let ttl_ms = crate::schedule::millis(self.terms.ttl);
         let request = AcquireLeaseRequest {
@@ -111,9 +131,12 @@ impl Leases {
         match self.store.acquire(request).await {
             Ok(granted) if granted.granted => {
                 tracing::info!(shard, epoch = granted.lease_epoch, "shard lease acquired");
+                let epoch = LeaseEpoch::new(granted.lease_epoch);
+                predecessors.acquired(epoch);
+                predecessors.learn(&granted.unsettled, asked, Instant::now(), self.terms.ttl);
                 Ok(Lease {
                     shard: ShardId::new(shard),
-                    epoch: LeaseEpoch::new(granted.lease_epoch),
+                    epoch,
                     holder: Arc::clone(&self.holder),
                     tenure: Tenure::until(self.terms.deadline(asked), CancellationToken::new())
                         .leaving_with(draining),
@@ -131,17 +154,22 @@ impl Leases {
         }
     }
 
-    /// Works a shard while the lease lasts and is wanted; then gives it back.
-    async fn hold(&self, lease: Lease, peers: &mut watch::Receiver<Peers>) {
+    /// Works a shard while the lease lasts and is wanted; then gives it back, or returns what must be wound up.
+    async fn hold(
+        &self,
+        lease: &Lease,
+        predecessors: &Predecessors,
+        peers: &mut watch::Receiver<Peers>,
+    ) -> Option<Unfinished> {
         let leave = lease.tenure.leaving().clone();
-        let work = (self.work)(lease.clone(), leave.clone());
+        let work = (self.work)(lease.clone(), predecessors.clone());
         let mut work = tokio::spawn(postino_telemetry::in_current_role(work));
         let shard = lease.shard.get();
         let ended = async {
             loop {
                 tokio::select! {
-                    _ = &mut work => return,
-                    () = self.renewed(&lease, &leave) => {}
+                    ended = &mut work => return ended,
+                    () = self.renewed(lease, predecessors, &leave) => {}
                     Ok(()) = peers.changed() => {
                         if !peers.borrow().suggests_shard(shard) {
                             tracing::info!(shard, "handing the shard over to another process");
@@ -151,19 +179,29 @@ impl Leases {
                 }
             }
         };
-        tokio::select! {
-            () = ended => {}
-            () = lost(&lease.tenure) => {}
-        }
-        if !lease.tenure.holds(Instant::now()) {
-            // The memory of a lost shard goes at once; what is under way finds its tenure gone.
-            lease.tenure.lose();
-            work.abort();
-            let _ = work.await;
-            tracing::warn!(shard, epoch = lease.epoch.get(), "lease lost");
-            return;
-        }
+        let ended = tokio::select! {
+            ended = ended => Some(ended),
+            () = lost(&lease.tenure) => None,
+        };
+        let is_lost = !lease.tenure.holds(Instant::now());
         lease.tenure.lose();
+        let mut unfinished = match ended {
+            Some(ended) => ended.unwrap_or_default(),
+            None => work.await.unwrap_or_default(),
+        };
+        predecessors.keep(lease.epoch, std::mem::take(&mut unfinished.flights));
+        if is_lost {
+            tracing::warn!(shard, epoch = lease.epoch.get(), "lease lost");
+        } else if predecessors.are_done() {
+            predecessors.forget(lease.epoch);
+            self.release(lease).await;
+            return None;
+        }
+        Some(unfinished)
+    }
+
+    pub(super) async fn release(&self, lease: &Lease) {
+        let shard = lease.shard.get();
         let request = ReleaseLeaseRequest {
             shard,
             holder: self.holder.to_string(),
@@ -177,8 +215,18 @@ impl Leases {
         }
     }
 
+    pub(super) fn renewal_of(&self, lease: &Lease) -> RenewLeaseRequest {
+        RenewLeaseRequest {
+            shard: lease.shard.get(),
+            holder: self.holder.to_string(),
+            lease_epoch: lease.epoch.get(),
+            ttl_ms: crate::schedule::millis(self.terms.ttl),
+            ..RenewLeaseRequest::default()
+        }
+    }
+
     /// Waits for the time to renew and renews once. Cancels `leave` if the shard is closing.
-    async fn renewed(&self, lease: &Lease, leave: &CancellationToken) {
+    async fn renewed(&self, lease: &Lease, predecessors: &Predecessors, leave: &CancellationToken) {
         let activity = lease.tenure.activity();
         let due = match activity.is_quiet() {
             true => self.terms.shared_renewal(*START, lease.tenure.deadline()),
@@ -191,11 +239,8 @@ impl Leases {
         let renewal = activity.begin_renewal();
         let asked = Instant::now();
         let request = RenewLeaseRequest {
-            shard: lease.shard.get(),
-            holder: self.holder.to_string(),
-            lease_epoch: lease.epoch.get(),
-            ttl_ms: crate::schedule::millis(self.terms.ttl),
             idle: renewal == Renewal::Idle,
+            ..self.renewal_of(lease)
         };
         match self.store.renewal(request).await {
             Ok(answer) if answer.held => {
@@ -207,6 +252,7 @@ impl Leases {
                     );
                     leave.cancel();
                 }
+                predecessors.learn(&answer.unsettled, asked, Instant::now(), self.terms.ttl);
                 lease.tenure.extend(self.terms.deadline(asked));
                 activity.renewed(renewal);
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use postino_proto::store::v1::{AnnounceRequest, Peer};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::config::QueueConfig;
 use crate::ports::Store;
@@ -125,6 +126,31 @@ impl Peers {
     }
 }
 
+/// An outage of the control group lets all announcements expire. The first process to return would seem alone,
+/// and take shards whose holders have replies to record.
+struct Answers {
+    last: Instant,
+    complete_from: Instant,
+}
+
+impl Answers {
+    fn new(now: Instant) -> Self {
+        Self {
+            last: now,
+            complete_from: now,
+        }
+    }
+
+    /// Notes an answer. False if living peers may be missing from it.
+    fn is_complete(&mut self, config: &QueueConfig, now: Instant) -> bool {
+        if self.last + config.effective_announce_ttl().get() < now {
+            self.complete_from = now + config.announce_interval.get() * 2;
+        }
+        self.last = now;
+        self.complete_from <= now
+    }
+}
+
 /// Announces this process until it is dropped, and publishes its peers. While the control group
 /// does not answer, the last view stays.
 pub async fn announce(
@@ -134,11 +160,16 @@ pub async fn announce(
     view: watch::Sender<Peers>,
 ) {
     let request = identity.announcement(config.effective_announce_ttl().as_millis());
+    let mut answers = Answers::new(Instant::now());
     loop {
         match store.announce(request.clone()).await {
             Ok(peers) => {
                 let peers = Peers::of(&identity, peers);
+                let is_complete = answers.is_complete(&config, Instant::now());
                 view.send_if_modified(|old| {
+                    if !is_complete && peers.count() < old.count() {
+                        return false;
+                    }
                     let changed = *old != peers;
                     *old = peers;
                     changed
@@ -194,6 +225,15 @@ mod tests {
                 .count();
             assert_eq!(here, 1, "{site}");
         }
+    }
+
+    #[test]
+    fn after_an_outage_peers_get_time_to_announce_themselves() {
+        let (config, start) = (QueueConfig::default(), Instant::now());
+        let mut answers = Answers::new(start);
+        let at = |second| start + std::time::Duration::from_secs(second);
+        let complete = [0, 2, 14, 16, 18].map(|second| answers.is_complete(&config, at(second)));
+        assert_eq!(complete, [true, true, false, false, true]);
     }
 
     #[test]

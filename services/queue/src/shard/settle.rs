@@ -10,18 +10,22 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{Instrument, Span};
 
+use super::unsettled::Predecessors;
 use crate::lease::Lease;
-use crate::telemetry::metrics::Metrics;
 use crate::ports::{CallError, Store};
+use crate::telemetry::metrics::Metrics;
 
 /// The time between the starts of two commits, unless a full batch is waiting. No client waits for an
 /// outcome, but a crash within this time repeats the remote deliveries.
 const INTERVAL: Duration = Duration::from_millis(20);
 
+/// How often a late commit is repeated after a refusal of its epoch. The lease may just be changing.
+const LATE_REPEATS: u32 = 10;
+
 /// The outcome was not recorded; the recipients stay as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotSettled {
-    /// The lease is lost: nobody here may record anything any more.
+    /// The lease is lost: only final replies of remote servers may still count.
     #[error("the lease is lost")]
     LeaseLost,
     /// The store refuses this letter's outcome.
@@ -57,11 +61,18 @@ impl Settler {
     pub(crate) fn new(
         store: Arc<dyn Store>,
         lease: Lease,
+        predecessors: Predecessors,
         settings: SettleSettings,
         metrics: Metrics,
     ) -> (Self, impl Future<Output = ()> + Send) {
         let (sender, orders) = mpsc::channel(settings.letters.max(1) * 2);
-        (Self(sender), run(store, lease, settings, metrics, orders))
+        let writer = Writer {
+            store,
+            lease,
+            predecessors,
+            retry: settings.retry,
+        };
+        (Self(sender), run(writer, settings, metrics, orders))
     }
 
     /// Records an outcome; returns once it is durable, or will never be.
@@ -85,8 +96,7 @@ impl Settler {
 }
 
 async fn run(
-    store: Arc<dyn Store>,
-    lease: Lease,
+    writer: Writer,
     settings: SettleSettings,
     metrics: Metrics,
     mut orders: mpsc::Receiver<Order>,
@@ -109,7 +119,7 @@ async fn run(
             sleep(settings.delay).await;
         }
         metrics.settled(batch.len());
-        commit(store.as_ref(), &lease, settings, batch).await;
+        writer.commit(batch).await;
     }
 }
 
@@ -118,80 +128,88 @@ fn weight(outcome: &LetterOutcome) -> usize {
     outcome.encoded_len()
 }
 
-/// Commits a batch. If the store refuses it, each letter goes alone, so that one that cannot be
-/// recorded does not hold up the others.
-async fn commit(store: &dyn Store, lease: &Lease, settings: SettleSettings, batch: Vec<Order>) {
-    let outcomes = batch.iter().map(|order| order.outcome.clone()).collect();
-    // One commit, one span below it: that of the first letter, which the others link to.
-    let span = batch
-        .first()
-        .map_or_else(Span::none, |order| order.span.clone());
-    for order in batch.iter().skip(1) {
-        order.span.follows_from(&span);
-    }
-    let result = submit(store, lease, settings, outcomes)
-        .instrument(span)
-        .await;
-    if result == Err(NotSettled::Refused) && batch.len() > 1 {
-        for order in batch {
-            let alone = vec![order.outcome.clone()];
-            let span = order.span.clone();
-            let result = submit(store, lease, settings, alone).instrument(span).await;
-            let _ = order.done.send(result);
+/// Makes the commits of one lease.
+struct Writer {
+    store: Arc<dyn Store>,
+    lease: Lease,
+    predecessors: Predecessors,
+    retry: Duration,
+}
+
+impl Writer {
+    /// Commits a batch. If the store refuses it, each letter goes alone, so that one that cannot be
+    /// recorded does not hold up the others.
+    async fn commit(&self, mut batch: Vec<Order>) {
+        // One commit, one span below it: that of the first letter, which the others link to.
+        let span = batch
+            .first()
+            .map_or_else(Span::none, |order| order.span.clone());
+        for order in batch.iter().skip(1) {
+            order.span.follows_from(&span);
         }
-        return;
+        let result = self.submit(&mut batch).instrument(span).await;
+        if result != Err(NotSettled::Refused) || batch.len() == 1 {
+            return answer(batch, result);
+        }
+        for order in batch {
+            let span = order.span.clone();
+            let mut alone = vec![order];
+            let result = self.submit(&mut alone).instrument(span).await;
+            answer(alone, result);
+        }
     }
-    for order in batch {
-        // Its letter may have been aborted meanwhile; the record stands.
-        let _ = order.done.send(result);
+
+    /// Settles until the store answers. Recording an outcome twice is harmless: the store does not touch a
+    /// settled recipient, and knows a deferral by the number of its attempt. Once the lease has ended, orders
+    /// without a final reply are dropped from the batch.
+    async fn submit(&self, batch: &mut Vec<Order>) -> Result<SettleResponse, NotSettled> {
+        let (lease, shard) = (&self.lease, self.lease.shard.get());
+        let mut repeats = 0;
+        loop {
+            let late = lease.tenure.lost().is_cancelled();
+            batch.retain(|order| !late || order.outcome.has_final_reply());
+            if batch.is_empty() {
+                return Err(NotSettled::LeaseLost);
+            }
+            let request = SettleRequest {
+                shard,
+                holder: lease.holder.to_string(),
+                // A store of 0.4.0 takes late outcomes only under the lease of record.
+                lease_epoch: match late {
+                    true => self.predecessors.newest_epoch(),
+                    false => lease.epoch.get(),
+                },
+                letters: batch.iter().map(|order| order.outcome.clone()).collect(),
+                late,
+            };
+            match self.store.settlement(request).await {
+                Ok(response) => return Ok(response),
+                Err(CallError::LeaseLost) if !late => {
+                    lease.tenure.lose();
+                    continue;
+                }
+                Err(CallError::LeaseLost) if repeats < LATE_REPEATS => repeats += 1,
+                Err(CallError::LeaseLost) => {
+                    tracing::warn!(shard, "delivery results were refused: the lease is lost");
+                    return Err(NotSettled::LeaseLost);
+                }
+                Err(CallError::Refused(why)) => {
+                    tracing::error!(shard, why, "the store refused a delivery result");
+                    return Err(NotSettled::Refused);
+                }
+                Err(CallError::Unavailable(why)) => {
+                    tracing::debug!(shard, why, "delivery results are not recorded yet");
+                }
+            }
+            sleep(self.retry).await;
+        }
     }
 }
 
-/// Settles until the store answers or the lease ends. Recording an outcome twice is harmless: the
-/// store does not touch a settled recipient, and knows a deferral by the number of its attempt.
-async fn submit(
-    store: &dyn Store,
-    lease: &Lease,
-    settings: SettleSettings,
-    letters: Vec<LetterOutcome>,
-) -> Result<SettleResponse, NotSettled> {
-    let request = SettleRequest {
-        shard: lease.shard.get(),
-        holder: lease.holder.to_string(),
-        lease_epoch: lease.epoch.get(),
-        letters,
-    };
-    loop {
-        match store.settlement(request.clone()).await {
-            Ok(response) => return Ok(response),
-            Err(CallError::LeaseLost) => {
-                tracing::warn!(
-                    shard = lease.shard.get(),
-                    "delivery results were refused: the lease is lost"
-                );
-                lease.tenure.lose();
-                return Err(NotSettled::LeaseLost);
-            }
-            Err(CallError::Refused(why)) => {
-                tracing::error!(
-                    shard = lease.shard.get(),
-                    why,
-                    "the store refused a delivery result"
-                );
-                return Err(NotSettled::Refused);
-            }
-            Err(CallError::Unavailable(why)) => {
-                tracing::debug!(
-                    shard = lease.shard.get(),
-                    why,
-                    "delivery results are not recorded yet"
-                );
-            }
-        }
-        sleep(settings.retry).await;
-        if !lease.tenure.holds(Instant::now()) {
-            return Err(NotSettled::LeaseLost);
-        }
+fn answer(batch: Vec<Order>, result: Result<SettleResponse, NotSettled>) {
+    for order in batch {
+        // Its letter may have been aborted meanwhile; the record stands.
+        let _ = order.done.send(result);
     }
 }
 

@@ -104,7 +104,12 @@ impl MailServer {
         self.received.lock().expect("lock").clone()
     }
 
-    /// Answers the final dot that [`Manners::one_connection`] holds back.
+    /// Holds back the replies to final dots.
+    pub(crate) fn hold(&self) {
+        self.held.send_replace(true);
+    }
+
+    /// Answers the final dots that are held back.
     pub(crate) fn release(&self) {
         self.held.send_replace(false);
     }

@@ -40,6 +40,12 @@ pub(crate) struct State {
     pub(crate) peers: BTreeMap<String, Peer>,
     pub(crate) mailboxes: HashMap<u64, Vec<Bytes>>,
     pub(crate) filed: HashSet<(String, u32)>,
+    /// The shard has no quorum.
+    pub(crate) is_away: bool,
+    /// The messages that a former holder has tried to report as unsettled.
+    pub(crate) reported: HashSet<String>,
+    /// The processes that have been told of another one.
+    pub(crate) know_peers: HashSet<String>,
     pub(crate) refused_settles: u32,
     /// Another process takes the lease just before the next `Settle` arrives.
     pub(crate) steals_before_settle: bool,
@@ -86,6 +92,13 @@ impl MemoryStore {
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("lock")
+    }
+
+    fn reach(&self) -> Result<(), CallError> {
+        match self.state().is_away {
+            true => Err(CallError::Unavailable("no quorum".to_owned())),
+            false => Ok(()),
+        }
     }
 
     /// Spools a letter with remote recipients, or local ones written `account:address`.
@@ -282,6 +295,9 @@ impl Store for MemoryStore {
             state.peers.remove(&instance);
             return Ok(state.peers.values().cloned().collect());
         }
+        if state.peers.keys().any(|peer| *peer != instance) {
+            state.know_peers.insert(instance.clone());
+        }
         state.peers.insert(
             instance.clone(),
             Peer {
@@ -297,6 +313,7 @@ impl Store for MemoryStore {
         &self,
         request: AcquireLeaseRequest,
     ) -> Result<AcquireLeaseResponse, CallError> {
+        self.reach()?;
         let mut state = self.state();
         let now = Instant::now();
         match &state.lease {
@@ -323,6 +340,9 @@ impl Store for MemoryStore {
     }
 
     async fn renew(&self, request: RenewLeaseRequest) -> Result<bool, CallError> {
+        let messages = request.unsettled.into_iter().flat_map(|it| it.messages);
+        self.state().reported.extend(messages.map(|it| it.queue_id));
+        self.reach()?;
         let mut state = self.state();
         if state.epoch != request.lease_epoch {
             return Ok(false);
@@ -415,6 +435,7 @@ impl Store for MemoryStore {
     }
 
     async fn letter(&self, id: QueueId) -> Result<Option<Letter>, CallError> {
+        self.reach()?;
         let panics = {
             let mut state = self.state();
             let left = state.panicking_reads;
@@ -429,6 +450,7 @@ impl Store for MemoryStore {
     }
 
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError> {
+        self.reach()?;
         let state = self.state();
         let Some((_, message)) = state.letters.get(&id) else {
             return Err(CallError::Refused("no such message".into()));
@@ -450,6 +472,7 @@ impl Store for MemoryStore {
     }
 
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError> {
+        self.reach()?;
         let steals = std::mem::take(&mut self.state().steals_before_settle);
         if steals {
             self.steal_lease();
@@ -468,6 +491,7 @@ impl Store for MemoryStore {
             for recipient in outcome.recipients {
                 let at = recipient.recipient as usize;
                 settle_recipient(&mut letter.recipients[at], recipient.outcome);
+                letter.recipients[at].record = recipient.record;
             }
             let pending = |r: &RecipientState| r.status() == RecipientStatus::Pending;
             if !letter.recipients.iter().any(pending) {

@@ -13,6 +13,8 @@ use postino_store_state::model::spool::LeaseRow;
 use postino_types::ShardId;
 use tokio::time::Instant;
 
+use crate::unsettled::Reports;
+
 /// How long a fenced shard renews its lease, for a queue process that ignores the request to give it back.
 const FENCED_DRAIN_MS: u64 = 120_000;
 
@@ -25,6 +27,7 @@ pub(crate) fn is_draining(row: ClosedRow, now_ms: u64) -> bool {
 #[derive(Debug, Default)]
 pub struct Leases {
     held: Mutex<HashMap<ShardId, Held>>,
+    pub(crate) reports: Reports,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -58,6 +61,15 @@ impl Leases {
             }
         };
         until.saturating_duration_since(now)
+    }
+
+    /// Whether a former holder has replies to record, or awaits some.
+    #[doc(hidden)]
+    pub fn has_unsettled(&self, shard: ShardId, now: Instant) -> bool {
+        let reports = self.reports.of_others(shard, "", now);
+        reports
+            .iter()
+            .any(|it| it.unknown || !it.messages.is_empty())
     }
 
     /// Whether this node has seen the lease behind a read barrier in this term. It has then applied

@@ -22,6 +22,7 @@ mod service;
 pub mod suspensions;
 mod trace;
 pub mod tracking;
+mod unsettled;
 
 use std::sync::Arc;
 

@@ -150,8 +150,12 @@ impl Spool for SpoolService {
         &self,
         request: Request<SettleRequest>,
     ) -> Result<Response<SettleResponse>, Status> {
-        let request = request.into_inner();
+        let mut request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
+        if request.late {
+            let admit = move |snapshot: &Snapshot<'_>, space| admit_late(snapshot, space, request);
+            request = self.shards.read(&group, admit).await?;
+        }
         let mut bodies = BytesMut::new();
         let mut letters = Vec::with_capacity(request.letters.len());
         let tracked = self.records_events(group.shard(), made_ms(&request.letters))?;
@@ -294,13 +298,25 @@ impl Spool for SpoolService {
     ) -> Result<Response<RenewLeaseResponse>, Status> {
         let request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
+        let (shard, reports) = (group.shard(), &self.leases.reports);
+        let ttl = self.lease_ttl(request.ttl_ms);
+        let has_ended = request.unsettled.is_some();
+        if let Some(unsettled) = request.unsettled {
+            // This needs no quorum, so the report is there when the quorum returns.
+            reports.note(shard, &request.holder, unsettled, ttl, Instant::now());
+        }
         let row = match request.idle && self.leads_lease(&group, request.lease_epoch) {
             true => self.shards.look_small(group.shard(), read_lease).await?,
             false => self.lease_row(&group).await?,
         };
         let term = group.leadership().borrow().term;
         let now = Instant::now();
-        let ttl = self.lease_ttl(request.ttl_ms);
+        reports.answered(&row, now);
+        if has_ended && row.epoch == request.lease_epoch && row.holder == request.holder {
+            // Only in memory: a new leader lacks the report, and must wait for the next one.
+            let left = std::time::Duration::ZERO;
+            self.leases.renew(shard, term, row.epoch, left, now);
+        }
         let closure = self.shards.closure(group.shard())?;
         let closing = closure.is_some();
         let held = row.epoch == request.lease_epoch
@@ -313,7 +329,11 @@ impl Spool for SpoolService {
         if held {
             self.leases.renew(group.shard(), term, row.epoch, ttl, now);
         }
-        Ok(Response::new(RenewLeaseResponse { held, closing }))
+        Ok(Response::new(RenewLeaseResponse {
+            held,
+            closing,
+            unsettled: reports.of_others(shard, &request.holder, now),
+        }))
     }
 
     async fn release_lease(
@@ -383,6 +403,28 @@ impl Spool for SpoolService {
 fn read_lease(snapshot: &Snapshot<'_>, space: Space) -> Result<LeaseRow, Status> {
     let row = snapshot.row(Family::Spool, rows::lease(space));
     Ok(row.map_err(broken)?.unwrap_or_default())
+}
+
+/// Puts late outcomes under the lease of record, so that replicas of every release apply them alike.
+fn admit_late(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    mut request: SettleRequest,
+) -> Result<SettleRequest, Status> {
+    for letter in &mut request.letters {
+        if !letter.has_final_reply() {
+            return Err(Status::invalid_argument(
+                "a late outcome needs a final reply of a remote server",
+            ));
+        }
+        let id = convert::queue_id(&letter.queue_id)?;
+        letter.yield_to(&rows::recipient_states(snapshot, space, &id).map_err(broken)?);
+    }
+    let lease = read_lease(snapshot, space)?;
+    if (1..=lease.epoch).contains(&request.lease_epoch) {
+        (request.holder, request.lease_epoch) = (lease.holder, lease.epoch);
+    }
+    Ok(request)
 }
 
 /// The time of a request's first event, which a repetition keeps; 0 if it has none.
@@ -527,14 +569,20 @@ impl SpoolService {
         let term = group.leadership().borrow().term;
         let row = self.lease_row(&group).await?;
         let remaining = self.leases.remaining(shard, term, &row, Instant::now());
+        let reports = &self.leases.reports;
         if !remaining.is_zero() && row.holder != request.holder {
+            reports.answered(&row, Instant::now());
             return Ok(AcquireLeaseResponse {
                 granted: false,
                 lease_epoch: row.epoch,
                 holder: row.holder,
                 remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX),
+                unsettled: Vec::new(),
             });
         }
+        reports.replaced(shard, &row, Instant::now());
+        // Before the commit, during which the reports could expire.
+        let unsettled = reports.of_others(shard, &request.holder, Instant::now());
         let ttl = self.lease_ttl(request.ttl_ms);
         let command = AcquireLeaseCommand {
             holder: request.holder,
@@ -553,6 +601,7 @@ impl SpoolService {
                 .renew(shard, term, answer.lease_epoch, ttl, Instant::now());
         }
         Ok(AcquireLeaseResponse {
+            unsettled,
             granted: answer.granted,
             lease_epoch: answer.lease_epoch,
             holder: answer.holder,

@@ -5,6 +5,7 @@
 mod anew;
 mod foreign;
 mod full_disk;
+mod late;
 mod letters;
 mod lists;
 mod local;

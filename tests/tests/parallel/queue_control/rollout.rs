@@ -86,6 +86,7 @@ async fn a_rollout_repeats_nothing_and_a_kill_defers_only_what_had_started() -> 
         // No handover has waited for the silent server.
         for log in QUEUES.map(|name| cluster.log(name)) {
             assert!(!log.contains("were aborted"), "{log}");
+            assert!(!log.contains("the handover has timed out"), "{log}");
         }
         cluster.start(name).await?;
         until_left(&cluster, 0).await?;

@@ -188,7 +188,7 @@ impl SwitchoverAdmin {
         let remaining = self.leases.remaining(group.shard(), term, &lease, now);
         Ok(ShardClosure {
             leased: !lease.holder.is_empty(),
-            working: !remaining.is_zero(),
+            working: !remaining.is_zero() || self.leases.has_unsettled(group.shard(), now),
             ..closure
         })
     }
