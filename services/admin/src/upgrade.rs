@@ -86,8 +86,8 @@ async fn check(target: Target) -> Result<(), AdminError> {
             levels.lowest, levels.highest
         ));
         tell(&obstacles, &order, is_missed);
-        let level = overview.shards.iter().map(|shard| shard.level).max();
-        if let Some(level) = level.filter(|it| *it < levels.highest && obstacles.is_empty()) {
+        let level = overview.reached_level();
+        if level < levels.highest && !overview.shards.is_empty() && obstacles.is_empty() {
             output::line(&format_args!(
                 "Once all stores run this build, the shards rise to its feature level, and older builds \
                  no longer start. While a store runs with upgrade.hold_level = {level}, they do not \

@@ -73,9 +73,16 @@ fn judge(deleted: u64, files: u64, free: u64, least: u64, is_full: bool) -> Verd
     };
     if least == 0 || deleted < many {
         Verdict::Wait
+    } else {
+        judge_space(files, free)
+    }
+}
+
+/// The verdict for files that are due.
+fn judge_space(files: u64, free: u64) -> Verdict {
     // All may be left: bodies are counted as they were before they were compressed, and also if they
     // never came into a file.
-    } else if free < files.saturating_add(MEANWHILE) {
+    if free < files.saturating_add(MEANWHILE) {
         Verdict::NoRoom
     } else {
         Verdict::Merge
@@ -169,16 +176,20 @@ impl Db {
         if self.has_view_before(before)? {
             return Ok(Outcome::Idle);
         }
-        let late = self.late_eighth(deadline)?.map(|at| (at, u64::MAX));
-        let least = if late.is_some() { 1 } else { least };
-        let longest = || self.unmerged().min_by_key(|(_, deleted)| Reverse(*deleted));
-        let Some((at, deleted)) = late.or_else(longest) else {
+        let late = self.late_eighth(deadline)?;
+        let eighths = self.unmerged();
+        let eighths = eighths.filter(|(at, _)| late.is_none_or(|late| late == *at));
+        let Some((at, deleted)) = eighths.min_by_key(|(_, deleted)| Reverse(*deleted)) else {
             return Ok(Outcome::Idle);
         };
         let (column, share) = (BODIES[at], BODIES.len() as u64);
         let (files, free) = (self.octets_of(column)?, self.free_space()?);
         let is_full = !inner.room.borrow().is_ample();
-        match judge(deleted / share, files, free, least.div_ceil(share), is_full) {
+        let verdict = match late {
+            Some(_) => judge_space(files, free),
+            None => judge(deleted / share, files, free, least.div_ceil(share), is_full),
+        };
+        match verdict {
             Verdict::Wait => return Ok(Outcome::Idle),
             Verdict::NoRoom => return Ok(Outcome::Lacks(files + MEANWHILE - free)),
             Verdict::Merge => {}

@@ -250,18 +250,23 @@ impl Db {
 
     /// How full the disk is now.
     pub fn disk(&self) -> Result<Disk, DbError> {
-        let disk = rustix::fs::statvfs(self.path()).map_err(io::Error::from)?;
+        let (size, free) = self.size_and_free_space()?;
         Ok(Disk {
-            size: disk.f_blocks.saturating_mul(disk.f_frsize),
-            free: disk.f_bavail.saturating_mul(disk.f_frsize),
+            size,
+            free,
             for_merging: self.for_merging()?,
         })
     }
 
     /// Only [`Disk::free`].
     pub(super) fn free_space(&self) -> Result<u64, DbError> {
+        self.size_and_free_space().map(|(_, free)| free)
+    }
+
+    fn size_and_free_space(&self) -> Result<(u64, u64), DbError> {
         let disk = rustix::fs::statvfs(self.path()).map_err(io::Error::from)?;
-        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+        let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+        Ok((bytes(disk.f_blocks), bytes(disk.f_bavail)))
     }
 
     /// Octets of sorted files that no column family has yet.

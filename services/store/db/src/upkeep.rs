@@ -105,8 +105,8 @@ impl Upkeep {
         };
         self.db.note_deleted(deadline)?;
         // Also before the job, which may be slow or fail.
-        self.publish()?;
-        let outcomes = self.run(deadline)?;
+        let since = self.publish()?;
+        let outcomes = self.run(deadline, since)?;
         if outcomes != [Outcome::Idle; 2] || self.status.lacking > 0 {
             self.count(outcomes);
             self.publish()?;
@@ -118,8 +118,8 @@ impl Upkeep {
         })
     }
 
-    /// Returns the outcomes of reclaiming and of converting.
-    fn run(&mut self, deadline: Deadline) -> Result<[Outcome; 2], DbError> {
+    /// Returns the outcomes of reclaiming and of converting. `since` is the result of [`Self::publish`].
+    fn run(&mut self, deadline: Deadline, since: u64) -> Result<[Outcome; 2], DbError> {
         let (db, UpkeepSettings { least, rate, .. }) = (&self.db, self.settings);
         // A quiet store would keep its write-ahead log, and the deleted bodies in it, indefinitely.
         let flushed = *self.flushed.get_or_insert(deadline.now);
@@ -147,10 +147,7 @@ impl Upkeep {
             None => Outcome::Idle,
         };
         // Only the conversion erases deleted mail in the eighths now.
-        let (_, since) = db.deleted_in_eighths()?;
-        let is_late = (1..=deadline.now.saturating_sub(since))
-            .contains(&(deadline.within - deadline.within / 20));
-        let rate = if is_late { 0 } else { rate };
+        let rate = if deadline.is_late(since) { 0 } else { rate };
         Ok([reclaimed, self.converter.step(db, rate)?])
     }
 
@@ -182,7 +179,8 @@ impl Upkeep {
         self.status.lacking = lacking;
     }
 
-    fn publish(&mut self) -> Result<(), DbError> {
+    /// Returns when the oldest garbage in the eighths was deleted; `u64::MAX` if there is none.
+    fn publish(&mut self) -> Result<u64, DbError> {
         let (db, status) = (&self.db, &mut self.status);
         let is_adopted = db.has_arrival_order();
         let (old, percent) = db.conversion_progress()?;
@@ -197,7 +195,7 @@ impl Upkeep {
         status.stored = total.stored + old;
         (status.garbage, status.oldest_garbage) = (total.garbage, total.oldest);
         *db.inner.body_status.lock() = *status;
-        Ok(())
+        Ok(since)
     }
 }
 

@@ -29,6 +29,11 @@ impl Deadline {
         self.within > 0 && self.now.saturating_sub(since) >= self.due_after(part)
     }
 
+    /// Whether garbage from `since` has used 95 % of the time.
+    pub(crate) fn is_late(self, since: u64) -> bool {
+        self.within > 0 && self.now.saturating_sub(since) >= self.within - self.within / 20
+    }
+
     /// Moves `since` so that the part is not due at once: with 30 days, not for one to six hours. After an
     /// upgrade, all replicas would otherwise merge an eighth that they are about to convert.
     pub(crate) fn with_grace(self, part: u64, since: u64) -> u64 {
@@ -119,4 +124,20 @@ pub(super) fn due(
         first.map(move |(id, _)| (*id, reason))
     });
     offers.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn garbage_is_late_in_the_last_twentieth_of_the_time() {
+        let (salt, now) = (0, 1000);
+        let is_late = |within, since| Deadline { within, salt, now }.is_late(since);
+        assert!(!is_late(100, 906));
+        assert!(is_late(100, 905));
+        assert!(is_late(100, 1));
+        assert!(!is_late(100, u64::MAX), "no garbage");
+        assert!(!is_late(0, 1), "no deadline");
+    }
 }
