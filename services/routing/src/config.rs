@@ -62,10 +62,10 @@ pub struct RoutingConfig {
     pub dns_timeout: Duration,
     /// Attempts of one query at each name server, the first one included.
     pub dns_attempts: usize,
-    /// Total timeout for one lookup, including time in the lookup queue. A route needs two lookups
-    /// in sequence, and callers wait at most `routing_client.attempt_timeout` for it.
+    /// Total timeout for one lookup. Waiting for its turn does not count.
     pub lookup_timeout: Duration,
-    /// Maximum concurrent lookups. Further lookups wait.
+    /// Maximum concurrent lookups of each age: new, over 0.5 s, and over 2.5 s.
+    /// Further lookups wait, and senders take turns.
     pub max_lookups: usize,
 }
 

@@ -24,17 +24,20 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use tokio::sync::Semaphore;
 
 use self::servers::{Servers, is_denial};
 use self::system::SearchList;
 use crate::config::{AddressFamilies, RoutingConfig};
 use crate::metrics::Metrics;
 use crate::records::{Answer, MxRecord, Timed, join_families};
+use crate::stages::Stages;
 use crate::zone::{Data, Kind, Service};
 
 /// Who is asked where the system names nobody: resolv.conf(5), "nameserver".
 const LOCAL_SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 53);
+
+/// The most answers that a resolver caches.
+const CACHED_ANSWERS: u64 = 8192;
 
 /// The questions that routing asks. Names are in ASCII, without the final dot.
 pub trait Dns: Send + Sync + 'static {
@@ -47,12 +50,19 @@ pub trait Dns: Send + Sync + 'static {
     fn configured_addresses(&self, host: &str) -> impl Future<Output = Timed<IpAddr>> + Send {
         self.addresses(host)
     }
+    /// Whether addresses of this family are looked up. By default all are.
+    #[doc(hidden)]
+    fn uses(&self, _address: IpAddr) -> bool {
+        true
+    }
 }
 
 /// The resolver cannot be set up.
 #[derive(Debug, thiserror::Error)]
 #[error("the DNS resolver cannot be set up: {0}")]
 pub struct DnsSetupError(String);
+
+type Response = Arc<Result<Lookup, NetError>>;
 
 /// A resolver that asks the configured name servers.
 pub struct Resolver {
@@ -61,7 +71,11 @@ pub struct Resolver {
     families: AddressFamilies,
     timeout: Duration,
     failure_ttl: Duration,
-    permits: Semaphore,
+    max_ttl: Duration,
+    /// Each answer with its time of receipt. hickory's cache cannot be read without starting a query, which
+    /// needs a permit.
+    answers: postino_cache::Cache<(Name, RecordType), (Response, Instant)>,
+    stages: Stages,
     metrics: Metrics,
 }
 
@@ -80,14 +94,16 @@ impl Resolver {
     ) -> Result<Self, DnsSetupError> {
         let clients = servers
             .into_iter()
-            .map(|server| client(vec![server], config));
+            .map(|server| client(vec![server], config, 0));
         Ok(Self {
             servers: Servers::new(clients.collect::<Result<Vec<_>, _>>()?),
             search,
             families: config.address_families,
             timeout: config.lookup_timeout.get(),
             failure_ttl: config.failure_ttl.get(),
-            permits: Semaphore::new(config.max_lookups),
+            max_ttl: config.max_ttl.get(),
+            answers: postino_cache::Cache::new(CACHED_ANSWERS),
+            stages: Stages::new(config.max_lookups),
             metrics,
         })
     }
@@ -141,23 +157,55 @@ impl Resolver {
             };
         };
         let began = Instant::now();
-        let lookup = async {
-            // They are never closed.
-            let _permit = self.permits.acquire().await;
-            self.servers
-                .ask(|client| client.lookup(name.clone(), kind).boxed())
-                .await
-        };
-        let timed = match tokio::time::timeout(self.timeout, lookup).await {
-            Ok(Ok(lookup)) => found(&lookup, read),
-            Ok(Err(error)) => absent(&error, self.failure_ttl),
-            Err(_) => Timed {
+        let timed = match self.response(name, kind).await {
+            Some((response, age)) => match &*response {
+                Ok(lookup) => found(lookup, read),
+                Err(error) => {
+                    let Timed { answer, ttl } = absent(error, self.failure_ttl);
+                    let ttl = ttl.saturating_sub(age);
+                    Timed { answer, ttl }
+                }
+            },
+            None => Timed {
                 answer: Answer::Failed("no answer in time".into()),
                 ttl: self.failure_ttl,
             },
         };
         self.metrics.looked_up(kind.into(), &timed.answer, began);
         timed
+    }
+
+    /// The response and its age; `None` after a timeout.
+    async fn response(&self, name: Name, kind: RecordType) -> Option<(Response, Duration)> {
+        let question = (name, kind);
+        let cached = || {
+            let (response, received) = self.answers.get(&question)?;
+            let age = received.elapsed();
+            (age < lifetime(&response, received).min(self.max_ttl)).then_some((response, age))
+        };
+        if let Some(cached) = cached() {
+            return Some(cached);
+        }
+        let lookup = || async {
+            // Another lookup may have ended during the wait for a permit.
+            match cached() {
+                Some(cached) => cached,
+                None => (self.query(&question).await, Duration::ZERO),
+            }
+        };
+        self.stages.run(self.timeout, || lookup().boxed()).await
+    }
+
+    async fn query(&self, question: &(Name, RecordType)) -> Response {
+        let (name, kind) = question;
+        let servers = &self.servers;
+        let response = servers.ask(|client| client.lookup(name.clone(), *kind).boxed());
+        let (response, received) = (Arc::new(response.await), Instant::now());
+        if !lifetime(&response, received).is_zero() {
+            let entry = (Arc::clone(&response), received);
+            self.answers.insert(question.clone(), entry);
+        }
+        response
     }
 }
 
@@ -187,6 +235,14 @@ impl Dns for Resolver {
         }
     }
 
+    fn uses(&self, address: IpAddr) -> bool {
+        match self.families {
+            AddressFamilies::Ipv4 => address.is_ipv4(),
+            AddressFamilies::Ipv6 => address.is_ipv6(),
+            AddressFamilies::Both => true,
+        }
+    }
+
     /// The name as written comes first, so that a wildcard in a search domain cannot capture it.
     async fn configured_addresses(&self, host: &str) -> Timed<IpAddr> {
         let written = self.addresses(host).await;
@@ -204,16 +260,26 @@ impl Dns for Resolver {
     }
 }
 
-/// A caching client of these name servers.
+/// How long a response may be cached. A failure may not.
+fn lifetime(response: &Response, received: Instant) -> Duration {
+    match &**response {
+        Ok(lookup) => lookup.valid_until().saturating_duration_since(received),
+        Err(error) => absent::<()>(error, Duration::ZERO).ttl,
+    }
+}
+
+/// A client of these name servers that caches `cache_size` answers.
 fn client(
     servers: Vec<NameServerConfig>,
     config: &RoutingConfig,
+    cache_size: u64,
 ) -> Result<TokioResolver, DnsSetupError> {
     let servers = ResolverConfig::from_name_servers(servers);
     let mut builder = TokioResolver::builder_with_config(servers, TokioRuntimeProvider::default());
     let options = builder.options_mut();
     options.timeout = config.dns_timeout.get();
     options.attempts = retries(config);
+    options.cache_size = cache_size;
     options.edns0 = true;
     options.positive_max_ttl = Some(config.max_ttl.get());
     options.negative_max_ttl = Some(config.max_ttl.get());
@@ -238,7 +304,7 @@ fn read(data: &RData) -> Option<Data> {
         RData::NS(ns) => Data::NameServer(host_name(&ns.0)),
         RData::MX(mx) => Data::Mail(MxRecord {
             preference: mx.preference,
-            exchange: host_name(&mx.exchange),
+            exchange: exchange(&mx.exchange),
         }),
         RData::TXT(txt) => Data::Text(String::from_utf8_lossy(&txt.txt_data.concat()).into_owned()),
         RData::SRV(srv) => Data::Service(Service {
@@ -281,6 +347,13 @@ fn host_name(name: &Name) -> String {
         text.pop();
     }
     text
+}
+
+/// The host of an MX record, which may be an IP address. The text of a name escapes the colons of IPv6.
+fn exchange(name: &Name) -> String {
+    let host = host_name(name);
+    let address = host.replace("\\:", ":").parse::<IpAddr>();
+    address.map_or(host, |address| address.to_string())
 }
 
 fn found<T>(lookup: &Lookup, read: impl Fn(&RData) -> Option<T>) -> Timed<T> {

@@ -3,11 +3,13 @@
 //! The decisions are pure: [`plan`] from DNS records, [`expansion`] from directory entries,
 //! [`transport`] from the settings. [`planner`] and [`service`] fetch what they decide from.
 
+mod askers;
 mod authentication;
 pub mod config;
 pub mod directory;
 pub mod dns;
 pub mod expansion;
+mod failed_hosts;
 mod forwarding;
 mod ldap;
 mod metrics;
@@ -25,6 +27,7 @@ mod service;
 pub mod setup;
 pub mod site;
 mod srs;
+mod stages;
 pub mod transport;
 pub mod zone;
 

@@ -7,12 +7,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
+use futures::FutureExt as _;
 use postino_types::{Domain, Reply};
 use tokio::sync::OnceCell;
 
 use crate::dns::Dns;
-use crate::plan::{self, Bounds, Candidates, Ourselves, Planned};
+use crate::failed_hosts::{FailedHosts, HostLookup};
+use crate::plan::{self, Bounds, Candidates, Ourselves, Planned, Source};
 use crate::records::{Addresses, Answer, Timed};
 use crate::transport::{NextHop, Transports};
 
@@ -35,6 +36,17 @@ pub struct Planner<D> {
     bounds: Bounds,
     ttls: Ttls,
     facts: postino_cache::Cache<Domain, Arc<OnceCell<Facts>>>,
+    failed_hosts: FailedHosts<Timed<IpAddr>>,
+}
+
+impl HostLookup for Timed<IpAddr> {
+    fn is_failed(&self) -> bool {
+        matches!(self.answer, Answer::Failed(_))
+    }
+
+    fn is_usable(&self) -> bool {
+        matches!(self.answer, Answer::Found(_))
+    }
 }
 
 /// What was looked up for a domain.
@@ -90,6 +102,7 @@ impl<D: Dns> Planner<D> {
             bounds,
             ttls,
             facts,
+            failed_hosts: FailedHosts::new(domains),
         }
     }
 
@@ -194,26 +207,30 @@ impl<D: Dns> Planner<D> {
     }
 
     async fn addresses(&self, candidates: &Candidates) -> (Vec<Addresses>, Duration) {
-        let ask = |host: &str| {
-            let host = host.to_owned();
-            async move {
-                let Timed { answer, ttl } = self.dns.addresses(&host).await;
-                (Addresses { host, answer }, ttl)
-            }
+        let mut lookups = Vec::new();
+        for candidate in &candidates.hosts {
+            let lookup = self.host_addresses(&candidate.host, candidates.source);
+            lookups.push((candidate.host.clone(), lookup.boxed()));
+        }
+        let answers = self.failed_hosts.join(lookups).await;
+        let ttl = answers.iter().map(|timed| timed.ttl).min();
+        let hosts = candidates.hosts.iter().zip(answers);
+        let addresses = hosts.map(|(candidate, timed)| Addresses {
+            host: candidate.host.clone(),
+            answer: timed.answer,
+        });
+        (addresses.collect(), ttl.unwrap_or(self.ttls.max))
+    }
+
+    /// RFC 5321 section 5.1 requires a name in an MX record, but an IP address there is a common mistake.
+    async fn host_addresses(&self, host: &str, source: Source) -> Timed<IpAddr> {
+        let answer = match (host.parse(), source) {
+            (Ok(address), Source::Mx) if self.dns.uses(address) => Answer::Found(vec![address]),
+            (Ok(_), Source::Mx) => Answer::NoRecords,
+            _ => return self.dns.addresses(host).await,
         };
-        let answers = join_all(candidates.hosts.iter().map(|c| ask(&c.host))).await;
-        let ttl = answers
-            .iter()
-            .map(|(_, ttl)| *ttl)
-            .min()
-            .unwrap_or(self.ttls.max);
-        (
-            answers
-                .into_iter()
-                .map(|(addresses, _)| addresses)
-                .collect(),
-            ttl,
-        )
+        let ttl = self.ttls.max;
+        Timed { answer, ttl }
     }
 
     fn facts_for(&self, of: Looked, ttl: Duration) -> Facts {

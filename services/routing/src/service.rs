@@ -8,6 +8,8 @@ mod outbound;
 mod relay;
 mod split;
 
+use std::sync::Weak;
+
 use postino_proto::mail::v1::{Handover, LocalTarget};
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
@@ -22,6 +24,7 @@ use postino_types::{Domain, EmailAddress, EnhancedStatus, Recipient, Reply};
 use tonic::{Request, Response, Status};
 use tracing::{Instrument, Span};
 
+use crate::askers::Askers;
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
 use crate::expansion::explanation::Line;
@@ -44,6 +47,9 @@ pub struct RoutingService<R, D> {
     forwarding: Option<Forwarding>,
     relay_domains: Option<RelayDomains>,
     old_servers: Option<OldServers>,
+    askers: Askers,
+    /// For tasks that outlive a call. Set when the service is mounted.
+    this: Weak<Self>,
 }
 
 /// What is known of the message whose recipient is resolved.
@@ -86,6 +92,8 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             forwarding: None,
             relay_domains: None,
             old_servers: None,
+            askers: Askers::default(),
+            this: Weak::new(),
         }
     }
 

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use hickory_resolver::proto::op::{Message, OpCode, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{CNAME, MX, SOA};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
-use postino_routing::dns::Resolver;
+use postino_routing::config::AddressFamilies::{Both, Ipv6};
+use postino_routing::dns::{Dns as _, Resolver};
 use postino_routing::plan::{Bounds, Ourselves};
 use postino_routing::planner::{Planner, Ttls};
 use postino_routing::transport::Transports;
@@ -32,6 +34,7 @@ impl NameServer {
     async fn start() -> (SocketAddr, Arc<Self>) {
         let mx = |preference, host: &str| RData::MX(MX::new(preference, name(host)));
         let a = |last| RData::from(std::net::IpAddr::from([192, 0, 2, last]));
+        let v6 = Name::from_labels([&b"2001:db8::25"[..]]).expect("name");
         let records = HashMap::from([
             (
                 ("two.example.".into(), RecordType::MX),
@@ -41,6 +44,22 @@ impl NameServer {
             (("b.example.".into(), RecordType::A), vec![a(2)]),
             (("bare.example.".into(), RecordType::A), vec![a(3)]),
             (("null.example.".into(), RecordType::MX), vec![mx(0, ".")]),
+            (
+                ("v4.example.".into(), RecordType::MX),
+                vec![mx(10, "192.0.2.25.")],
+            ),
+            (
+                ("v6.example.".into(), RecordType::MX),
+                vec![RData::MX(MX::new(10, v6))],
+            ),
+            (
+                ("unusable.example.".into(), RecordType::MX),
+                vec![mx(10, "0.0.0.0."), mx(10, "224.0.0.1.")],
+            ),
+            (
+                ("own.example.".into(), RecordType::MX),
+                vec![mx(10, "192.0.2.9."), mx(20, "a.example.")],
+            ),
             (
                 ("alias.example.".into(), RecordType::CNAME),
                 vec![RData::CNAME(CNAME(name("two.example.")))],
@@ -119,7 +138,10 @@ fn planner_for(config: &RoutingConfig, registry: &Registry) -> Planner<Resolver>
     Planner::new(
         Resolver::new(config, Metrics::new(registry)).expect("resolver"),
         Transports::parse(&config.routes).expect("routes"),
-        Ourselves::default(),
+        Ourselves {
+            addresses: config.own_addresses.clone(),
+            ..Ourselves::default()
+        },
         bounds,
         ttls,
         100,
@@ -220,19 +242,46 @@ async fn a_name_server_that_is_silent_is_a_temporary_failure() {
     assert!(reply.starts_with("451 4.4.3 "), "{reply}");
 }
 
-/// The plan came later than anybody waited for it.
 #[tokio::test]
-async fn a_look_up_that_waits_for_others_ends_in_time() {
+async fn a_lookup_waits_without_a_timeout_and_a_cached_answer_does_not_wait() {
     let (dns, _) = NameServer::start().await;
     let config = RoutingConfig {
         dns: Some(dns),
-        // As if others had all places for ever.
-        max_lookups: 0,
-        lookup_timeout: postino_config::Duration::millis(100),
+        max_lookups: 1,
+        lookup_timeout: postino_config::Duration::secs(1),
         ..RoutingConfig::default()
     };
-    let planner = planner(&config);
-    let plan = tokio::time::timeout(Duration::from_secs(20), plan(&planner, "two.example"));
-    let reply = plan.await.expect("in time");
-    assert!(reply.starts_with("451 4.4.3 "), "{reply}");
+    let resolver = Resolver::new(&config, Metrics::new(&Registry::new())).expect("resolver");
+    let known = resolver.addresses("a.example").await.answer;
+    // It keeps the only permit for as long as it is not polled.
+    let mut holder = Box::pin(resolver.mx("null.example"));
+    assert_eq!((&mut holder).now_or_never(), None);
+    let cached = resolver.addresses("a.example").now_or_never();
+    assert_eq!(cached.map(|timed| timed.answer), Some(known));
+    let mut waiting = Box::pin(resolver.mx("two.example"));
+    let early = tokio::time::timeout(Duration::from_millis(1100), &mut waiting);
+    assert!(early.await.is_err());
+    drop(holder);
+    assert_eq!(waiting.await.answer.records().len(), 2);
+}
+
+#[tokio::test]
+async fn a_numeric_mx_is_treated_like_an_address_record() {
+    let (dns, _) = NameServer::start().await;
+    for (address_families, domain, expected) in [
+        (Both, "v4.example", "192.0.2.25:25=[192.0.2.25]"),
+        (Both, "v6.example", "2001:db8::25:25=[2001:db8::25]"),
+        (Ipv6, "v4.example", "550 5.4.4 "),
+        (Both, "unusable.example", "550 5.4.4 "),
+        (Both, "own.example", "554 5.4.6 "),
+    ] {
+        let config = RoutingConfig {
+            dns: Some(dns),
+            address_families,
+            own_addresses: vec![[192, 0, 2, 9].into()],
+            ..RoutingConfig::default()
+        };
+        let plan = plan(&planner(&config), domain).await;
+        assert!(plan.starts_with(expected), "{domain}: {plan}");
+    }
 }

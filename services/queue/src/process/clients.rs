@@ -21,7 +21,7 @@ use postino_proto::store::v1::{
     ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse,
     TrackMessagesRequest,
 };
-use postino_types::{Domain, EmailAddress, QueueId, Reply};
+use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
 use prost::Message as _;
 use tonic::Code;
 
@@ -229,14 +229,28 @@ impl Routing for RoutingClient {
         sender: Option<&Domain>,
         tls: TlsOption,
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
+        self.route_for(Flow::default(), domain, sender, "", tls)
+            .await
+    }
+
+    async fn route_for(
+        &self,
+        flow: Flow,
+        domain: &Domain,
+        sender: Option<&Domain>,
+        next_hop: &str,
+        tls: TlsOption,
+    ) -> Result<Option<Result<Route, Reply>>, CallError> {
         let request = FindRouteRequest {
             tls: tls.into(),
             domain: domain.to_string(),
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
-            ..FindRouteRequest::default()
+            next_hop: next_hop.to_owned(),
+            flow_sender: flow.sender,
+            flow_bulk: flow.bulk,
         };
         let response = match self.find_route(request).await {
-            Err(failure) if failure.is_unknown_method() => return Ok(None),
+            Err(failure) if failure.is_unknown_method() && next_hop.is_empty() => return Ok(None),
             response => response?,
         };
         match response.result.ok_or_else(broken_answer)? {
@@ -253,19 +267,8 @@ impl Routing for RoutingClient {
         next_hop: &str,
         tls: TlsOption,
     ) -> Result<Result<Route, Reply>, CallError> {
-        let request = FindRouteRequest {
-            domain: domain.to_string(),
-            next_hop: next_hop.to_owned(),
-            tls: tls.into(),
-            ..FindRouteRequest::default()
-        };
-        let response = self.find_route(request).await?;
-        match response.result.ok_or_else(broken_answer)? {
-            find_route_response::Result::Route(route) => Ok(Ok(route)),
-            find_route_response::Result::Failure(refusal) => {
-                Ok(Err(refusal.try_into().map_err(|_| broken_answer())?))
-            }
-        }
+        let route = self.route_for(Flow::default(), domain, None, next_hop, tls);
+        route.await?.ok_or_else(broken_answer)
     }
 
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError> {

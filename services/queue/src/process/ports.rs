@@ -12,7 +12,7 @@ use postino_proto::store::v1::{
     Peer, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
     SettleResponse, TrackMessagesRequest,
 };
-use postino_types::{Domain, EmailAddress, QueueId, Reply};
+use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
 
 /// Why a call came back without an answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -48,8 +48,10 @@ pub trait Store: Send + Sync + 'static {
     /// As [`renew`](Self::renew), with whether the shard is closing. By default it is not.
     #[doc(hidden)]
     async fn renewal(&self, request: RenewLeaseRequest) -> Result<RenewLeaseResponse, CallError> {
-        let (held, closing) = (self.renew(request).await?, false);
-        Ok(RenewLeaseResponse { held, closing })
+        Ok(RenewLeaseResponse {
+            held: self.renew(request).await?,
+            ..RenewLeaseResponse::default()
+        })
     }
     /// Gives a lease back.
     async fn release(&self, request: ReleaseLeaseRequest) -> Result<(), CallError>;
@@ -165,5 +167,21 @@ pub trait Routing: Send + Sync + 'static {
         _tls: TlsOption,
     ) -> Result<Result<Route, Reply>, CallError> {
         Err(CallError::Unavailable("routing cannot reroute".to_owned()))
+    }
+    /// As [`reroute`](Self::reroute), or [`route`](Self::route) if `next_hop` is empty. The lookups wait for
+    /// the turn of `flow`; by default it is ignored.
+    #[doc(hidden)]
+    async fn route_for(
+        &self,
+        _flow: Flow,
+        domain: &Domain,
+        sender: Option<&Domain>,
+        next_hop: &str,
+        tls: TlsOption,
+    ) -> Result<Option<Result<Route, Reply>>, CallError> {
+        match next_hop {
+            "" => self.route(domain, sender, tls).await,
+            _ => self.reroute(domain, next_hop, tls).await.map(Some),
+        }
     }
 }

@@ -8,7 +8,7 @@ use postino_sender_policy::{self as policy, DnsFailure, Lookup, RecordData};
 use tokio::time::{Duration, Instant, timeout_at};
 
 use super::servers::Servers;
-use super::{DnsSetupError, Resolver, absent, client, found, system};
+use super::{CACHED_ANSWERS, DnsSetupError, Resolver, absent, client, found, system};
 use crate::config::RoutingConfig;
 use crate::records::Answer;
 
@@ -28,7 +28,9 @@ impl SenderDns {
         servers: Vec<NameServerConfig>,
         config: &RoutingConfig,
     ) -> Result<Self, DnsSetupError> {
-        let clients = servers.into_iter().map(|it| client(vec![it], config));
+        let clients = servers
+            .into_iter()
+            .map(|it| client(vec![it], config, CACHED_ANSWERS));
         Ok(Self(Servers::new(clients.collect::<Result<Vec<_>, _>>()?)))
     }
 
@@ -41,7 +43,7 @@ impl SenderDns {
 pub(crate) fn offline_verifier(
     config: &RoutingConfig,
 ) -> Result<mail_auth::MessageAuthenticator, DnsSetupError> {
-    client(Vec::new(), config).map(mail_auth::MessageAuthenticator)
+    client(Vec::new(), config, 0).map(mail_auth::MessageAuthenticator)
 }
 
 impl policy::Dns for Until<'_> {

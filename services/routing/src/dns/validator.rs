@@ -17,13 +17,12 @@ use hickory_resolver::proto::op::{DnsRequestOptions, DnsResponse, Query};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 use hickory_resolver::{NameServerPool, PoolContext, TlsConfig};
 use postino_proto::routing::v1::Tlsa;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::canonical::Canonical;
 use super::proof::{Link, dname_above, judge};
 use super::servers::Servers;
-use super::{DnsSetupError, host_name, retries, system, unused_tls};
+use super::{DnsSetupError, exchange, host_name, retries, system, unused_tls};
 use crate::config::RoutingConfig;
 
 /// The longest CNAME chain that is followed, as in unbound.
@@ -66,7 +65,6 @@ pub(crate) struct Validator {
     unvalidated: Pool,
     validated: DnssecDnsHandle<Canonical<Pool>>,
     timeout: Duration,
-    permits: Semaphore,
 }
 
 impl Validator {
@@ -93,7 +91,6 @@ impl Validator {
             validated: DnssecDnsHandle::with_trust_anchor(Canonical(pool.clone()), anchors),
             unvalidated: pool,
             timeout: config.lookup_timeout.get(),
-            permits: Semaphore::new(config.max_lookups),
         })
     }
 
@@ -119,10 +116,10 @@ impl Validator {
         }
     }
 
-    /// The MX host names of a domain.
-    pub(crate) async fn mx(&self, domain: &str) -> Result<Validated<String>, String> {
+    /// The preference and the name of each MX host of a domain.
+    pub(crate) async fn mx(&self, domain: &str) -> Result<Validated<(u16, String)>, String> {
         let read = |data: RData| match data {
-            RData::MX(mx) => Some(host_name(&mx.exchange)),
+            RData::MX(mx) => Some((mx.preference, exchange(&mx.exchange))),
             _ => None,
         };
         self.follow(domain, RecordType::MX, read).await
@@ -166,8 +163,6 @@ impl Validator {
         let Some(mut current) = absolute(name) else {
             return Ok(answer);
         };
-        // The semaphore is never closed.
-        let _permit = self.permits.acquire().await;
         answer.ttl = Duration::MAX;
         for step in 0..=MAX_ALIASES {
             let link = self.link(&current, kind).await;

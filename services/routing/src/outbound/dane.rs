@@ -1,18 +1,22 @@
 //! Finds the TLSA records of a domain's hosts (RFC 7672 section 2.2).
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use postino_proto::routing::v1::Tlsa;
 use tokio::sync::OnceCell;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::dnssec::Dnssec;
 use super::metrics::PolicyMetrics;
 use crate::config::RoutingConfig;
 use crate::dns::validator::Validated;
+use crate::failed_hosts::{FailedHosts, HostLookup};
+use crate::stages::Stages;
 
 /// The most hosts of one domain whose TLSA records are looked up. Others get no mail.
 const MAX_HOSTS: usize = 64;
@@ -53,12 +57,29 @@ pub(super) enum Destination {
     Host(String, u16),
 }
 
+/// A host's status and its TTL, or why the lookup failed.
+type HostResult = Result<(HostDane, Duration), String>;
+
+impl HostLookup for HostResult {
+    fn is_failed(&self) -> bool {
+        self.is_err()
+    }
+
+    fn is_usable(&self) -> bool {
+        self.is_ok()
+    }
+}
+
 type Cell = Arc<OnceCell<(Arc<Dane>, Instant)>>;
 
 /// Looks up and caches the DANE status of destinations.
 pub(super) struct DaneLookup {
     dnssec: Arc<Dnssec>,
     cache: postino_cache::Cache<Destination, Cell>,
+    stages: Stages,
+    /// For a lookup with its chain of trust.
+    timeout: Duration,
+    failed_hosts: FailedHosts<HostResult>,
     config: RoutingConfig,
     metrics: PolicyMetrics,
 }
@@ -71,6 +92,9 @@ impl DaneLookup {
         Self {
             dnssec,
             cache,
+            stages: Stages::new(config.max_lookups),
+            timeout: config.lookup_timeout.get() * 2,
+            failed_hosts: FailedHosts::new(config.cached_domains),
             config: config.clone(),
             metrics,
         }
@@ -78,22 +102,24 @@ impl DaneLookup {
 
     /// Concurrent calls for one destination share one lookup.
     pub(super) async fn status(&self, destination: Destination) -> Arc<Dane> {
-        // As long as a plan may take, so that the queue's call does not time out.
-        let deadline = Instant::now() + self.config.lookup_timeout.get() * 2;
         let (Destination::Mx(name, _) | Destination::Host(name, _)) = &destination;
-        let works = timeout_at(deadline, self.dnssec.works_for(name)).await;
-        if works != Ok(true) {
+        let mut works = self.dnssec.works().await;
+        if works.is_none() {
+            let lookup = || self.dnssec.works_for(name).boxed();
+            works = self.stages.run(self.timeout, lookup).await;
+        }
+        if works != Some(true) {
             return Arc::new(Dane::Off);
         }
         let stale = |cell: &Cell| cell.get().is_some_and(|(_, end)| *end <= Instant::now());
         let cell = self.cache.get_or_replace(&destination, Arc::default, stale);
-        let (dane, _) = cell.get_or_init(|| self.load(&destination, deadline)).await;
+        let (dane, _) = cell.get_or_init(|| self.load(&destination)).await;
         Arc::clone(dane)
     }
 
-    async fn load(&self, destination: &Destination, deadline: Instant) -> (Arc<Dane>, Instant) {
+    async fn load(&self, destination: &Destination) -> (Arc<Dane>, Instant) {
         let config = &self.config;
-        let (mut dane, ttl) = self.look_up(destination, deadline).await;
+        let (mut dane, ttl) = self.look_up(destination).await;
         let mut ttl = ttl.clamp(config.min_ttl.get(), config.max_ttl.get());
         let failed = match &dane {
             Dane::Off => false,
@@ -103,7 +129,7 @@ impl DaneLookup {
         if failed {
             ttl = config.failure_ttl.get();
             // The resolver may have begun to strip signatures.
-            if timeout_at(deadline, self.dnssec.probe()).await == Ok(false) {
+            if timeout(self.timeout, self.dnssec.probe()).await == Ok(false) {
                 dane = Dane::Off;
             }
         }
@@ -115,7 +141,7 @@ impl DaneLookup {
         (Arc::new(dane), Instant::now() + ttl)
     }
 
-    async fn look_up(&self, destination: &Destination, deadline: Instant) -> (Dane, Duration) {
+    async fn look_up(&self, destination: &Destination) -> (Dane, Duration) {
         let (Destination::Host(name, _) | Destination::Mx(name, _)) = destination;
         if is_private(name) {
             return (Dane::Off, Duration::MAX);
@@ -123,26 +149,32 @@ impl DaneLookup {
         let (mut hosts, domains, port, ttl) = match destination {
             Destination::Host(host, port) => (vec![host.clone()], vec![], *port, Duration::MAX),
             Destination::Mx(domain, port) => {
-                let mut mx = match within(deadline, self.dnssec.validator.mx(domain)).await {
+                let lookup = || self.dnssec.validator.mx(domain).boxed();
+                let mut mx = match self.in_turn(lookup).await {
                     Ok(mx) if mx.secure => mx,
                     Ok(mx) => return (Dane::Off, mx.ttl),
                     Err(why) => return (Dane::Failed(why), Duration::ZERO),
                 };
                 if mx.records.is_empty() {
                     // RFC 7672 section 2.2.2: the domain is its own host.
-                    mx.records.push(domain.clone());
+                    mx.records.push((0, domain.clone()));
                 }
                 let domains = vec![domain.clone(), mx.canonical];
-                (mx.records, domains, *port, mx.ttl)
+                mx.records.sort();
+                let hosts = mx.records.into_iter().map(|(_, host)| host);
+                (hosts.collect(), domains, *port, mx.ttl)
             }
         };
         // The null MX names no host.
         hosts.retain(|host| !host.is_empty());
         hosts.truncate(MAX_HOSTS);
-        let lookups = hosts.iter();
-        let lookups = lookups.map(|host| within(deadline, self.host(host, port, &domains)));
-        let (statuses, ttls): (Vec<_>, Vec<_>) = join_all(lookups)
-            .await
+        let (mut lookups, domains) = (Vec::new(), &domains);
+        for host in &hosts {
+            let lookup = self.in_turn(move || self.host(host, port, domains).boxed());
+            lookups.push((host.clone(), lookup.boxed()));
+        }
+        let results = self.failed_hosts.join(lookups).await;
+        let (statuses, ttls): (Vec<_>, Vec<_>) = results
             .into_iter()
             .map(|found| found.unwrap_or_else(|why| (HostDane::Failed(why), Duration::ZERO)))
             .unzip();
@@ -150,12 +182,11 @@ impl DaneLookup {
         (Dane::Hosts(hosts.into_iter().zip(statuses).collect()), ttl)
     }
 
-    async fn host(
-        &self,
-        host: &str,
-        port: u16,
-        domains: &[String],
-    ) -> Result<(HostDane, Duration), String> {
+    async fn host(&self, host: &str, port: u16, domains: &[String]) -> HostResult {
+        // RFC 7672 section 2.2: DANE does not apply to an IP address.
+        if host.parse::<IpAddr>().is_ok() {
+            return Ok((HostDane::Absent, Duration::MAX));
+        }
         let address = self.dnssec.validator.host(host).await?;
         let mut ttl = address.ttl;
         for base in base_domains(host, &address) {
@@ -167,14 +198,14 @@ impl DaneLookup {
         }
         Ok((HostDane::Absent, ttl))
     }
-}
 
-async fn within<T>(
-    deadline: Instant,
-    lookup: impl Future<Output = Result<T, String>>,
-) -> Result<T, String> {
-    let result = timeout_at(deadline, lookup).await;
-    result.unwrap_or_else(|_| Err("the DNSSEC lookup timed out".to_owned()))
+    async fn in_turn<'a, T>(
+        &self,
+        lookup: impl Fn() -> BoxFuture<'a, Result<T, String>>,
+    ) -> Result<T, String> {
+        let result = self.stages.run(self.timeout, lookup).await;
+        result.unwrap_or_else(|| Err("the DNSSEC lookup timed out".to_owned()))
+    }
 }
 
 /// Where to look for TLSA records, in order (RFC 7672 section 2.2.2). An unsigned host gets no TLSA

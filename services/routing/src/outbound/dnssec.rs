@@ -36,20 +36,26 @@ impl Dnssec {
 
     /// Whether answers about `name` can be validated.
     pub(super) async fn works_for(self: &Arc<Self>, name: &str) -> bool {
+        match self.works().await {
+            Some(works) => works,
+            // A slow or lost probe must not take DANE from a domain whose signatures do arrive.
+            None => self.validator.looks_signed(name).await && self.probe().await,
+        }
+    }
+
+    /// Whether answers can be validated; `None` while no probe is answered.
+    pub(super) async fn works(self: &Arc<Self>) -> Option<bool> {
         if *self.result.borrow() == Some(Probe::Validates) {
-            return true;
+            return Some(true);
         }
         let first = self.probe_if_due();
         let mut results = self.result.subscribe();
         let _ = timeout_at(first + GRACE, results.wait_for(Option::is_some)).await;
         let result = *results.borrow();
         match result {
-            Some(Probe::Validates) => true,
-            Some(Probe::Stripped | Probe::Invalid) => false,
-            // A slow or lost probe must not take DANE from a domain whose signatures do arrive.
-            None | Some(Probe::Unanswered) => {
-                self.validator.looks_signed(name).await && self.probe().await
-            }
+            Some(Probe::Validates) => Some(true),
+            Some(Probe::Stripped | Probe::Invalid) => Some(false),
+            None | Some(Probe::Unanswered) => None,
         }
     }
 

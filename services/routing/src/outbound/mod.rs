@@ -14,6 +14,7 @@ mod sts_policy;
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, OutboundConfigError, TlsLevel as Configured};
 use postino_net::{ClientTls, ClientTlsError};
@@ -21,7 +22,6 @@ use postino_proto::mail::v1::TlsOption;
 use postino_proto::routing::v1::{Hosts, Route, TlsLevel};
 use postino_telemetry::{Registry, mark};
 use postino_types::{Domain, Reply};
-use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 
 use self::dane::{Dane, DaneLookup, Destination};
@@ -35,6 +35,7 @@ use crate::config::RoutingConfig;
 use crate::dns::validator::Validator;
 use crate::dns::{DnsSetupError, Resolver};
 use crate::metrics::Metrics;
+use crate::stages::Stages;
 use crate::transport::NextHop;
 
 /// Why the settings of `[outbound]` cannot be used.
@@ -78,7 +79,7 @@ impl Policies {
             tls: ClientTls::with_extra_ca(config.ca_file.as_deref(), timeout)?,
             port: config.mta_sts_port,
             timeout,
-            permits: Semaphore::new(routing.max_lookups),
+            stages: Stages::new(routing.max_lookups),
         };
         let sts = || StsLookup::new(fetcher, store, routing, metrics.clone());
         Ok(Self {
@@ -115,7 +116,8 @@ impl Policies {
             tls.level = tracing::field::Empty,
         );
         let requirement = Box::pin(self.requirement(domain, next_hop, configured));
-        let (plan, requirement) = tokio::join!(plan, requirement.instrument(span.clone()));
+        let (plan, requirement) =
+            unless_deferred(plan, requirement.instrument(span.clone())).await?;
         let unplanned = plan.as_ref().err().cloned();
         let route = requirement.apply(domain, plan);
         match &route {
@@ -181,4 +183,16 @@ impl Policies {
             sts,
         }
     }
+}
+
+/// Waits for both, unless the plan fails temporarily: no policy changes that result.
+async fn unless_deferred(
+    plan: impl Future<Output = Result<Hosts, Reply>>,
+    requirement: impl Future<Output = Requirement>,
+) -> Result<(Result<Hosts, Reply>, Requirement), Reply> {
+    let plan = plan.map(|plan| match plan {
+        Err(reply) if reply.code() < 500 => Err(reply),
+        plan => Ok(plan),
+    });
+    tokio::try_join!(plan, requirement.map(Ok))
 }

@@ -8,7 +8,7 @@ use postino_types::{Domain, EnhancedStatus, Reply};
 use super::dane::Dane;
 use super::sts::Sts;
 use super::sts_policy::Mode;
-use super::{Policies, Requirement};
+use super::{Policies, Requirement, unless_deferred};
 use crate::transport::NextHop;
 
 impl Policies {
@@ -27,7 +27,8 @@ impl Policies {
             _ if by_mx => None,
             _ => Some(Configured::Verify),
         };
-        let (plan, requirement) = tokio::join!(plan, self.requirement(domain, next_hop, lookups));
+        let requirement = Box::pin(self.requirement(domain, next_hop, lookups));
+        let (plan, requirement) = unless_deferred(plan, requirement).await?;
         let mut route = requirement.apply(domain, plan)?;
         route
             .hops

@@ -13,11 +13,11 @@ use http::{Request, StatusCode};
 use postino_net::http_client::{self, Body};
 use postino_net::{ClientTls, Connection, Verification};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
 
 use super::sts_policy::Policy;
 use crate::dns::{Dns as _, Resolver};
 use crate::records::Answer;
+use crate::stages::Stages;
 
 /// The largest policy and the largest response header, in bytes.
 const MAX_SIZE: usize = 64 << 10;
@@ -33,26 +33,23 @@ pub(super) struct Fetcher {
     pub(super) resolver: Arc<Resolver>,
     pub(super) tls: ClientTls,
     pub(super) port: u16,
-    /// For one whole fetch, with the wait for a permit.
+    /// From the connection attempt to the end of the response.
     pub(super) timeout: Duration,
-    pub(super) permits: Semaphore,
+    pub(super) stages: Stages,
 }
 
 impl Fetcher {
     /// The policy of a domain, or the reason why there is none.
     pub(super) async fn fetch(&self, domain: &str) -> Result<Policy, FetchError> {
         let host = format!("mta-sts.{domain}");
-        let fetch = async {
-            let _permit = self.permits.acquire().await?;
-            let connection = Connection::plain(self.connect(&host).await?)?;
-            let verification = Verification::Name(host.clone());
-            get(self.tls.connect(connection, &verification).await?, &host).await
-        };
-        let body = tokio::time::timeout(self.timeout, fetch).await??;
+        let addresses = self.addresses(&host).await?;
+        let download = || self.download(&host, &addresses).boxed();
+        let body = self.stages.run(self.timeout, download).await;
+        let body = body.ok_or("no answer in time")??;
         Ok(std::str::from_utf8(&body)?.parse::<Policy>()?)
     }
 
-    async fn connect(&self, host: &str) -> Result<TcpStream, FetchError> {
+    async fn addresses(&self, host: &str) -> Result<Vec<IpAddr>, FetchError> {
         let addresses = match self.resolver.addresses(host).await.answer {
             Answer::Found(addresses) => addresses,
             Answer::Failed(why) => return Err(why.into()),
@@ -63,11 +60,17 @@ impl Fetcher {
         if addresses.is_empty() {
             return Err(format!("{host} has no address").into());
         }
+        Ok(addresses)
+    }
+
+    async fn download(&self, host: &str, addresses: &[IpAddr]) -> Result<Bytes, FetchError> {
         let mut attempts = Vec::new();
         for (place, address) in (0..).zip(addresses) {
-            attempts.push(connect_after(STAGGER * place, address, self.port).boxed());
+            attempts.push(connect_after(STAGGER * place, *address, self.port).boxed());
         }
-        Ok(select_ok(attempts).await?.0)
+        let connection = Connection::plain(select_ok(attempts).await?.0)?;
+        let verification = Verification::Name(host.to_owned());
+        get(self.tls.connect(connection, &verification).await?, host).await
     }
 }
 

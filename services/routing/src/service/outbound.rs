@@ -1,6 +1,6 @@
 //! The `Outbound` gRPC service, and its routes as plans for a queue of an older release.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, SmartHost};
@@ -12,9 +12,10 @@ use postino_proto::routing::v1::{
     FindRouteRequest, FindRouteResponse, Hop, Host, Hosts, Refusal, Route, TlsLevel, TlsPolicy,
     find_route_response,
 };
-use postino_telemetry::Registry;
-use postino_types::{Domain, EnhancedStatus, Reply};
+use postino_telemetry::{Registry, in_current_role};
+use postino_types::{Domain, EnhancedStatus, Flow, Reply};
 use tonic::{Request, Response, Status};
+use tracing::Instrument as _;
 
 use super::{RoutingService, bad_address};
 use crate::config::RoutingConfig;
@@ -52,7 +53,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         OutboundServer<Self>,
         GroupExpansionServer<Self>,
     ) {
-        let service = Arc::new(self);
+        let service = Arc::new_cyclic(|this| Self {
+            this: Weak::clone(this),
+            ..self
+        });
         let groups = GroupExpansionServer::from_arc(Arc::clone(&service));
         let routing = RoutingServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(max_message)
@@ -204,6 +208,27 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
         request: Request<FindRouteRequest>,
     ) -> Result<Response<FindRouteResponse>, Status> {
         let request = request.into_inner();
+        let flow = Flow {
+            sender: request.flow_sender,
+            bulk: request.flow_bulk,
+        };
+        let asker = self.askers.join(&request.domain, flow);
+        let Some(this) = self.this.upgrade().filter(|_| asker.is_first()) else {
+            return asker.run(Box::pin(self.respond(request))).await;
+        };
+        // The caller may time out, which costs no attempt. In a task, the lookups keep their place in
+        // line, and the repeated call joins them.
+        let response = async move { asker.run(Box::pin(this.respond(request))).await };
+        let response = postino_task::spawn(in_current_role(response.in_current_span())).await;
+        response.map_err(|_| Status::unavailable("the route lookup was aborted"))?
+    }
+}
+
+impl<R: Directory, D: Dns> RoutingService<R, D> {
+    async fn respond(
+        &self,
+        request: FindRouteRequest,
+    ) -> Result<Response<FindRouteResponse>, Status> {
         let sender = match request.sender_domain.as_str() {
             "" => None,
             name => Some(name.parse::<Domain>()),

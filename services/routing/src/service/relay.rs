@@ -3,7 +3,7 @@
 use postino_config::outbound::OutboundConfig;
 use postino_proto::mail::v1::TlsOption;
 use postino_telemetry::Registry;
-use postino_types::Recipient;
+use postino_types::{Flow, Recipient};
 
 use super::{Findings, RoutingService, Source};
 use crate::config::RoutingConfig;
@@ -47,6 +47,8 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed() && !t.is_hosted()))
         {
             let route = self.route(address.domain(), None, TlsOption::Unspecified);
+            let asker = self.askers.join(address.domain().as_str(), Flow::default());
+            let route = asker.run(Box::pin(route));
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {
                 return Ok((Step::Refused(reply), Findings::default()));
             }

@@ -63,6 +63,7 @@ async fn tlsa_records_decide_only_where_they_are_secure() -> Result<()> {
             "*.any.signed.test. MX 1 mx.ee.signed.test.".to_owned(),
             "*.alias.signed.test. CNAME bare.signed.test.".to_owned(),
             "hosted.signed.test. MX 1 mx.unsigned.test.".to_owned(),
+            "numeric.signed.test. MX 1 127.0.0.1.".to_owned(),
             "bare.signed.test. A 127.0.0.1".to_owned(),
             format!("_{port}._tcp.bare.signed.test. TLSA {wrong}"),
         ],
@@ -90,7 +91,7 @@ async fn tlsa_records_decide_only_where_they_are_secure() -> Result<()> {
         .start()
         .await?;
 
-    for name in ["ee", "ta", "absent", "pkix", "hosted", "a.any"] {
+    for name in ["ee", "ta", "absent", "pkix", "hosted", "a.any", "numeric"] {
         let protocol = delivered(&postino, &postfix, &format!("{name}.signed.test")).await?;
         assert_eq!(protocol, "ESMTPS");
     }
@@ -109,7 +110,7 @@ async fn tlsa_records_decide_only_where_they_are_secure() -> Result<()> {
     ] {
         deferred(&postino, &format!("{name}.signed.test"), reason).await?;
     }
-    assert_eq!(postfix.letters().len(), 8);
+    assert_eq!(postfix.letters().len(), 9);
     let ready = r#"postino_queue_secured_connections_total{policy="dane",outcome="ready"} 3"#;
     has_metric(&postino, ready).await?;
     has_metric(
