@@ -90,7 +90,7 @@ struct Sent {
     /// Whether the site allows a repeat and no recipient has a final result. Then all of them may
     /// wait for another turn, instead of being deferred by `end`.
     may_repeat: bool,
-    /// Whether the site refuses every session from this source address.
+    /// Whether the site refuses this source address.
     is_blocked: bool,
 }
 
@@ -274,9 +274,8 @@ impl Remote {
                 }
             }
         }
-        let (mut is_again, mut is_blocked) = (false, false);
+        let (mut is_again, is_blocked) = (false, course.is_source_blocked());
         if let Some(pushback) = course.pushback() {
-            is_blocked = (pushback.kind, pushback.scope) == (Kind::NoSession, Scope::Source);
             let refusal = pushback.refusal(parcel);
             let (retry, scope) = slot.refused(&refusal);
             is_again = retry == Retry::Again;

@@ -27,6 +27,18 @@ pub(super) fn scope_at(stage: Stage) -> Scope {
     }
 }
 
+/// The scope that a reply names itself. By default, Postfix refuses a client or a sender only at RCPT.
+pub(super) fn named_scope(reply: &Reply) -> Option<Scope> {
+    const PHRASES: [(&str, Scope); 3] = [
+        ("Client host ", Scope::Source),
+        ("Helo command rejected", Scope::Source),
+        ("Sender address rejected", Scope::Sender),
+    ];
+    let text = reply.lines().first()?;
+    let found = PHRASES.iter().find(|(phrase, _)| text.contains(phrase));
+    found.map(|(_, scope)| *scope)
+}
+
 impl Pushback {
     pub(super) fn new(kind: Kind, scope: Scope, reply: &Reply) -> Self {
         Self {
@@ -104,7 +116,9 @@ impl Pushback {
             (ReplyClass::SessionFull, _) => Kind::Closing,
             _ => closing?,
         };
-        Some(Self::new(kind, scope_at(stage), reply))
+        // The rule may still depend on the recipient, so the wording sets no limit.
+        let named = named_scope(reply).filter(|_| kind == Kind::Closing);
+        Some(Self::new(kind, named.unwrap_or(scope_at(stage)), reply))
     }
 
     pub(super) fn is_rate(&self) -> bool {
@@ -174,6 +188,7 @@ mod tests {
             (EndOfData, 421, "4.7.28 unusual rate", ClientRate, Message),
             (Rcpt, 452, "4.4.5 Rate limit exceeded", Rate, Recipient),
             (Rcpt, 421, "4.7.1 excessive volume", Closing, Recipient),
+            (Rcpt, 421, "Client host rejected", Closing, Scope::Source),
             (Rcpt, 421, "greylisted", Closing, Recipient),
             (Mail, 451, "4.7.652 no", Connection, Sender),
             (EndOfData, 432, "connection limit", Connection, Message),

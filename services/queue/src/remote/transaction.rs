@@ -14,7 +14,7 @@ use super::attempt::Target;
 use super::conversion::Content;
 use super::course::{Failure, Verdict};
 use super::handover::transfer_expired;
-use super::pushback::{Pushback, scope_at};
+use super::pushback::{Pushback, named_scope, scope_at};
 use super::session::{Session, Step};
 use super::signing::NotSigned;
 use super::tls_demand::demands_tls;
@@ -450,7 +450,7 @@ fn verdict(recipient: u32, told: &RecipientReport, target: &Target) -> Verdict {
     };
     let theirs = |reply: &Reply| RecipientResult {
         remote: target.host.clone(),
-        ..ours(reply)
+        ..ours(reply).with_scope(named_scope(reply).unwrap_or(scope))
     };
     if let Some(reply) = wants_login(told, target) {
         return Verdict::Open(of_host(recipient, &reply, told));
