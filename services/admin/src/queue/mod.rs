@@ -265,7 +265,7 @@ async fn list(admin: &AdminClient, filter: Conditions, json: bool) -> Result<(),
     rows.sort_by(|one, other| one.queue_id.cmp(&other.queue_id));
     let mut waits = Waits::of(admin, &ids).await;
     for row in &mut rows {
-        row.waits_for = waits.take(&row.queue_id);
+        row.waits_for = waits.take(&row.queue_id, &row.sender);
     }
     let mut columns = vec!["queue_id", "sender", "size", "pending", "last_reply"];
     if rows.iter().any(|row| !row.waits_for.is_empty()) {

@@ -14,7 +14,7 @@ pub(super) struct Limits {
     pub(super) connections: Option<u32>,
     pub(super) messages_per_connection: Option<u32>,
     pub(super) messages_per_minute: Option<f64>,
-    /// RFC 3339. The pause for all senders.
+    /// RFC 3339. The pause for all senders and source addresses.
     pub(super) paused_until: Option<String>,
     /// Newest first.
     pub(super) reasons: Vec<Reason>,
@@ -27,6 +27,24 @@ pub(super) struct Reason {
     pub(super) reply: String,
     /// RFC 3339.
     pub(super) at: String,
+    /// Whom the limit concerns. `None` from a queue process of 0.4.0.
+    scope: Option<String>,
+    /// The recipient or envelope sender that was refused last, if the limit concerns only some.
+    address: Option<String>,
+    /// The address of a source pool for which the limit was learnt.
+    pub(super) source: Option<String>,
+}
+
+impl Reason {
+    /// Whether the limit is known to delay the turn of a message from this envelope sender.
+    fn delays(&self, sender: &str) -> bool {
+        let address = self.address.as_deref().unwrap_or_default();
+        match self.scope.as_deref() {
+            Some("recipient" | "message") => false,
+            Some("sender") => address.eq_ignore_ascii_case(sender),
+            _ => true,
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -41,10 +59,14 @@ struct Site {
 impl Limits {
     pub(super) fn of(site: &SiteStatus) -> Self {
         let set = |limit: u32| (limit > 0).then_some(limit);
+        let named = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let reason = |reason: &LimitReason| Reason {
             limit: reason.limit.clone(),
             reply: reason.reply.clone(),
             at: output::time(reason.at_ms),
+            scope: named(&reason.scope),
+            address: named(&reason.address),
+            source: named(&reason.source),
         };
         let rate = site.messages_per_minute;
         Self {
@@ -56,9 +78,27 @@ impl Limits {
         }
     }
 
-    /// Whether some senders are paused, but not the whole site.
-    pub(super) fn pauses_only_senders(&self) -> bool {
-        self.paused_until.is_none() && self.reasons.iter().any(|it| it.limit == "sender")
+    /// Drops the limits that concern only other mail than this envelope sender's.
+    pub(super) fn narrow_to(&mut self, sender: &str) {
+        let has_rate = |reasons: &[Reason]| reasons.iter().any(|it| it.limit == "rate");
+        let is_learnt = has_rate(&self.reasons);
+        self.reasons.retain(|reason| reason.delays(sender));
+        if is_learnt && !has_rate(&self.reasons) {
+            self.messages_per_minute = None;
+        }
+    }
+
+    /// Which part of the site's mail is paused, unless it is all or none.
+    pub(super) fn paused_part(&self) -> Option<&'static str> {
+        let is_source = |it: &Reason| it.limit == "pause" && it.source.is_some();
+        let senders = self.reasons.iter().any(|it| it.limit == "sender");
+        match (senders, self.reasons.iter().any(is_source)) {
+            _ if self.paused_until.is_some() => None,
+            (true, true) => Some("some senders and sources"),
+            (true, false) => Some("some senders"),
+            (false, true) => Some("some sources"),
+            (false, false) => None,
+        }
     }
 }
 
@@ -128,7 +168,7 @@ fn print_tables(sites: &[Site]) {
     let (mut rows, mut reasons) = (Vec::new(), Vec::new());
     for site in sites {
         let limits = &site.limits;
-        let senders = limits.pauses_only_senders().then_some("some senders only");
+        let part = limits.paused_part().map(|part| format!("{part} only"));
         rows.push(json!({
             "site": site.site,
             "waiting": site.waiting,
@@ -136,10 +176,12 @@ fn print_tables(sites: &[Site]) {
             "connections": limits.connections,
             "per_connection": limits.messages_per_connection,
             "per_minute": limits.messages_per_minute.map(|rate| rate.to_string()),
-            "paused_until": limits.paused_until.as_deref().or(senders),
+            "paused_until": limits.paused_until.clone().or(part),
         }));
-        for Reason { limit, reply, at } in &limits.reasons {
-            reasons.push(json!({ "site": site.site, "limit": limit, "at": at, "reply": reply }));
+        for reason in &limits.reasons {
+            let mut row = json!(reason);
+            row["site"] = json!(site.site);
+            reasons.push(row);
         }
     }
     let columns = [
@@ -154,7 +196,9 @@ fn print_tables(sites: &[Site]) {
     output::rows(false, &columns, &rows);
     if !reasons.is_empty() {
         output::line(&"");
-        output::rows(false, &["site", "limit", "at", "reply"], &reasons);
+        let mut columns = vec!["site", "limit", "scope", "address", "source", "at", "reply"];
+        columns.retain(|column| reasons.iter().any(|row| !row[*column].is_null()));
+        output::rows(false, &columns, &reasons);
     }
 }
 

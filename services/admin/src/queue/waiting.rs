@@ -37,9 +37,7 @@ impl Wait {
                 .paused_until
                 .as_ref()
                 .map(|time| format!("paused until {time}")),
-            limits
-                .pauses_only_senders()
-                .then(|| "some senders paused".to_owned()),
+            limits.paused_part().map(|part| format!("{part} paused")),
             connections.map(|most| output::counted(most, "connection", "connections")),
             limits
                 .messages_per_connection
@@ -60,7 +58,11 @@ impl Wait {
     pub(crate) fn print(&self) {
         output::line(&format_args!("waits for {}", self.summary()));
         for reason in &self.limits.reasons {
-            let text = format!("  {} at {}: {}", reason.limit, reason.at, reason.reply);
+            let limit = match &reason.source {
+                Some(source) => format!("{} for {source}", reason.limit),
+                None => reason.limit.clone(),
+            };
+            let text = format!("  {limit} at {}: {}", reason.at, reason.reply);
             output::line(&output::harmless(&text));
         }
     }
@@ -120,9 +122,13 @@ impl Waits {
         }
     }
 
-    /// Removes and returns the waits of a message: one for each site.
-    pub(crate) fn take(&mut self, queue_id: &str) -> Vec<Wait> {
-        self.by_id.remove(queue_id).unwrap_or_default()
+    /// Removes and returns the waits of a message: one for each site, without the limits on other mail.
+    pub(crate) fn take(&mut self, queue_id: &str, sender: &str) -> Vec<Wait> {
+        let mut waits = self.by_id.remove(queue_id).unwrap_or_default();
+        for wait in &mut waits {
+            wait.limits.narrow_to(sender);
+        }
+        waits
     }
 
     /// Says on standard error if some waits may be missing.
@@ -172,6 +178,50 @@ mod tests {
     }
 
     #[test]
+    fn a_limit_on_other_mail_is_no_reason_to_wait() {
+        let reason = |limit: &str, scope: &str, address: &str| LimitReason {
+            limit: limit.into(),
+            scope: scope.into(),
+            address: address.into(),
+            source: "192.0.2.1".into(),
+            ..LimitReason::default()
+        };
+        let reasons = vec![
+            reason("recipient", "recipient", "hot@a.test"),
+            reason("recipient", "message", "hot@a.test"),
+            reason("sender", "sender", "bob@b.test"),
+            reason("rate", "sender", ""),
+            reason("pause", "source", ""),
+        ];
+        let answer = ListSitesResponse {
+            sites: vec![SiteStatus {
+                reasons,
+                messages_per_minute: 6.0,
+                ..SiteStatus::default()
+            }],
+            waiting: vec![WaitingMessage::default()],
+            ..ListSitesResponse::default()
+        };
+        for (sender, limits, paused) in [
+            ("alice@b.test", &["pause"][..], "some sources"),
+            (
+                "Bob@b.test",
+                &["sender", "pause"],
+                "some senders and sources",
+            ),
+            ("", &["rate", "pause"], "some sources"),
+        ] {
+            let mut waits = Waits::default();
+            waits.add(&answer);
+            let wait = waits.take("", sender).remove(0);
+            let shown = wait.limits.reasons.iter().map(|it| it.limit.as_str());
+            assert_eq!(shown.collect::<Vec<_>>(), limits);
+            assert!(wait.summary().contains(&format!(": {paused} paused")));
+            assert_eq!(wait.summary().ends_with("6 per minute"), sender.is_empty());
+        }
+    }
+
+    #[test]
     fn a_wait_names_its_site_its_backlog_and_the_limits() {
         let message = |site: &str| WaitingMessage {
             queue_id: "id".into(),
@@ -196,7 +246,7 @@ mod tests {
             answered: 1,
             truncated: false,
         });
-        let summaries: Vec<String> = waits.take("id").iter().map(Wait::summary).collect();
+        let summaries: Vec<String> = waits.take("id", "").iter().map(Wait::summary).collect();
         assert_eq!(
             summaries,
             [

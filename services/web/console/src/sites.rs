@@ -7,7 +7,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::extract::Admin;
-use crate::page::{Reply, converted, number};
+use crate::page::{Reply, converted, number, text};
 
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Sites {
@@ -40,6 +40,12 @@ struct SiteReason {
     limit: String,
     reply: String,
     at: u64,
+    /// Whom the limit concerns: recipient, message, sender, source or site.
+    scope: Option<String>,
+    /// The recipient or envelope sender that was refused last.
+    address: Option<String>,
+    /// The address of a source pool for which the limit was learnt.
+    source: Option<String>,
 }
 
 impl From<SiteStatus> for Site {
@@ -63,6 +69,9 @@ impl From<LimitReason> for SiteReason {
             limit: reason.limit,
             reply: reason.reply,
             at: reason.at_ms,
+            scope: text(reason.scope),
+            address: text(reason.address),
+            source: text(reason.source),
         }
     }
 }

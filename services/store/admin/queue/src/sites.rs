@@ -155,6 +155,28 @@ mod tests {
     }
 
     #[test]
+    fn a_site_stays_one_row_with_the_reasons_of_each_source() {
+        let paused = |source: &str, at_ms| LimitReason {
+            limit: "pause".into(),
+            scope: "source".into(),
+            source: source.into(),
+            at_ms,
+            ..LimitReason::default()
+        };
+        let current = SiteStatus {
+            reasons: vec![paused("192.0.2.1", 3), paused("192.0.2.2", 2)],
+            ..site("a", 0, 0, 5)
+        };
+        let former = SiteStatus {
+            reasons: vec![paused("192.0.2.3", 1)],
+            paused_until_ms: 9,
+            ..site("a", 0, 0, 5)
+        };
+        let answers = [current.clone(), former].map(|site| status(vec![site], &[]));
+        assert_eq!(merge(answers.map(Ok).into()).sites, [current]);
+    }
+
+    #[test]
     fn only_the_busiest_sites_are_listed() {
         let sites = (0..=SITES as u64).map(|waiting| site(&waiting.to_string(), 0, waiting, 1));
         let merged = merge(vec![Ok(status(sites.collect(), &[]))]);

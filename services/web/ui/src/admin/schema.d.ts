@@ -1920,10 +1920,16 @@ export interface components {
             waiting: number;
         };
         SiteReason: {
+            /** @description The recipient or envelope sender that was refused last. */
+            address?: string | null;
             /** Format: int64 */
             at: number;
             limit: string;
             reply: string;
+            /** @description Whom the limit concerns: recipient, message, sender, source or site. */
+            scope?: string | null;
+            /** @description The address of a source pool for which the limit was learnt. */
+            source?: string | null;
         };
         Sites: {
             /**

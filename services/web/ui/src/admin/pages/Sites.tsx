@@ -18,6 +18,9 @@ export const own = messages("queueSites", {
   perMinute: (most: string) => `Messages per minute: ${most}`,
   paused: (time: string) => `Paused until ${time}`,
   sendersPaused: "Paused for some senders only",
+  sourcesPaused: "Paused for some source addresses only",
+  scope: (scope: string) => `Scope: ${scope}`,
+  source: (address: string) => `Source address: ${address}`,
   empty: "No site has had mail recently.",
   missing: (process: string) => `A queue process did not answer, so its sites and messages are missing: ${process}`,
   silent: "No queue process has announced itself.",
@@ -27,10 +30,12 @@ export const own = messages("queueSites", {
 function Limits({ site }: { site: Schemas["Site"] }): JSX.Element {
   const rate = site.messagesPerMinute?.toLocaleString(locale(), { maximumSignificantDigits: 4 });
   const pausesOnlySenders = site.pausedUntil == null && site.reasons.some(({ limit }) => limit === "sender");
+  const pausesOnlySources = site.pausedUntil == null && site.reasons.some((it) => it.limit === "pause" && it.source);
   return (
     <>
       {site.pausedUntil != null && <p>{own.paused(dateTime(site.pausedUntil))}</p>}
       {pausesOnlySenders && <p>{own.sendersPaused}</p>}
+      {pausesOnlySources && <p>{own.sourcesPaused}</p>}
       {site.connections != null && <p>{own.connections(count(site.connections))}</p>}
       {site.messagesPerConnection != null && <p>{own.perConnection(count(site.messagesPerConnection))}</p>}
       {rate && <p>{own.perMinute(rate)}</p>}
@@ -41,12 +46,14 @@ function Limits({ site }: { site: Schemas["Site"] }): JSX.Element {
 function Reasons({ site }: { site: Schemas["Site"] }): JSX.Element {
   return (
     <>
-      {site.reasons.map(({ limit, reply, at }, index) => (
+      {site.reasons.map(({ limit, reply, at, scope, address, source }, index) => (
         <div key={index} class="recipient">
           {reply}
           <p class="muted">
             {limit}, {dateTime(at)}
           </p>
+          {scope && <p class="muted">{own.scope(address ? `${scope} (${address})` : scope)}</p>}
+          {source && <p class="muted">{own.source(source)}</p>}
         </div>
       ))}
     </>
