@@ -19,6 +19,8 @@ use crate::{ALICE, BOB, Cluster, PASSWORD};
 /// Letters a second. A bound, since the mailbox that they fill is copied whenever a replica moves: on
 /// a fast disk that would be more the longer the test takes.
 const RATE: u32 = 150;
+/// Messages on one set of connections. They include both sizes of a team's messages.
+const ROUND: u64 = 300;
 
 /// Letters that come in until the test has seen enough.
 pub struct Letters {
@@ -48,18 +50,24 @@ impl Letters {
 
     /// The same, with a large message to Bob and Alice now and then. Their shards can share its bytes.
     pub async fn with_team(cluster: &Cluster) -> Result<Self> {
+        Self::with_team_at(cluster, RATE).await
+    }
+
+    /// The same, at `rate` messages a second.
+    #[doc(hidden)]
+    pub async fn with_team_at(cluster: &Cluster, rate: u32) -> Result<Self> {
         let alias = smtp::team(0);
         let add = ["alias", "add", alias.as_str(), BOB, ALICE];
         cluster.command(&add).await?.success()?;
-        Self::send(cluster, &[&[BOB], &[BOB]], 1).await
+        Self::send(cluster, &[&[BOB], &[BOB]], 1, rate).await
     }
 
     /// Starts them, to an alias of each of these groups.
     pub async fn to(cluster: &Cluster, groups: &[&[&str]]) -> Result<Self> {
-        Self::send(cluster, groups, 0).await
+        Self::send(cluster, groups, 0, RATE).await
     }
 
-    async fn send(cluster: &Cluster, groups: &[&[&str]], teams: usize) -> Result<Self> {
+    async fn send(cluster: &Cluster, groups: &[&[&str]], teams: usize, rate: u32) -> Result<Self> {
         for (number, targets) in groups.iter().enumerate() {
             let alias = format!("u{number}@example.org");
             let add = [&["alias", "add", &alias][..], targets].concat();
@@ -68,10 +76,10 @@ impl Letters {
         let journal = cluster.path().join("journal");
         let plan = smtp::Plan {
             connections: 4,
-            rate: Some(RATE),
+            rate: Some(rate),
             size: 4000,
             teams,
-            ..smtp::Plan::to_aliases(cluster.smtp()?, groups.len(), seconds(2))
+            ..smtp::Plan::to_aliases(cluster.smtp()?, groups.len(), seconds(ROUND) / rate)
         };
         let enough = Arc::new(AtomicBool::new(false));
         let (path, stop) = (journal.clone(), Arc::clone(&enough));

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
@@ -131,6 +131,7 @@ impl Outcome {
 struct Shared {
     plan: Plan,
     journal: Option<Journal>,
+    stop: Arc<AtomicBool>,
     taken: AtomicUsize,
     start: Instant,
     /// Microseconds from start of the last acceptance, and the longest gap before it.
@@ -148,10 +149,21 @@ struct Tally {
 
 /// Sends letters until all are sent or the time is up; reconnects when a connection breaks.
 pub async fn send(plan: Plan, journal: Option<Journal>) -> Result<Outcome> {
+    send_until(plan, journal, Arc::default()).await
+}
+
+/// Like [`send`], but also ends once `stop` is set.
+#[doc(hidden)]
+pub async fn send_until(
+    plan: Plan,
+    journal: Option<Journal>,
+    stop: Arc<AtomicBool>,
+) -> Result<Outcome> {
     let connections = plan.connections;
     let shared = Arc::new(Shared {
         plan,
         journal,
+        stop,
         taken: AtomicUsize::new(0),
         start: Instant::now(),
         last_accepted: AtomicUsize::new(0),
@@ -182,7 +194,7 @@ pub async fn send(plan: Plan, journal: Option<Journal>) -> Result<Outcome> {
 
 impl Shared {
     fn time_is_up(&self) -> bool {
-        self.start.elapsed() >= self.plan.limit
+        self.start.elapsed() >= self.plan.limit || self.stop.load(Ordering::Relaxed)
     }
 
     /// The next letter's number, once it is due; `None` when there is nothing left to do.

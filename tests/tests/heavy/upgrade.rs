@@ -23,6 +23,8 @@ const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 const SHARDS: u32 = 4;
 /// The feature level of the first release that a held cluster can return to.
 const FIRST_ROLLBACK: u64 = 11;
+/// Messages a second beside other tests. Each comparison reads all mail so far, and more arrives meanwhile.
+const SUITE_RATE: u32 = 50;
 /// Makes a conversion last long enough to be interrupted.
 const SLOW: &str = "POSTINO__STORE_BODIES__REWRITE_RATE=256KiB";
 
@@ -209,7 +211,10 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let is_other = std::env::var_os(OLDER).is_some();
     assert!(is_other || level < HIGHEST, "nothing caps the level");
     risen(&cluster, "store-1", level).await?;
-    let letters = Letters::with_team(&cluster).await?;
+    let letters = match is_other {
+        true => Letters::with_team(&cluster).await?,
+        false => Letters::with_team_at(&cluster, SUITE_RATE).await?,
+    };
     let (stop, seen) = (AtomicBool::new(false), AtomicUsize::new(0));
     let rolled = async {
         roll(&cluster, &letters, level).await?;

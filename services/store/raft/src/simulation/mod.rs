@@ -49,6 +49,8 @@ use world::{Mutant, Plan, simulate, simulate_fault};
 
 /// Seeds that every run of the tests takes.
 const SEEDS: std::ops::Range<u64> = 0..8;
+/// Seeds that run twice, and must give the same history again.
+const REPEATED_SEEDS: std::ops::Range<u64> = 0..3;
 /// Seeds with which a mutant must be found.
 const MUTANT_SEEDS: std::ops::Range<u64> = 0..40;
 
@@ -87,10 +89,18 @@ fn no_seed_breaks_a_promise() {
     let (mut installed, mut replaced, mut renewed) = (0, 0, 0);
     let (mut letters, mut changed, mut raised) = (0, 0, 0);
     let (mut leased, mut suspended) = (0, 0);
+    let mut previous = None;
     let began = Instant::now();
     for seed in seeds.clone() {
         let nodes = if seed % 4 == 3 { 5 } else { 3 };
-        let history = sound(seed, Plan { nodes, ..PLAN });
+        let plan = Plan { nodes, ..PLAN };
+        let history = sound(seed, plan);
+        if REPEATED_SEEDS.contains(&seed) {
+            assert_eq!(history.difference(&sound(seed, plan)), None, "seed {seed}");
+        }
+        if let Some(previous) = &previous {
+            assert_ne!(history.difference(previous), None, "seed {seed}");
+        }
         told += history.count(|event| matches!(event, Event::Acknowledged { .. }));
         read += history.count(|event| matches!(event, Event::Read { .. }));
         leased += history.count(|event| matches!(event, Event::Leased));
@@ -102,6 +112,7 @@ fn no_seed_breaks_a_promise() {
         letters += history.count(|event| matches!(event, Event::Accepted { .. }));
         changed += history.count(|event| matches!(event, Event::Changed { .. }));
         raised += history.count(|event| matches!(event, Event::Raised));
+        previous = Some(history);
     }
     println!(
         "seeds {seeds:?} in {:?}: {told} commands, {letters} letters, {changed} changes, \
@@ -117,22 +128,12 @@ fn no_seed_breaks_a_promise() {
     assert!(seeds.end - seeds.start == 1 || !rare.contains(&0));
 }
 
-#[test]
-#[cfg_attr(not(full_suite), ignore = "needs an optimised build")]
-fn a_seed_gives_the_same_history_again() {
-    let histories = [1, 2, 3].map(|seed| sound(seed, PLAN));
-    for (seed, first) in (1..).zip(&histories) {
-        assert_eq!(first.difference(&sound(seed, PLAN)), None, "seed {seed}");
-        assert_ne!(first.difference(&histories[seed as usize % 3]), None);
-    }
-}
-
 /// Whether some seed shows that one of these promises is broken.
 fn found(mutant: Mutant, promises: &[Broken]) -> bool {
     // A seed that is known to find the mutant comes first, since each takes seconds.
     let known = match mutant {
         Mutant::ForgottenVote => 46,
-        Mutant::ForgottenPlace => 5,
+        Mutant::OldIdentity => 3,
         Mutant::StoppedClock => 2,
         Mutant::UnaskedReads => 1,
         _ => 0,
