@@ -30,6 +30,7 @@ mod tls_demand;
 mod transaction;
 mod transfer;
 mod unreachable;
+mod verdicts;
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
