@@ -39,7 +39,13 @@ fn differences() -> Vec<(Script, &'static str, &'static str)> {
         (it.greeting, it.helo) = (say(220, "****"), say(451, "use EHLO"))
     });
     let busy = script(&[], |it| it.ehlo = say(451, "later"));
+    let closing = script(&[], |it| it.rcpt.push(say(421, "not for this one")));
     vec![
+        (
+            closing,
+            "deferred deferred, 0 transfers",
+            "delivered deferred, 1 transfers",
+        ),
         (busy, "delivered, 1 transfers", deferred),
         (masked, deferred, "delivered, 1 transfers"),
         (no_hello, bounced, deferred),
@@ -97,7 +103,15 @@ async fn with_postfix(scripts: &[Script]) -> Result<Vec<String>> {
     let postfix = Postfix::start_with(main, &[("transport", &transports)]).await?;
     let recipients = recipients(scripts).concat();
     let to: Vec<&str> = recipients.iter().map(String::as_str).collect();
-    smtp::send(postfix.address(), ALICE, &to, &message()).await?;
+    // Postino goes on without a recipient that ends the connection. For the same result, Postfix gets those of
+    // the generated scripts in a message of their own.
+    let mut replies = scripts[..=GENERATED].iter().flat_map(|it| &it.rcpt);
+    let (closing, others): (Vec<&str>, Vec<&str>) = to
+        .iter()
+        .partition(|_| replies.next().is_some_and(|it| it.closes()));
+    for to in [closing, others] {
+        smtp::send(postfix.address(), ALICE, &to, &message()).await?;
+    }
     let all_tried = async || {
         let statuses: HashMap<_, _> = postfix.log().lines().filter_map(logged_status).collect();
         let is_complete = to.iter().all(|address| statuses.contains_key(*address));

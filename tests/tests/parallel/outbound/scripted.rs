@@ -16,6 +16,12 @@ pub(crate) struct Say {
     wire: String,
 }
 
+impl Say {
+    pub(crate) fn closes(&self) -> bool {
+        matches!(self.code, 0 | 421)
+    }
+}
+
 impl std::fmt::Debug for Say {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let start: String = self.wire.chars().take(100).collect();
@@ -169,7 +175,7 @@ async fn session(
     let mut is_last = false;
     loop {
         writer.write_all(reply.wire.as_bytes()).await?;
-        if is_last || matches!(reply.code, 0 | 421) {
+        if is_last || reply.closes() {
             // Closing with unread input would reset the connection and lose the earlier replies.
             writer.shutdown().await?;
             tokio::io::copy(&mut lines.into_inner(), &mut tokio::io::sink()).await?;
