@@ -87,11 +87,12 @@ impl Rate {
     }
 
     /// The run of refusals, each for new recipients, that lowers a sender's rate.
-    pub(super) fn run_needed(&self, sender: u64, refusal: &Refusal) -> usize {
+    pub(super) fn run_needed(&self, sender: u64, refusal: &Refusal, has_backlog: bool) -> usize {
         let is_plain = refusal.kind == Kind::ClientRate && self.trust > REFUTED;
         let is_single = match self.applies_to(sender) {
             true => (is_plain || self.is_trusted()) && !self.throttle.has_fallen(),
-            false => is_plain && refusal.scope == Scope::Sender,
+            // With a backlog, many more transfers would start before the second refusal.
+            false => is_plain && (has_backlog || refusal.scope == Scope::Sender),
         };
         match is_single || (self.trust >= TRUSTED && !self.throttle.has_learnt()) {
             true => 1,

@@ -250,7 +250,10 @@ impl Estimate {
     fn next(&self, start: Start) -> Self {
         let rate = self.measure(start);
         Self {
-            peak: if self.has_fallen() {
+            // The first measurement still depends on the guess.
+            peak: if self.is_guess {
+                0.0
+            } else if self.has_fallen() {
                 rate
             } else {
                 self.peak.max(rate)

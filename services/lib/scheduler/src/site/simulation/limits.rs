@@ -155,3 +155,12 @@ fn who_finds_no_room_comes_back_as_places_become_free() {
     assert_eq!(wait(now + FULL * 100), FULL);
     assert_eq!(enter(ALICE, now), Ok(()));
 }
+
+#[test]
+fn a_rate_at_the_final_dot_is_learnt_from_few_refusals() {
+    for seed in 0..6 {
+        let mut run = Run::new(Limit::Bucket(5), 300, seed);
+        run.manner = (Kind::ClientRate, Scope::Message);
+        run.meets_targets(150, 5.0, 10);
+    }
+}

@@ -206,6 +206,15 @@ impl<W> Source<W> {
             }
             Novelty::New => (1, true),
             Novelty::Recipient => (1, false),
+            // Under a proven limit, a repeat is refused like any other message.
+            Novelty::Repeat(2)
+                if refusal.kind == Kind::ClientRate
+                    && self.rate.is_trusted()
+                    && self.rate.applies_to(sender) =>
+            {
+                self.evidence.repeat(mail, refusal, 2, now);
+                return self.slow_down(refused);
+            }
             Novelty::Repeat(times) => {
                 self.compare(number, sender);
                 let may_pass = self.rate.applies_to(sender) || self.rate.is_trusted();
@@ -224,7 +233,8 @@ impl<W> Source<W> {
     /// Whether a refusal of new recipients shows a limit on its sender, or on more.
     fn widens(&mut self, refused: &Refused<'_>, is_partial: bool) -> bool {
         let (sender, number) = (refused.mail.flow.sender, refused.number);
-        let needed = self.rate.run_needed(sender, refused.refusal);
+        let has_backlog = self.waiting.len_of(refused.mail.flow) > 0;
+        let needed = self.rate.run_needed(sender, refused.refusal, has_backlog);
         if needed == 1 || is_partial {
             return needed == 1;
         }
