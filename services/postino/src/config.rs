@@ -43,7 +43,8 @@ pub(crate) const NEXT_STEP: &str = "postino config reference describes each sett
 
 /// Added to the default log filter in `dev`. These modules log a line for each shard, some of them
 /// seconds after the start, which would scroll the banner away.
-const DEV_QUIET: &str = ",postino_queue::leases=warn,postino_store_placement::conductor=warn";
+const DEV_QUIET: &str =
+    ",postino_queue::shard::leases=warn,postino_store_placement::conductor=warn";
 
 /// Every setting of every role.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

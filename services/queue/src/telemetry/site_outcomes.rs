@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use postino_telemetry::Registry;
 
-use crate::telemetry::metrics::OUTCOMES;
 use crate::outcome::Outcome;
+use crate::telemetry::metrics::OUTCOMES;
 
 /// A site that was not tried for so long gives its place to another one.
 const IDLE: Duration = Duration::from_secs(3600);
