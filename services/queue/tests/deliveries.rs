@@ -497,6 +497,26 @@ async fn a_message_leaves_a_full_session_for_a_new_one_at_once() {
 }
 
 #[tokio::test]
+async fn a_reused_connection_ends_when_it_defers_the_content() {
+    let server = MailServer::start(Manners {
+        dots: vec!["250 ok", "451 try later", "250 ok"],
+        ..Manners::default()
+    })
+    .await;
+    let (store, queue) = start_remote(reusing(), &[server.address]);
+    let to = ["x@remote.example"];
+    settled(&store, "a@example.org", &to, LETTER).await;
+    let id = store.spool("a@example.org", &to, LETTER);
+    until("it is deferred", || {
+        store.letter_of(id).recipients[0].attempts > 0
+    })
+    .await;
+    settled(&store, "a@example.org", &to, LETTER).await;
+    assert_eq!(server.connections.load(Ordering::SeqCst), 2);
+    queue.stop().await;
+}
+
+#[tokio::test]
 async fn a_refused_extra_connection_costs_no_attempt() {
     for extra in [
         Extra::Greeting("421 4.7.0 Too many connections"),

@@ -70,7 +70,7 @@ impl Remote {
         let refused = report
             .recipients
             .iter()
-            .filter(|it| is_content_refused(it))
+            .filter(|it| is_content_refused(it, Permanence::Permanent))
             .count();
         // Exchange refuses the content if one recipient is unknown. LMTP answers for each recipient.
         let is_ambiguous = refused > 1 && !parcel.split_fields.is_empty() && !target.lmtp;
@@ -82,13 +82,25 @@ impl Remote {
                 match insists_on_tls(told, target).filter(|_| lacks_tls) {
                     Some(reply) => Verdict::Open(of_host(index, &reply, told)),
                     None if is_untried(recipient) => Verdict::Untried,
-                    None if is_ambiguous && is_content_refused(told) => Verdict::RetryAlone,
+                    None if is_ambiguous && is_content_refused(told, Permanence::Permanent) => {
+                        Verdict::RetryAlone
+                    }
                     None => verdict(index, told, target),
                 }
             })
             .collect();
         record(&Span::current(), report);
-        let is_spent = pushback.as_ref().is_some_and(|it| !it.is_rate());
+        let is_spent = match &pushback {
+            Some(pushback) => !pushback.is_rate(),
+            // A limit on messages per connection can have any wording.
+            None => {
+                session.messages() > 1
+                    && report
+                        .recipients
+                        .iter()
+                        .any(|it| is_content_refused(it, Permanence::Temporary))
+            }
+        };
         if is_spent
             || report.recipients.iter().any(|told| {
                 wants_login(told, target).is_some()
@@ -115,10 +127,10 @@ impl Remote {
     }
 }
 
-/// Whether the host accepted the recipient, and then refused the message permanently.
-fn is_content_refused(told: &RecipientReport) -> bool {
+/// Whether the host accepted the recipient, and then refused the message in this way.
+fn is_content_refused(told: &RecipientReport, how: Permanence) -> bool {
     matches!(told.stage, Stage::Data | Stage::EndOfData)
-        && matches!(&told.outcome, Told::Refused(reply) if reply.failure() == Some(Permanence::Permanent))
+        && matches!(&told.outcome, Told::Refused(reply) if reply.failure() == Some(how))
 }
 
 /// What the host said, of a recipient that it refused if there is one.
