@@ -7,7 +7,7 @@ use postino_store_request::leadership::{followed, led_until, ticks};
 use postino_store_request::pages::{self, End, Pages};
 
 use super::SpoolService;
-use super::service::check_epoch;
+use super::lease::check_epoch;
 
 /// What has come into a shard's spool, for the holder of its lease.
 pub(crate) fn follow(context: &SpoolService, group: Group, epoch: u64) -> Pages<FollowEvent> {

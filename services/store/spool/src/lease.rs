@@ -4,6 +4,8 @@
 //! kept here, in memory, so that a renewal writes nothing. A new leader does not know of renewals,
 //! and gives the holder of record its full time from when it took over.
 
+mod calls;
+
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -13,13 +15,14 @@ use postino_store_state::model::spool::LeaseRow;
 use postino_types::ShardId;
 use tokio::time::Instant;
 
+pub(crate) use self::calls::{check_epoch, read_lease};
 use crate::unsettled::Reports;
 
 /// How long a fenced shard renews its lease, for a queue process that ignores the request to give it back.
 const FENCED_DRAIN_MS: u64 = 120_000;
 
 /// Whether a closed shard still lets the running attempts end.
-pub(crate) fn is_draining(row: ClosedRow, now_ms: u64) -> bool {
+fn is_draining(row: ClosedRow, now_ms: u64) -> bool {
     !row.sealed && (row.fenced_by == 0 || now_ms.abs_diff(row.since_ms) < FENCED_DRAIN_MS)
 }
 

@@ -11,18 +11,17 @@ use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_db::{Family, ShareId, Snapshot, Space};
 use postino_store_filter::HeldCopies;
-use postino_store_raft::Group;
 use postino_store_request::intake::Intake;
 use postino_store_request::pages::Pages;
 use postino_store_request::{body, convert, required};
 use postino_store_state::levels;
-use postino_store_state::model::spool::{self as rows, LeaseRow, LetterRow};
+use postino_store_state::model::spool::{self as rows, LetterRow};
 use postino_store_state::model::{Flow, Rows, pending_events, quarantine};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
-use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::lease::{check_epoch, read_lease};
 use super::other_shard::alone;
 use super::{SpoolService, applications, due, follow, letter};
 
@@ -289,66 +288,25 @@ impl Spool for SpoolService {
         &self,
         request: Request<AcquireLeaseRequest>,
     ) -> Result<Response<AcquireLeaseResponse>, Status> {
-        self.acquire(request.into_inner()).await.map(Response::new)
+        self.grant_lease(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn renew_lease(
         &self,
         request: Request<RenewLeaseRequest>,
     ) -> Result<Response<RenewLeaseResponse>, Status> {
-        let request = request.into_inner();
-        let group = self.shards.mail(request.shard)?;
-        let (shard, reports) = (group.shard(), &self.leases.reports);
-        let ttl = self.lease_ttl(request.ttl_ms);
-        let has_ended = request.unsettled.is_some();
-        if let Some(unsettled) = request.unsettled {
-            // This needs no quorum, so the report is there when the quorum returns.
-            reports.note(shard, &request.holder, unsettled, ttl, Instant::now());
-        }
-        let row = match request.idle && self.leads_lease(&group, request.lease_epoch) {
-            true => self.shards.look_small(group.shard(), read_lease).await?,
-            false => self.lease_row(&group).await?,
-        };
-        let term = group.leadership().borrow().term;
-        let now = Instant::now();
-        reports.answered(&row, now);
-        if has_ended && row.epoch == request.lease_epoch && row.holder == request.holder {
-            // Only in memory: a new leader lacks the report, and must wait for the next one.
-            let left = std::time::Duration::ZERO;
-            self.leases.renew(shard, term, row.epoch, left, now);
-        }
-        let closure = self.shards.closure(group.shard())?;
-        let closing = closure.is_some();
-        let held = row.epoch == request.lease_epoch
-            && closure.is_none_or(|it| crate::lease::is_draining(it, postino_clock::now_ms()))
-            && row.holder == request.holder
-            && !self
-                .leases
-                .remaining(group.shard(), term, &row, now)
-                .is_zero();
-        if held {
-            self.leases.renew(group.shard(), term, row.epoch, ttl, now);
-        }
-        Ok(Response::new(RenewLeaseResponse {
-            held,
-            closing,
-            unsettled: reports.of_others(shard, &request.holder, now),
-        }))
+        self.extend_lease(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn release_lease(
         &self,
         request: Request<ReleaseLeaseRequest>,
     ) -> Result<Response<ReleaseLeaseResponse>, Status> {
-        let request = request.into_inner();
-        let group = self.shards.mail(request.shard)?;
-        let command = ReleaseLeaseCommand {
-            holder: request.holder,
-            lease_epoch: request.lease_epoch,
-        };
-        self.shards
-            .propose(&group, Kind::ReleaseLease(command), None)
-            .await?;
+        self.end_lease(request.into_inner()).await?;
         Ok(Response::new(ReleaseLeaseResponse {}))
     }
 
@@ -398,11 +356,6 @@ impl Spool for SpoolService {
             command.after_queue_id = answer.next_after;
         }
     }
-}
-
-fn read_lease(snapshot: &Snapshot<'_>, space: Space) -> Result<LeaseRow, Status> {
-    let row = snapshot.row(Family::Spool, rows::lease(space));
-    Ok(row.map_err(broken)?.unwrap_or_default())
 }
 
 /// Puts late outcomes under the lease of record, so that replicas of every release apply them alike.
@@ -544,74 +497,6 @@ impl SpoolService {
             events: letter.events,
         })
     }
-
-    async fn lease_row(&self, group: &Group) -> Result<LeaseRow, Status> {
-        self.shards.read_small(group, read_lease).await
-    }
-
-    /// Whether this node has confirmed the lease as leader, and still hears from a quorum. An idle holder
-    /// then gets answers without a read barrier, which would wake a quiet Raft group.
-    fn leads_lease(&self, group: &Group, epoch: u64) -> bool {
-        let term = group.leadership().borrow().term;
-        self.leases.is_known(group.shard(), term, epoch) && group.is_followed()
-    }
-
-    fn lease_ttl(&self, ttl_ms: u64) -> std::time::Duration {
-        std::time::Duration::from_millis(ttl_ms).min(self.config.lease_limit.get())
-    }
-
-    async fn acquire(&self, request: AcquireLeaseRequest) -> Result<AcquireLeaseResponse, Status> {
-        if request.holder.is_empty() {
-            return Err(Status::invalid_argument("a lease needs a holder"));
-        }
-        let group = self.shards.mail(request.shard)?;
-        let shard = group.shard();
-        let term = group.leadership().borrow().term;
-        let row = self.lease_row(&group).await?;
-        let remaining = self.leases.remaining(shard, term, &row, Instant::now());
-        let reports = &self.leases.reports;
-        if !remaining.is_zero() && row.holder != request.holder {
-            reports.answered(&row, Instant::now());
-            return Ok(AcquireLeaseResponse {
-                granted: false,
-                lease_epoch: row.epoch,
-                holder: row.holder,
-                remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX),
-                unsettled: Vec::new(),
-            });
-        }
-        reports.replaced(shard, &row, Instant::now());
-        // Before the commit, during which the reports could expire.
-        let unsettled = reports.of_others(shard, &request.holder, Instant::now());
-        let ttl = self.lease_ttl(request.ttl_ms);
-        let command = AcquireLeaseCommand {
-            holder: request.holder,
-            ttl_ms: u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX),
-            expected_epoch: row.epoch,
-        };
-        let committed = self
-            .shards
-            .propose(&group, Kind::AcquireLease(command), None);
-        let answer = match committed.await?.answer {
-            Answer::Lease(answer) => answer,
-            answer => return unexpected(&answer),
-        };
-        if answer.granted {
-            self.leases
-                .renew(shard, term, answer.lease_epoch, ttl, Instant::now());
-        }
-        Ok(AcquireLeaseResponse {
-            unsettled,
-            granted: answer.granted,
-            lease_epoch: answer.lease_epoch,
-            holder: answer.holder,
-            remaining_ms: if answer.granted {
-                0
-            } else {
-                self.lease_ttl(u64::MAX).as_millis() as u64
-            },
-        })
-    }
 }
 
 /// A letter to accept, checked.
@@ -700,21 +585,6 @@ fn counted_recipients(envelope: &postino_proto::mail::v1::Envelope) -> usize {
 
 pub(crate) fn no_letter() -> Status {
     Status::not_found("there is no such message in the queue")
-}
-
-/// Fails unless this is the epoch of record.
-pub(crate) fn check_epoch(rows: &impl Rows, space: Space, epoch: u64) -> Result<(), Status> {
-    let row: Option<LeaseRow> = rows
-        .row(Family::Spool, rows::lease(space))
-        .map_err(broken)?;
-    let current = row.unwrap_or_default();
-    match current.epoch == epoch && !current.holder.is_empty() {
-        true => Ok(()),
-        false => {
-            let message = format!("the lease of the shard has epoch {}", current.epoch);
-            Err(Fault::new(FaultKind::LeaseLost, message).into())
-        }
-    }
 }
 
 fn letters_page(
