@@ -5,6 +5,7 @@ use postino_types::{
     FlagSet, Reply, ReversePath, ShardId, SpecialUse,
 };
 
+use crate::passage::{Mail, ReturnPath, pass_on};
 use crate::{mail, routing, store};
 
 /// The bit of a system flag in `system_flags`: its place in [`Flag::SYSTEM`].
@@ -90,7 +91,7 @@ impl mail::v1::Envelope {
         let keeps_sender = self.forward_path.is_empty()
             || to
                 .into_iter()
-                .any(|it| it.is_relayed() || it.is_hosted() || it.is_via_srs());
+                .any(|it| pass_on(Mail::default(), it.link()).return_path == ReturnPath::Unchanged);
         match keeps_sender {
             true => &self.reverse_path,
             false => &self.forward_path,
@@ -109,8 +110,7 @@ impl mail::v1::Recipient {
         self.address.parse()
     }
 
-    /// Whether the client named an SRS address. This copy must not get an SRS sender: its reader could
-    /// obtain a valid SRS address for any sender that they claim, and relay mail through it.
+    /// Whether the client named an SRS address.
     #[doc(hidden)]
     pub fn is_via_srs(&self) -> bool {
         let named = self.original.parse::<EmailAddress>();

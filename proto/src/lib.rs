@@ -37,6 +37,8 @@ mod options;
 pub mod outcome;
 mod outcome_record;
 pub mod packed;
+#[doc(hidden)]
+pub mod passage;
 mod past_holders;
 #[doc(hidden)]
 pub mod probe;
@@ -116,6 +118,10 @@ generated! {
 /// The key of the `RecordKind::Acme` record that has the certificate and its private key.
 pub const ACME_CERTIFICATE: &str = "certificate";
 
+/// The same for the RSA certificate. Stores before 0.5.0 do not let ingress read it.
+#[doc(hidden)]
+pub const ACME_RSA_CERTIFICATE: &str = "certificate-rsa";
+
 /// The key of the `RecordKind::Acme` record that asks for a renewal. Its value is the version of the
 /// certificate's record, in decimal.
 pub const ACME_RENEWAL: &str = "renewal";
@@ -145,6 +151,10 @@ pub const SMART_HOSTS: &str = "smart-hosts";
 
 /// The key of the `RecordKind::Cluster` record that has the cluster's first feature level.
 pub const CREATED_AT_LEVEL: &str = "created-at-level";
+/// The key of the cluster record with the highest feature level of the build that created the cluster. It
+/// exists only if `upgrade.hold_level` made [`CREATED_AT_LEVEL`] lower.
+#[doc(hidden)]
+pub const CREATED_BY_LEVEL: &str = "created-by-level";
 
 /// The key of the `RecordKind::Cluster` record that has the control group's current feature level.
 pub const FEATURE_LEVEL: &str = "feature-level";

@@ -91,13 +91,10 @@ impl Envelope {
 
     /// One `Delivered-To` field (RFC 9228) for each of them. The stored content has none of these.
     pub fn redirect_fields(&self) -> String {
-        let field = |address: &String| {
-            format!(
-                "Delivered-To: {}\r\n",
-                address.replace(char::is_control, "")
-            )
-        };
-        self.redirected_by().iter().map(field).collect()
+        let addresses = self.redirected_by().iter();
+        addresses
+            .map(|it| crate::passage::delivered_to(it))
+            .collect()
     }
 }
 

@@ -7,8 +7,8 @@ mod policy;
 
 use data_encoding::HEXLOWER;
 use postino_proto::mail::v1::{
-    EmailContent, Envelope, LocalTarget, Origin, Part, PartKind, Range, Recipient, ReturnContent,
-    Segment, TraceContext, segment,
+    EmailContent, Envelope, LocalTarget, Origin, Part, PartKind, Passage, Range, Recipient,
+    ReturnContent, Segment, SenderVerdict, TraceContext, segment,
 };
 use prost::Message;
 
@@ -16,6 +16,30 @@ fn check<M: Message + Default + PartialEq + std::fmt::Debug>(message: M, hex: &s
     assert_eq!(HEXLOWER.encode(&message.encode_to_vec()), hex);
     let octets = HEXLOWER.decode(hex.as_bytes()).expect("hexadecimal");
     assert_eq!(M::decode(&octets[..]).expect("golden"), message);
+}
+
+#[test]
+fn passages_are_golden() {
+    let envelope = Envelope {
+        recipients: vec![Recipient {
+            via: vec!["v".into()],
+            ..Recipient::default()
+        }],
+        passage: Some(Passage {
+            strict: true,
+            marks: vec![1],
+            claims: vec![2],
+            handed_over: true,
+            sender: SenderVerdict::Forged.into(),
+            junk: true,
+            author_confirmed: true,
+        }),
+        ..Envelope::default()
+    };
+    check(
+        envelope,
+        "12032a0176ba011e0801120801000000000000001a0802000000000000002001280230013801",
+    );
 }
 
 #[test]
@@ -33,6 +57,7 @@ fn envelopes_are_golden() {
         notify: None,
         held: Vec::new(),
         split: None,
+        via: Vec::new(),
     };
     let origin = Origin {
         client_address: "x".into(),
@@ -70,6 +95,7 @@ fn envelopes_are_golden() {
         handover: None,
         first_queue_id: String::new(),
         bulk: false,
+        passage: None,
     };
     check(
         envelope,

@@ -21,8 +21,9 @@ fn outcome_records_are_golden() {
         expired: true,
         dsn_passed_on: true,
         merged: true,
+        dsn_withheld: true,
     };
-    check(full, "080a100618032201732a01633002380140014801");
+    check(full, "080a100618032201732a016330023801400148015001");
     macro_rules! carried {
         ($message:ident, $hex:literal) => {
             let record = Some(OutcomeCause::Attempted.into());

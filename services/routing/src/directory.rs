@@ -92,6 +92,12 @@ pub trait Directory: Send + Sync + 'static {
         std::future::ready(Some(false))
     }
 
+    /// Whether an account's allow list or its correspondents have an authenticated author.
+    #[doc(hidden)]
+    fn allows(&self, _mailbox: LocalTarget, _author: &str) -> impl Future<Output = bool> + Send {
+        std::future::ready(false)
+    }
+
     /// Whether a mailbox's own shard confirms that it exists. Asked after a stale answer.
     fn confirms(&self, _mailbox: LocalTarget) -> impl Future<Output = bool> + Send {
         std::future::ready(false)
@@ -157,14 +163,16 @@ impl Directory for DirectoryCache {
     }
 
     async fn has_blocked(&self, mailbox: LocalTarget, author: &str) -> Option<bool> {
-        let LocalTarget { account, shard } = mailbox;
-        let request = LookUpSenderRequest {
-            account: Some(Account { account, shard }),
-            address: author.to_owned(),
-            authenticated: false,
-        };
+        let request = sender_request(mailbox, author);
         let asked = timeout(PATIENCE, self.store().look_up_sender(request)).await;
         Some(asked.ok()?.ok()?.blocked)
+    }
+
+    async fn allows(&self, mailbox: LocalTarget, author: &str) -> bool {
+        let mut request = sender_request(mailbox, author);
+        request.authenticated = true;
+        let asked = timeout(PATIENCE, self.store().look_up_sender(request)).await;
+        matches!(asked, Ok(Ok(found)) if found.known)
     }
 
     async fn confirms(&self, LocalTarget { account, shard }: LocalTarget) -> bool {
@@ -190,5 +198,16 @@ impl Directory for DirectoryCache {
                 true
             }
         }
+    }
+}
+
+fn sender_request(
+    LocalTarget { account, shard }: LocalTarget,
+    author: &str,
+) -> LookUpSenderRequest {
+    LookUpSenderRequest {
+        account: Some(Account { account, shard }),
+        address: author.to_owned(),
+        authenticated: false,
     }
 }

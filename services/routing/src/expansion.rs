@@ -10,10 +10,12 @@ mod reach;
 mod split;
 pub(crate) mod subaddress;
 mod trail;
+mod way;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use postino_proto::mail::v1::{Handover, LocalTarget, Recipient as Target};
+use postino_proto::mail::v1::{Handover, LocalTarget, Passage, Recipient as Target, SenderVerdict};
+use postino_proto::passage::By;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse, SplitDomain};
 use postino_resolver::{Answer, Form, Name, Purpose, Search, Taker};
@@ -22,6 +24,7 @@ use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
 use self::explanation::Explanation;
 use self::reach::Reach;
 use self::trail::Trail;
+use self::way::Way;
 
 /// What the directory is asked for the oldest account.
 const OLDEST: &str = "@";
@@ -71,6 +74,7 @@ struct Open {
     search: Search,
     /// Whether the question is for the oldest account instead, as the last resort for a postmaster.
     is_for_oldest: bool,
+    way: Way,
 }
 
 /// The expansion of one recipient.
@@ -82,6 +86,8 @@ pub struct Expansion<'a> {
     open: VecDeque<Open>,
     /// Addresses met so far: a loop of aliases ends here.
     seen: HashSet<String>,
+    /// Those that were met only on a way that may not lead outside. Another way may.
+    confined: HashSet<String>,
     lookups: usize,
     targets: Vec<Target>,
     /// Accounts and groups met so far, each with the folded address that first led to it.
@@ -97,7 +103,7 @@ pub struct Expansion<'a> {
     /// The address in From; empty if it is not known.
     pub(crate) author: String,
     /// Accounts that keep no copy. Each gets the message if its forwarding reaches nobody.
-    bypassed: Vec<(EmailAddress, LocalTarget)>,
+    bypassed: Vec<(Open, LocalTarget)>,
     /// Those of them that are on legal hold.
     held: Vec<LocalTarget>,
     reach: Reach,
@@ -109,11 +115,14 @@ pub struct Expansion<'a> {
     is_sender_outside: bool,
     /// For a sender address: the organisation of its domain.
     organisation: Option<String>,
-    /// Why a group takes no copy. It is the reply if there is no other target.
-    group_refusal: Option<Reply>,
+    /// Why a group or a looping address takes no copy. It is the reply if there is no other target.
+    partial_refusal: Option<Reply>,
     /// Set if the address that is being answered is in a split domain.
     split: Option<SplitDomain>,
     pub(crate) handover: Handover,
+    pub(crate) passage: Passage,
+    /// Whether the sender lists of the account that is answered next overrule a verdict of junk.
+    pub(crate) allows_author: bool,
     /// A folded address that the old server has handed over or refused; may be empty.
     pub(crate) returned: String,
     /// Set only for `postino address show`.
@@ -129,6 +138,7 @@ impl<'a> Expansion<'a> {
             original: recipient.to_string(),
             open: VecDeque::new(),
             seen: HashSet::new(),
+            confined: HashSet::new(),
             lookups: 0,
             targets: Vec::new(),
             accounts: HashMap::new(),
@@ -146,14 +156,16 @@ impl<'a> Expansion<'a> {
             sender: Vec::new(),
             is_sender_outside: false,
             organisation: None,
-            group_refusal: None,
+            partial_refusal: None,
             split: None,
             handover: Handover::default(),
+            passage: Passage::default(),
+            allows_author: false,
             returned: String::new(),
             explanation: None,
         };
         match rules.starting_point(recipient) {
-            Some(address) => expansion.push(address, 0),
+            Some(address) => expansion.push(address, 0, Way::default()),
             None => expansion.refuse(unknown_user()),
         }
         expansion
@@ -176,7 +188,7 @@ impl<'a> Expansion<'a> {
             None if self.targets.is_empty() => Step::Refused(match self.postmaster {
                 // Neither refused for good nor lost: the letter stays with its sender.
                 Some(_) => no_postmaster(),
-                None => self.group_refusal.clone().unwrap_or_else(unknown_user),
+                None => self.partial_refusal.clone().unwrap_or_else(unknown_user),
             }),
             None => {
                 let mut targets = self.targets.clone();
@@ -271,10 +283,16 @@ impl<'a> Expansion<'a> {
             self.refuse(too_many());
         }
         if self.open.is_empty() && self.refusal.is_none() {
-            for (address, local) in std::mem::take(&mut self.bypassed) {
-                if !self.reach.has_target(&address.folded()) {
+            // No DSN would report that the only copy has failed at another server.
+            let may_be_lost = self.passage.sender() == SenderVerdict::Forged
+                && self
+                    .targets
+                    .iter()
+                    .any(|it| !it.is_hosted() || it.group().is_some());
+            for (open, local) in std::mem::take(&mut self.bypassed) {
+                if may_be_lost || !self.reach.has_target(&open.address.folded()) {
                     self.held.retain(|held| *held != local);
-                    self.target(&address, Some(local));
+                    self.target(&open.address, Some(local), &open.way);
                 }
             }
             if self.targets.is_empty() {
@@ -309,18 +327,38 @@ impl<'a> Expansion<'a> {
             self.in_full_domain.insert(entry.account);
         }
         if forward.is_some_and(|forward| forward.no_copy) {
-            self.bypassed.push((open.address.clone(), local));
+            self.bypassed.push((open.clone(), local));
             self.held.extend(entry.held.then_some(local));
         } else {
-            self.target(&open.address, Some(local));
+            self.target(&open.address, Some(local), &open.way);
         }
         if let Some(forward) = forward.filter(|_| self.refusal.is_none()) {
             self.trail.forwards(&open.address, local, forward.no_copy);
-            self.alias(open, &forward.targets);
+            let by = match forward.no_copy {
+                true => By::Forwarding,
+                false => By::ForwardingWithCopy,
+            };
+            self.pass_to(open, &entry.address, by, &forward.targets);
         }
     }
 
     fn alias(&mut self, open: &Open, targets: &[String]) {
+        let address = match open.is_at(Form::WithoutTag) {
+            true => open.question(),
+            false => open.address.folded(),
+        };
+        let by = match targets {
+            [_] => By::OtherName,
+            _ => By::Alias,
+        };
+        self.pass_to(open, &address, by, targets);
+    }
+
+    /// Follows the targets of the alias or account at `address`.
+    fn pass_to(&mut self, open: &Open, address: &str, by: By, targets: &[String]) {
+        let Some(way) = self.way_through(&open.way, address, by) else {
+            return;
+        };
         if open.depth >= self.rules.depth {
             return self.refuse(Reply::new(
                 550,
@@ -330,7 +368,7 @@ impl<'a> Expansion<'a> {
         }
         for target in targets {
             match target.parse() {
-                Ok(address) => self.follow(open, address),
+                Ok(address) => self.follow(open, address, way.clone()),
                 // The directory checks targets when they are added; one that an older version
                 // let in must not cost the others their copy.
                 Err(error) => {
@@ -354,7 +392,13 @@ impl<'a> Expansion<'a> {
         self.note_postmaster(open);
         match &self.rules.postmaster {
             // As an alias: it may lead outside. If it was met before, it leads nowhere.
-            Some(address) if !self.is_restricted() => self.follow(open, address.clone()),
+            Some(address) if !self.is_restricted() => {
+                if let Some(way) =
+                    self.way_through(&open.way, &open.address.folded(), By::OtherName)
+                {
+                    self.follow(open, address.clone(), way);
+                }
+            }
             _ => self.oldest(open),
         }
     }
@@ -399,10 +443,13 @@ impl<'a> Expansion<'a> {
                 "relaying denied: authenticate to send to other domains",
             ));
         }
-        self.target(address, None);
+        match open.way.confined {
+            Some(stop) => self.stopped(stop),
+            None => self.target(address, None, &open.way),
+        }
     }
 
-    fn target(&mut self, address: &EmailAddress, local: Option<LocalTarget>) {
+    fn target(&mut self, address: &EmailAddress, local: Option<LocalTarget>, way: &Way) {
         if self.targets.len() >= self.rules.targets {
             return self.refuse(too_many());
         }
@@ -418,20 +465,24 @@ impl<'a> Expansion<'a> {
             notify: None,
             held: Vec::new(),
             split: None,
+            via: way.via.clone(),
         });
     }
 
-    fn follow(&mut self, from: &Open, to: EmailAddress) {
+    fn follow(&mut self, from: &Open, to: EmailAddress, way: Way) {
         self.reach.link(from.address.folded(), to.folded());
         self.trail.link(&from.address, &to);
         self.note_link(from, Some(&to));
-        self.push(to, from.depth + 1);
+        self.push(to, from.depth + 1, way);
     }
 
-    fn push(&mut self, address: EmailAddress, depth: usize) {
+    fn push(&mut self, address: EmailAddress, depth: usize, way: Way) {
         // A loop of aliases, or a second way to the same address.
-        if !self.seen.insert(address.folded()) {
-            return;
+        let is_new = self.seen.insert(address.folded());
+        match way.confined {
+            Some(_) if is_new => self.confined.extend([address.folded()]),
+            None if is_new || self.confined.remove(&address.folded()) => {}
+            _ => return,
         }
         if self.seen.len() > self.rules.targets.saturating_mul(2) {
             return self.refuse(too_many());
@@ -441,6 +492,7 @@ impl<'a> Expansion<'a> {
             address,
             depth,
             is_for_oldest: false,
+            way,
         });
     }
 

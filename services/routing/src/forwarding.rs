@@ -18,6 +18,8 @@ use crate::srs::{self, Origin, Srs, SrsError};
 
 /// The key of the secret's record.
 const SECRET: &str = "secret";
+/// Replaces a forged sender. The domain cannot exist (RFC 6761 section 6.4), so a bounce ends in our queue.
+const NOBODY: &str = "forged@sender.invalid";
 /// The feature level from which stores keep SRS records on mail shards.
 const STORED_SENDERS: u32 = 9;
 
@@ -122,6 +124,10 @@ impl Forwarding {
         };
         let Some(srs) = self.secret().await? else {
             return Ok(None);
+        };
+        let sender = match request.without_return {
+            true => NOBODY.parse().expect("the constant is an address"),
+            false => sender,
         };
         let inline = srs.forward(&sender, &ours, now_ms());
         if inline.as_ref().is_some_and(srs::fits) || !self.stores_senders().await? {

@@ -10,7 +10,7 @@ mod split;
 
 use std::sync::Weak;
 
-use postino_proto::mail::v1::{Handover, LocalTarget};
+use postino_proto::mail::v1::{Handover, LocalTarget, Passage};
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, Host, Hosts, PlanRequest, PlanResponse, Refusal,
@@ -58,6 +58,9 @@ struct Source<'a> {
     /// The address in From; may be empty.
     author: &'a str,
     handover: Option<&'a Handover>,
+    passage: Option<&'a Passage>,
+    /// The SRS address that stands for the recipient.
+    srs: Option<&'a str>,
     /// A folded address that the old server has handed over or refused; may be empty.
     returned: &'a str,
     /// Set if there is no message, and the steps are wanted.
@@ -204,12 +207,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             }
             Some(Err(refusal)) => Ok((Step::Refused(refusal), Findings::default())),
             Some(Ok(origin)) => {
+                let named = recipient.to_string();
+                let source = Source {
+                    srs: Some(&named),
+                    ..source
+                };
                 let (mut step, found) = self
                     .expand(&Recipient::Address(origin), Relay::Allowed, sender, source)
                     .await?;
                 if let Step::Targets(targets) = &mut step {
                     for target in targets {
-                        target.original = recipient.to_string();
+                        target.original.clone_from(&named);
                     }
                 }
                 Ok((step, found))
@@ -240,6 +248,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         source.author.clone_into(&mut expansion.author);
         source.returned.clone_into(&mut expansion.returned);
         expansion.handover = source.handover.cloned().unwrap_or_default();
+        expansion.passage = source.passage.cloned().unwrap_or_default();
+        if let Some(srs) = source.srs {
+            expansion.return_through(srs);
+        }
         if let Some(request) = source.explained {
             expansion.explain(request);
         }
@@ -266,12 +278,13 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
             announced,
             author,
             handover,
+            passage,
         } = request.into_inner();
         let source = Source {
             author: &author,
             handover: handover.as_ref(),
-            returned: "",
-            explained: None,
+            passage: passage.as_ref(),
+            ..Source::default()
         };
         let relay = match authenticated_account {
             0 => Relay::Denied,

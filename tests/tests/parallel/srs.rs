@@ -103,6 +103,7 @@ async fn only_the_forwarded_copy_is_rewritten(world: &World, srs: &str) -> Resul
 async fn routing_refuses_an_older_ingress(world: &World, srs: &str) -> Result<()> {
     let endpoint = format!("http://{}", world.postino.address("admin"));
     let request = RewriteRequest {
+        without_return: false,
         sender: VICTIM.to_owned(),
         recipient: srs.to_owned(),
     };

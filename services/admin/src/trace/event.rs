@@ -181,6 +181,12 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 ..Event::new(entry.at_ms, what(*recipient))
             }));
         }
+        if entry.ends.iter().any(|end| end.record().dsn_withheld) {
+            events.push(Event::new(
+                entry.at_ms,
+                "DSN withheld: the sender fails SPF, and is taken as forged",
+            ));
+        }
         // A child or a page of group members is no DSN.
         let is_named = |id: &String| {
             let mut ends = entry.ends.iter();

@@ -70,7 +70,9 @@ impl Session {
             checks.header(&header).await?;
         }
         let (id, header) = (letter.upload.queue_id(), letter.header.block());
-        checks.end(id, &header).await
+        let outcome = checks.end(id, &header).await?;
+        self.confirm_login().await?;
+        Ok(outcome)
     }
 
     /// Stores a message as the checks have decided.
@@ -104,13 +106,24 @@ impl Session {
             None => self.check_from(transaction, &structure).await?,
         };
         let assessment = self.assess(&structure, &outcome, authorship);
-        let refused = self
-            .review_handover(transaction, &structure, &outcome, &assessment.author)
+        let is_stopped = self
+            .review_passage(transaction, &structure, &outcome, &assessment)
             .await?;
+        let is_returned = self
+            .review_handover(transaction, &structure, &outcome)
+            .await?;
+        let mut refused = match is_stopped || is_returned {
+            true => Box::pin(self.resolve_with_header(transaction, &assessment.author)).await?,
+            false => Vec::new(),
+        };
         if !outcome.envelope_changes.is_empty() || !transaction.forwarded.is_empty() {
             let changes = &outcome.envelope_changes;
             Box::pin(self.readdress(transaction, changes, &assessment.author)).await?;
+            refused.retain(|it| !it.is_removed_by(changes));
             if transaction.targets.is_empty() {
+                if let Some(last) = refused.pop() {
+                    return Err(last.reply);
+                }
                 self.track_discarded(first).await?;
                 return Ok(first);
             }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use postino_message::Structure;
 use postino_proto::mail::v1::{
-    Envelope, Handover, Notify, Recipient as Target, ReturnContent, TlsOption,
+    Envelope, Handover, Notify, Passage, Recipient as Target, ReturnContent, TlsOption,
 };
 use postino_smtp::{MailOptions, RecipientOptions, Returned};
 
@@ -21,6 +21,8 @@ pub(super) struct Options {
     /// Groups must not pass the message to remote addresses.
     pub(super) local_members_only: bool,
     pub(super) handover: Handover,
+    /// Known at the end of data.
+    pub(super) passage: Passage,
 }
 
 impl Options {
@@ -31,6 +33,7 @@ impl Options {
             has_notify: false,
             local_members_only: false,
             handover: Handover::default(),
+            passage: Passage::default(),
         })
     }
 
@@ -42,6 +45,10 @@ impl Options {
     /// `None` for most messages.
     pub(super) fn handover(&self) -> Option<Handover> {
         (self.handover != Handover::default()).then(|| self.handover.clone())
+    }
+
+    pub(super) fn passage(&self) -> Option<Passage> {
+        (self.passage != Passage::default()).then(|| self.passage.clone())
     }
 
     /// Gives the options of one `RCPT` to its targets. Only one of them keeps SUCCESS, a mailbox if
@@ -93,6 +100,7 @@ impl Options {
         if envelope.recipients.iter().any(|it| it.group().is_some()) {
             envelope.handover = self.handover();
         }
+        envelope.passage = self.passage();
         envelope.utf8_header =
             self.smtputf8 && structure.fields().any(|field| !field.unfolded().is_ascii());
         envelope.bulk = structure.fields().any(|field| field.marks_bulk());

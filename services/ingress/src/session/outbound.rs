@@ -1,6 +1,8 @@
 //! The conditions for remote recipients: a user's limits, and the rules for forwarded mail.
 
 use postino_message::{Structure, claims_domain_of};
+use postino_proto::mail::v1::Recipient as Target;
+use postino_proto::passage::{self, Link, Mail, Next, ReturnPath, pass_on};
 use postino_proto::routing::v1::RewriteRequest;
 use postino_proto::store::v1::CountRecipientsRequest;
 use postino_types::{EnhancedStatus, Reply};
@@ -47,15 +49,12 @@ impl Session {
         }
         // The quarantine holds the forwarded copies too, until they are released.
         if outcome.verdict == Verdict::Spam && outcome.quarantine.is_none() {
-            transaction.drop_forwarding("is classed as spam")?;
+            transaction.drop_forwarding(passage::Verdict::Spam, "is classed as spam")?;
             return Ok(String::new());
         }
         let (via_srs, forwarded): (Vec<_>, Vec<_>) = remote.partition(|it| it.is_via_srs());
         let rewritten = match forwarded.first() {
-            Some(first) => {
-                self.rewrite(transaction, structure, &first.original)
-                    .await?
-            }
+            Some(first) => self.rewrite(transaction, structure, first).await?,
             None => String::new(),
         };
         // Copies may leave with either sender.
@@ -73,7 +72,8 @@ impl Session {
             None => return Ok(rewritten),
             Some(failure) if failure.is_temporary => return Err(unavailable()),
             Some(failure) => {
-                transaction.drop_forwarding(&format!("fails DMARC for {}", failure.domain))?;
+                let reason = format!("fails DMARC for {}", failure.domain);
+                transaction.drop_forwarding(passage::Verdict::Spoofed, &reason)?;
             }
         }
         Ok(String::new())
@@ -102,19 +102,31 @@ impl Session {
         }
     }
 
-    /// The SRS address for a message that `recipient` forwards; empty if the sender stays as it is.
+    /// The SRS address for a message that is forwarded to `target`; empty if the sender stays as it is.
     async fn rewrite(
         &self,
         transaction: &Transaction,
         structure: &Structure,
-        recipient: &str,
+        target: &Target,
     ) -> Result<String, Reply> {
-        if transaction.reverse_path.is_null() || claims_domain_of(structure.fields(), recipient) {
+        let sender = transaction.reverse_path.to_string();
+        let mail = Mail {
+            claims_our_domain: claims_domain_of(structure.fields(), &target.original),
+            ..transaction.options.passage.mail(&sender)
+        };
+        // A group stands for its outside members.
+        let link = Link {
+            to: Next::Outside,
+            ..target.link()
+        };
+        let return_path = pass_on(mail, link).return_path;
+        if return_path == ReturnPath::Unchanged {
             return Ok(String::new());
         }
         let request = RewriteRequest {
-            sender: transaction.reverse_path.to_string(),
-            recipient: recipient.to_owned(),
+            sender,
+            recipient: target.original.clone(),
+            without_return: return_path == ReturnPath::SrsWithoutReturn,
         };
         match self.server.clients.routing.rewrite(request).await {
             Ok(rewritten) => Ok(rewritten.reverse_path),
@@ -224,15 +236,23 @@ impl Session {
 impl Transaction {
     /// Removes forwarding targets, without a DSN: the sender may be forged. If a recipient would then get no
     /// copy at all, the message is refused, so that the sender of a false positive learns of it.
-    pub(super) fn drop_forwarding(&mut self, reason: &str) -> Result<(), Reply> {
+    pub(super) fn drop_forwarding(
+        &mut self,
+        verdict: passage::Verdict,
+        reason: &str,
+    ) -> Result<(), Reply> {
         if self.has_remote_only {
             let text = format!("This message {reason}, and is not forwarded");
             return Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text));
         }
         self.options.local_members_only = true;
+        let mail = Mail {
+            verdict,
+            ..Mail::default()
+        };
         let before = self.targets.len();
         self.targets
-            .retain(|target| target.is_hosted() || target.is_relayed());
+            .retain(|target| pass_on(mail, target.link()).stop.is_none());
         let dropped = before - self.targets.len();
         tracing::info!(reason, dropped, "message not forwarded");
         Ok(())

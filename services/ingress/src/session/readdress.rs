@@ -1,5 +1,5 @@
-//! Changes to the envelope at the end of data: those of milters, and the end of forwarding for an
-//! author whom the forwarding account has blocked.
+//! Changes to the envelope at the end of data: those of milters, and the end of forwarding for a loop,
+//! for junk, and for an author whom the forwarding account has blocked.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,8 +7,9 @@ use std::time::Duration;
 use postino_milter::EnvelopeChange;
 use postino_proto::mail::v1::Recipient as Target;
 use postino_proto::routing::v1::ResolveRequest;
+use postino_proto::split;
 use postino_smtp::{Notify, RecipientOptions};
-use postino_types::Reply;
+use postino_types::{EnhancedStatus, Reply};
 
 use super::mail::Transaction;
 use super::private::APPLICATION;
@@ -22,6 +23,14 @@ const BLOCK_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Refused {
     pub(super) target: Target,
     pub(super) reply: Reply,
+}
+
+impl Refused {
+    pub(super) fn is_removed_by(&self, changes: &[EnvelopeChange]) -> bool {
+        changes.iter().any(|change| {
+            matches!(change, EnvelopeChange::RemoveRecipient(it) if it.eq_ignore_ascii_case(&self.target.original))
+        })
+    }
 }
 
 impl Session {
@@ -72,9 +81,27 @@ impl Session {
             .map_or(Ok(()), Err)
     }
 
+    /// Resolves the recipients with what the header has shown. Returns those that are refused while others are not.
+    pub(super) async fn resolve_with_header(
+        &self,
+        transaction: &mut Transaction,
+        author: &str,
+    ) -> Result<Vec<Refused>, Reply> {
+        let recipients = transaction.accepted.clone();
+        let mut refused = self.resolve_again(transaction, recipients, author).await?;
+        // Routing has now applied the block lists too.
+        transaction.forwarded.clear();
+        let has_looped = |target: &Target| target.split.is_some_and(|leg| leg.looped);
+        if transaction.targets.iter().all(has_looped) {
+            let looped = || Reply::new(554, EnhancedStatus::permanent(4, 6), split::LOOP);
+            return Err(refused.pop().map_or_else(looped, |it| it.reply));
+        }
+        Ok(refused)
+    }
+
     /// Replaces the transaction's recipients, and keeps their DSN options. Returns those that are now refused
     /// permanently.
-    pub(super) async fn resolve_again(
+    async fn resolve_again(
         &self,
         transaction: &mut Transaction,
         recipients: Vec<String>,
@@ -130,6 +157,7 @@ impl Session {
         options: &RecipientOptions,
     ) -> Result<(), Reply> {
         request.handover = transaction.options.handover();
+        request.passage = transaction.options.passage();
         let recipient = request.recipient.clone();
         let mut targets = verdict(self.server.clients.routing.resolve(request).await)?;
         transaction.options.apply(options, &mut targets);

@@ -1,9 +1,9 @@
 //! Mail that may come from the old server of a split domain.
 
 use postino_message::Structure;
-use postino_proto::mail::v1::{Handover, Recipient as Target, Treatment, TreatmentKind};
-use postino_proto::split::{FIELD, LOOP};
-use postino_types::{EmailAddress, EnhancedStatus, Reply, ReversePath};
+use postino_proto::mail::v1::{Handover, Treatment, TreatmentKind};
+use postino_proto::split::FIELD;
+use postino_types::{EmailAddress, Reply, ReversePath};
 
 use super::mail::Transaction;
 use super::readdress::Refused;
@@ -35,15 +35,14 @@ impl Session {
         }
     }
 
-    /// Resolves the recipients again if the header shows that the message has been at the old server, or
-    /// that its sender is no colleague. Returns the recipients that are refused while others are not.
+    /// Returns whether the targets may change: the header shows that the message has been at the old server, or
+    /// that its sender is no colleague.
     pub(super) async fn review_handover(
         &self,
         transaction: &mut Transaction,
         structure: &Structure,
         outcome: &Outcome,
-        author: &str,
-    ) -> Result<Vec<Refused>, Reply> {
+    ) -> Result<bool, Reply> {
         let (handover, targets) = (&mut transaction.options.handover, &transaction.targets);
         let has_leg = targets.iter().any(|it| it.split.is_some());
         // The members of a group are not known yet, and may be at an old server.
@@ -58,26 +57,15 @@ impl Session {
             true => String::new(),
             false => std::mem::take(&mut handover.colleague),
         };
-        let is_changed = is_returned || (has_group && Box::pin(self.is_split(&claimed)).await?);
-        if !is_changed {
-            return Ok(Vec::new());
-        }
-        let recipients = transaction.accepted.clone();
-        let mut refused = Box::pin(self.resolve_again(transaction, recipients, author)).await?;
-        let has_looped = |target: &Target| target.split.is_some_and(|leg| leg.looped);
-        if transaction.targets.iter().all(has_looped) {
-            let looped = || Reply::new(554, EnhancedStatus::permanent(4, 6), LOOP);
-            return Err(refused.pop().map_or_else(looped, |it| it.reply));
-        }
-        Ok(refused)
+        Ok(is_returned || (has_group && Box::pin(self.is_split(&claimed)).await?))
     }
 
-    /// Whether a sender, which may be empty, is in a split domain.
-    async fn is_split(&self, sender: &str) -> Result<bool, Reply> {
-        let Ok(sender) = sender.parse::<EmailAddress>() else {
+    /// Whether an address, which may be empty, is in a split domain.
+    pub(super) async fn is_split(&self, address: &str) -> Result<bool, Reply> {
+        let Ok(address) = address.parse::<EmailAddress>() else {
             return Ok(false);
         };
-        let domain = format!("@{}", sender.domain());
+        let domain = format!("@{}", address.domain());
         let found = self.server.clients.store.cached_lookup(domain).await;
         found
             .map(|it| it.split.is_some())
@@ -92,6 +80,7 @@ impl Transaction {
             let flow = self.ruling.flow.get_or_insert_default();
             target.treatment = flow.add_treatment(Treatment {
                 kind: TreatmentKind::Bounce.into(),
+                status: reply.status().map(|it| it.to_string()).unwrap_or_default(),
                 reason: reply.lines().join(" "),
                 ..Treatment::default()
             });

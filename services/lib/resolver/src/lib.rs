@@ -22,6 +22,7 @@
 #![doc(hidden)]
 
 mod name;
+pub mod passing;
 mod search;
 mod subaddress;
 mod walk;

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use postino_clock::now_ms;
 use postino_proto::legacy::{GROUP_EXPANDED, MORE_MEMBERS, QUEUED_AS};
 use postino_proto::mail::v1::{Envelope, Recipient};
+use postino_proto::passage::loop_reply;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
     Deferred, Letter, LetterOutcome, NewLetter, OutcomeCause, RecipientOutcome, RecipientState,
@@ -191,7 +192,9 @@ async fn page(
 }
 
 fn result_of(group: u32, tally: Tally, last: Option<&NewLetter>) -> RecipientResult {
-    if !tally.is_reached {
+    if !tally.is_reached && tally.has_looped {
+        return RecipientResult::ours(group, &loop_reply());
+    } else if !tally.is_reached {
         let text = "no member of the group accepts this message";
         let reply = Reply::new(550, EnhancedStatus::permanent(2, 4), text);
         return RecipientResult::ours(group, &reply);

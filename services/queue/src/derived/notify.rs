@@ -9,6 +9,7 @@ use postino_message::dsn::{
 };
 use postino_message::{Limits, Scanner, deliver, return_path_field};
 use postino_proto::mail::v1::{Envelope, Origin, Recipient, ReturnContent, TraceContext};
+use postino_proto::passage::{Dsn, pass_on};
 use postino_proto::store::v1::{Letter, NewLetter};
 use postino_resolver::is_plus_form;
 use postino_rules::Stage;
@@ -65,6 +66,12 @@ impl Reported<'_> {
             Decision::Deferred { notice, .. } => notify.delay && *notice == Notice::Due,
             Decision::Bounced(_) => notify.failure,
         }
+    }
+
+    /// What the sender of the message may be told.
+    pub(crate) fn dsn(&self, letter: &Letter) -> Dsn {
+        let mail = letter.envelope.as_ref().map(Envelope::mail);
+        pass_on(mail.unwrap_or_default(), self.recipient.link()).dsn
     }
 
     /// What distinguishes this report from the message's others.
@@ -156,10 +163,9 @@ impl Notifier {
     ) -> Result<Option<NewLetter>, NotNow> {
         let mut envelope = letter.envelope.clone().unwrap_or_default();
         // RFC 3461 section 4.3: only a failure returns the body.
-        if !reported
-            .iter()
-            .any(|r| matches!(r.decision, Decision::Bounced(_)))
-        {
+        if !reported.iter().any(|r| {
+            matches!(r.decision, Decision::Bounced(_)) && r.dsn(letter) == Dsn::AsRequested
+        }) {
             envelope.set_return_content(ReturnContent::Headers);
         }
         let to = match envelope.parsed_reverse_path() {

@@ -8,6 +8,8 @@ use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
 use postino_proto::legacy::{QUEUED_AS, REDIRECT_FAILED};
 use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
+use postino_proto::passage::{By, Earlier, Link, Next, ReturnPath, joined, loop_reply, pass_on};
+use postino_proto::routing::v1::RewriteRequest;
 use postino_proto::store::v1::{NewLetter, OutcomeCause};
 use postino_rules::Stage;
 use postino_types::{EnhancedStatus, Reply, ReversePath};
@@ -57,7 +59,14 @@ pub(crate) async fn resubmit(
             None if script.only_copy => {
                 permitted(routing, &mut evaluator, &envelope, &bare.address).await?
             }
-            None => routing.resolve(&bare.address).await?,
+            None => match routing
+                .resolve_after(envelope.passage.as_ref(), &bare.address)
+                .await?
+            {
+                // The account has its copy, and so have those behind the address.
+                Err(reply) if reply == loop_reply() => Ok(Vec::new()),
+                resolved => resolved,
+            },
         };
         let mut success = None;
         if script.only_copy
@@ -100,6 +109,7 @@ pub(crate) async fn resubmit(
         replies.push(refusal.map(|it| (it, OutcomeCause::Attempted)).or(success));
         for mut target in resolved.unwrap_or_default() {
             target.notify = bare.notify;
+            target.via = joined(&bare.via, &target.via);
             // The next account may redirect too, and must know of an SRS address.
             if is_redirect
                 && (target.local.is_none() || target.group().is_some() || bare.is_via_srs())
@@ -138,18 +148,7 @@ pub(crate) async fn resubmit(
     if is_redirect {
         new.shared_octets = letter.size;
         new.email = Spooled { store, id, letter }.plain_email().await?;
-        let is_remote = recipients
-            .iter()
-            .any(|target| target.local.is_none() || target.group().is_some());
-        let keeps_sender = script.keep_sender
-            || indexes
-                .iter()
-                .any(|&index| envelope.recipient(index).is_some_and(involves_srs));
-        if is_remote && !keeps_sender && !envelope.reverse_path.is_empty() {
-            envelope.forward_path = routing
-                .rewrite(&envelope.reverse_path, &script.address)
-                .await?;
-        }
+        envelope.forward_path = forward_path(routing, &envelope, indexes, &recipients).await?;
     } else {
         // It may hold a reservation.
         drop(evaluator);
@@ -172,6 +171,43 @@ pub(crate) async fn resubmit(
     Ok((results(indexes, &replies, Some(&new.queue_id)), Some(new)))
 }
 
+/// The SRS address for the `targets` of these recipients of a redirect; empty if the sender stays as it is.
+async fn forward_path(
+    routing: &dyn Routing,
+    redirect: &Envelope,
+    indexes: &[u32],
+    targets: &[Recipient],
+) -> Result<String, CallError> {
+    let mut named = indexes
+        .iter()
+        .filter_map(|index| redirect.recipient(*index));
+    let link = Link {
+        by: match named.any(involves_srs) {
+            true => By::SrsReturn,
+            false => By::Redirect,
+        },
+        earlier: Earlier::Never,
+        to: match targets
+            .iter()
+            .any(|it| it.local.is_none() || it.group().is_some())
+        {
+            true => Next::Outside,
+            false => Next::Hosted,
+        },
+    };
+    match (pass_on(redirect.mail(), link).return_path, &redirect.script) {
+        (ReturnPath::Unchanged, _) | (_, None) => Ok(String::new()),
+        (return_path, Some(script)) => {
+            let request = RewriteRequest {
+                sender: redirect.reverse_path.clone(),
+                recipient: script.address.clone(),
+                without_return: return_path == ReturnPath::SrsWithoutReturn,
+            };
+            routing.srs_address(request).await
+        }
+    }
+}
+
 /// The targets of one address of a redirect, or the refusal by routing or by a rule.
 async fn permitted(
     routing: &dyn Routing,
@@ -179,7 +215,10 @@ async fn permitted(
     redirect: &Envelope,
     address: &str,
 ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
-    let targets = match routing.resolve(address).await? {
+    let targets = match routing
+        .resolve_after(redirect.passage.as_ref(), address)
+        .await?
+    {
         Ok(targets) => targets,
         refused => return Ok(refused),
     };
@@ -261,13 +300,7 @@ async fn keep(
     let Some(script) = &redirect.script else {
         return Ok(None);
     };
-    let mut own = match routing.resolve(&script.address).await? {
-        Err(reply) if is_temporary(&reply) => {
-            return Err(CallError::Unavailable(reply.to_string()));
-        }
-        resolved => resolved.unwrap_or_default(),
-    };
-    own.retain(|target| is_own(script, target));
+    let own = own_mailbox(routing, redirect, script).await?;
     if own.is_empty() {
         return Ok(None);
     }
@@ -278,6 +311,25 @@ async fn keep(
         }
     }
     Ok(Some(own))
+}
+
+/// The account that has made a redirect; empty if it takes no mail.
+pub(super) async fn own_mailbox(
+    routing: &dyn Routing,
+    redirect: &Envelope,
+    script: &ScriptOrigin,
+) -> Result<Vec<Recipient>, CallError> {
+    let mut own = match routing
+        .resolve_after(redirect.passage.as_ref(), &script.address)
+        .await?
+    {
+        Err(reply) if is_temporary(&reply) => {
+            return Err(CallError::Unavailable(reply.to_string()));
+        }
+        resolved => resolved.unwrap_or_default(),
+    };
+    own.retain(|target| is_own(script, target));
+    Ok(own)
 }
 
 /// The envelope with other recipients, and their header fields.

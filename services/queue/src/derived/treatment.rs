@@ -56,7 +56,10 @@ impl Desk {
         let treatment = envelope.treatment(first);
         match treatment.map(|it| (it.kind(), it)) {
             Some((TreatmentKind::Bounce | TreatmentKind::Drop, treatment)) => {
-                let status = EnhancedStatus::permanent(7, 1);
+                let status = treatment
+                    .status
+                    .parse()
+                    .unwrap_or(EnhancedStatus::permanent(7, 1));
                 let reply = Reply::new(550, status, treatment.reason.clone());
                 Ok((alike(indexes, &reply, OutcomeCause::StoppedByRule), None))
             }
@@ -272,6 +275,9 @@ pub(crate) fn child_envelope(id: QueueId, parent: &Envelope, indexes: &[u32]) ->
 /// An administrator who releases a message overrules the spam verdict.
 pub(crate) fn clear_spam(envelope: &mut Envelope) {
     envelope.spam = false;
+    if let Some(passage) = &mut envelope.passage {
+        passage.junk = false;
+    }
     if let Some(assessment) = &mut envelope.assessment {
         assessment.spam.clear();
     }

@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use postino_client::{CallError as Failure, RoutingClient, StoreClient};
 use postino_clock::now_ms;
 use postino_proto::FaultKind;
-use postino_proto::mail::v1::{Recipient, TlsOption};
+use postino_proto::mail::v1::{Passage, Recipient, TlsOption};
 use postino_proto::routing::v1::{
     CheckSenderRequest, ExpandGroupRequest, ExpandGroupResponse, FindRouteRequest, Hosts,
     PlanRequest, ResolveRequest, RewriteRequest, Route, find_route_response, plan_response,
@@ -199,8 +199,16 @@ impl Routing for RoutingClient {
     }
 
     async fn rewrite(&self, sender: &str, recipient: &str) -> Result<String, CallError> {
-        let (sender, recipient) = (sender.to_owned(), recipient.to_owned());
-        match RoutingClient::rewrite(self, RewriteRequest { sender, recipient }).await {
+        let request = RewriteRequest {
+            sender: sender.to_owned(),
+            recipient: recipient.to_owned(),
+            without_return: false,
+        };
+        self.srs_address(request).await
+    }
+
+    async fn srs_address(&self, request: RewriteRequest) -> Result<String, CallError> {
+        match RoutingClient::rewrite(self, request).await {
             Err(failure) if failure.is_unknown_method() => Ok(String::new()),
             response => Ok(response?.reverse_path),
         }
@@ -211,7 +219,15 @@ impl Routing for RoutingClient {
     }
 
     async fn resolve(&self, address: &str) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
-        targets(self, OURSELVES, address, None).await
+        self.resolve_after(None, address).await
+    }
+
+    async fn resolve_after(
+        &self,
+        passage: Option<&Passage>,
+        address: &str,
+    ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+        targets(self, OURSELVES, address, None, passage).await
     }
 
     async fn resolve_for(
@@ -220,7 +236,7 @@ impl Routing for RoutingClient {
         address: &str,
         size: u64,
     ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
-        targets(self, account, address, Some(size)).await
+        targets(self, account, address, Some(size), None).await
     }
 
     async fn route(
@@ -290,11 +306,13 @@ async fn targets(
     authenticated_account: u64,
     address: &str,
     announced: Option<u64>,
+    passage: Option<&Passage>,
 ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
     let request = ResolveRequest {
         recipient: address.to_owned(),
         authenticated_account,
         announced,
+        passage: passage.cloned(),
         ..ResolveRequest::default()
     };
     match routing.resolve(request).await?.verdict {

@@ -4,8 +4,10 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use postino_client::StoreClient;
-use postino_proto::mail::v1::{Recipient, TlsOption};
-use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse, Hosts, Route};
+use postino_proto::mail::v1::{Passage, Recipient, TlsOption};
+use postino_proto::routing::v1::{
+    ExpandGroupRequest, ExpandGroupResponse, Hosts, RewriteRequest, Route,
+};
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
@@ -124,6 +126,15 @@ pub trait Routing: Send + Sync + 'static {
     ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
         self.resolve(address).await
     }
+    /// Resolves the target of a redirect. By default as [`resolve`](Self::resolve).
+    #[doc(hidden)]
+    async fn resolve_after(
+        &self,
+        _passage: Option<&Passage>,
+        address: &str,
+    ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+        self.resolve(address).await
+    }
     /// Where a domain's mail goes, or the reply it fails with.
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError>;
     /// The reply that new mail of this size to an address is refused with, such as for a full mailbox.
@@ -148,6 +159,11 @@ pub trait Routing: Send + Sync + 'static {
     /// leaves the sender as it is.
     async fn rewrite(&self, _sender: &str, _recipient: &str) -> Result<String, CallError> {
         Ok(String::new())
+    }
+    /// As [`rewrite`](Self::rewrite), which by default ignores the rest of the request.
+    #[doc(hidden)]
+    async fn srs_address(&self, request: RewriteRequest) -> Result<String, CallError> {
+        self.rewrite(&request.sender, &request.recipient).await
     }
     /// The route from a sender domain to a recipient domain, or the reply that the message fails with.
     /// `None` if routing is of a release that has only [`plan`](Self::plan).

@@ -119,7 +119,7 @@ impl Remote {
         };
         let letter = letter.map_err(|error| Status::unavailable(error.to_string()))?;
         let letter = letter.ok_or_else(|| Status::not_found("the message is already settled"))?;
-        let mut parcel = Parcel::new(id, &letter, &request.recipients)
+        let mut parcel = Parcel::new(id, &letter, &request.recipients, self.cluster())
             .map_err(|reply| Status::internal(reply.to_string()))?;
         parcel.started = started;
         parcel.prefetched = prefetched;

@@ -146,8 +146,8 @@ pub(crate) struct Parcel {
     /// Set by an operator; empty for the normal route.
     pub(crate) next_hop: String,
     pub(crate) prefetched: Option<Prefetched>,
-    /// The `Delivered-To` fields of a redirected message, which go above its content.
-    pub(crate) redirect_fields: String,
+    /// The fields that name who has passed the message on, which go above its content.
+    pub(crate) passage_fields: String,
     /// The fields for the old server of a split domain; empty for any other.
     split_fields: String,
     options: Arc<SenderOptions>,
@@ -157,7 +157,12 @@ pub(crate) struct Parcel {
 
 impl Parcel {
     /// What a letter's record says about these recipients.
-    pub(crate) fn new(id: QueueId, letter: &Letter, recipients: &[u32]) -> Result<Self, Reply> {
+    pub(crate) fn new(
+        id: QueueId,
+        letter: &Letter,
+        recipients: &[u32],
+        cluster: &str,
+    ) -> Result<Self, Reply> {
         let broken =
             |why: &str| Reply::new(554, postino_types::EnhancedStatus::permanent(3, 0), why);
         let envelope = letter
@@ -178,6 +183,7 @@ impl Parcel {
         let named = recipients
             .iter()
             .filter_map(|&index| envelope.recipient(index));
+        let first = named.clone().next();
         let reverse_path = envelope.sender_for(named).parse::<ReversePath>();
         Ok(Self {
             id,
@@ -191,7 +197,9 @@ impl Parcel {
             message_id: envelope.message_id.clone(),
             next_hop: admission::next_hop(letter, recipients),
             prefetched: None,
-            redirect_fields: envelope.redirect_fields(),
+            passage_fields: first
+                .map(|to| envelope.passage_fields(to, cluster))
+                .unwrap_or_default(),
             split_fields: envelope.split_fields(recipients, &id.to_string()),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
             past: admission::Past::of(letter, recipients),
@@ -228,7 +236,7 @@ impl Remote {
         tenure: &Tenure,
         (turn, asked): (Turn, Option<Asked>),
     ) -> Delivery {
-        let mut parcel = match Parcel::new(id, letter, recipients) {
+        let mut parcel = match Parcel::new(id, letter, recipients, self.cluster()) {
             Ok(parcel) => Parcel {
                 prefetched,
                 ..parcel
@@ -288,6 +296,14 @@ impl Remote {
             true => late,
             false => Delivery::Ended(end),
         }
+    }
+
+    /// The cluster's id, for loop marks.
+    pub(crate) fn cluster(&self) -> &str {
+        self.store
+            .directory()
+            .and_then(|it| it.channels().cluster_id())
+            .unwrap_or_default()
     }
 
     /// When something is tried again that failed inside the cluster.

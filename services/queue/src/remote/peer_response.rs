@@ -112,7 +112,7 @@ mod tests {
             message_id: String::new(),
             next_hop: String::new(),
             prefetched: None,
-            redirect_fields: String::new(),
+            passage_fields: String::new(),
             split_fields: String::new(),
             options: Default::default(),
             past: Default::default(),

@@ -66,12 +66,9 @@ impl Remote {
         };
         let content = match signed {
             Ok(mut content) => {
-                content.signatures.insert_str(0, &parcel.split_fields);
-                content.size += parcel.split_fields.len() as u64;
-                // An address that is not ASCII would need SMTPUTF8.
-                if parcel.redirect_fields.is_ascii() {
-                    content.signatures.insert_str(0, &parcel.redirect_fields);
-                    content.size += parcel.redirect_fields.len() as u64;
+                for fields in [&parcel.split_fields, &parcel.passage_fields] {
+                    content.signatures.insert_str(0, fields);
+                    content.size += fields.len() as u64;
                 }
                 content
             }

@@ -31,6 +31,8 @@ pub(crate) enum Notified {
     NullReversePath,
     /// Not made: its recipient does not exist.
     Undeliverable,
+    /// Not made: the sender is forged.
+    Withheld,
 }
 
 /// What is counted of the attempts that go one way.
@@ -47,7 +49,7 @@ pub(crate) struct Metrics {
     /// By [`To`].
     attempts: [Attempts; 2],
     /// By [`Notified`].
-    notifications: [Counter; 3],
+    notifications: [Counter; 4],
     sites: SiteOutcomes,
     commits: Counter,
     settled: Counter,
@@ -138,7 +140,7 @@ impl Metrics {
         });
         Self {
             attempts: ["local", "remote"].map(to),
-            notifications: ["sent", "null_reverse_path", "undeliverable"].map(notified),
+            notifications: ["sent", "null_reverse_path", "undeliverable", "withheld"].map(notified),
             sites: SiteOutcomes::new(registry, sites),
             commits: counter("settle_commits", "Commits of delivery results"),
             settled: counter("settled_letters", "Delivery results recorded"),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use postino_clock::now_ms;
-use postino_proto::mail::v1::Recipient;
+use postino_proto::passage::Dsn;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
 use postino_telemetry::mark;
@@ -18,6 +18,7 @@ use crate::outcome::{Decision, decide};
 use crate::ports::CallError;
 use crate::schedule::{Notice, millis};
 use crate::shard::settle::NotSettled;
+use crate::telemetry::metrics::Notified;
 use crate::telemetry::spans::{record_failure, record_outcome};
 use crate::telemetry::tracking;
 use crate::work::group::{GroupEnd, recipient};
@@ -58,6 +59,7 @@ impl Desk {
             // Before what follows from it, which is part of the story.
             mark::failed(&Span::current(), "not delivered");
         }
+        self.withhold_dsns(job.letter, &mut results, &decisions);
         let mut notifications = match self.notifications(job, &results, &decisions, now).await {
             Ok(notifications) => notifications,
             Err(error) if !tried => {
@@ -147,6 +149,23 @@ impl Desk {
         )
     }
 
+    /// Marks the results whose DSN would go to a forged sender.
+    fn withhold_dsns(
+        &self,
+        letter: &Letter,
+        results: &mut [RecipientResult],
+        decisions: &[Decision],
+    ) {
+        for (result, decision) in results.iter_mut().zip(decisions) {
+            let report = due_report(letter, result, decision);
+            result.record.dsn_withheld = report.is_some_and(|it| it.dsn(letter) == Dsn::Withheld);
+        }
+        if results.iter().any(|it| it.record.dsn_withheld) {
+            tracing::info!(queue_id = %letter.queue_id, "no DSN is sent to a forged sender");
+            self.metrics.notified(Notified::Withheld);
+        }
+    }
+
     async fn notifications(
         &self,
         job: &Job<'_>,
@@ -154,18 +173,11 @@ impl Desk {
         decisions: &[Decision],
         now: u64,
     ) -> Result<Vec<NewLetter>, NotNow> {
-        let unknown = Recipient::default();
         let pairs: Vec<Reported<'_>> = results
             .iter()
             .zip(decisions)
-            .map(|(attempted, decision)| Reported {
-                recipient: recipient(job.letter, attempted.recipient).unwrap_or(&unknown),
-                attempted,
-                decision,
-            })
-            .filter(Reported::is_wanted)
-            .filter(|it| is_reportable(job.letter, it.attempted))
-            .filter(|it| !is_reported(job.letter, it.attempted.recipient, it.decision))
+            .filter(|(result, _)| !result.record.dsn_withheld)
+            .filter_map(|(result, decision)| due_report(job.letter, result, decision))
             .collect();
         if pairs.is_empty() {
             return Ok(Vec::new());
@@ -214,6 +226,23 @@ impl Desk {
             .filter(|decision| **decision == Decision::Delivered);
         delivered.for_each(|_| self.metrics.delivered_after(delay));
     }
+}
+
+/// What a DSN would report of a result, if one is due.
+fn due_report<'a>(
+    letter: &'a Letter,
+    attempted: &'a RecipientResult,
+    decision: &'a Decision,
+) -> Option<Reported<'a>> {
+    let report = Reported {
+        recipient: recipient(letter, attempted.recipient)?,
+        attempted,
+        decision,
+    };
+    let is_due = report.is_wanted()
+        && is_reportable(letter, attempted)
+        && !is_reported(letter, attempted.recipient, decision);
+    is_due.then_some(report)
 }
 
 /// Recipients that were deferred together share their next attempt, even if their attempt counts differ.

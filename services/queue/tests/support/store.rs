@@ -605,6 +605,7 @@ impl Routing for MemoryRouting {
             notify: None,
             held: Vec::new(),
             split: None,
+            via: Vec::new(),
         };
         match address {
             "nobody@example.org" => Ok(Err(Reply::new(

@@ -1,6 +1,7 @@
 //! A group is one target, and only if its policy admits the sender. Every path to a group ends here:
 //! `RCPT`, aliases, forwarding, redirects and outer groups.
 
+use postino_proto::passage::By;
 use postino_proto::store::v1::{GroupEntry, GroupSenders};
 use postino_types::{EnhancedStatus, Reply};
 
@@ -34,13 +35,13 @@ impl Expansion<'_> {
             .outsider_refusal(group)
             .or_else(|| refusal(group, &self.sender));
         if let Some(reply) = refused.filter(|_| self.follows_forwarding) {
-            self.group_refusal = Some(reply);
+            self.partial_refusal = Some(reply);
         } else if let Some(first) = self.accounts.get(&group.id) {
             self.trail.same(first, &open.address);
             self.reach.link(open.address.folded(), first.clone());
-        } else {
+        } else if let Some(way) = self.way_through(&open.way, &group.address, By::Group) {
             self.accounts.insert(group.id, open.address.folded());
-            self.target(&open.address, Some(group.target()));
+            self.target(&open.address, Some(group.target()), &way);
         }
     }
 }

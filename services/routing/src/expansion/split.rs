@@ -72,7 +72,7 @@ impl Expansion<'_> {
             return;
         }
         let place = self.targets.len();
-        self.target(address, None);
+        self.target(address, None, &open.way);
         if let Some(target) = self.targets.get_mut(place) {
             target.split = Some(leg);
         }

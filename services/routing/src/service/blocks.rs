@@ -1,10 +1,12 @@
 //! An account does not forward mail from an author whom it has blocked. It keeps the message instead.
+//! It does forward junk from an author whom it allows.
 
 use postino_proto::mail::v1::LocalTarget;
 use postino_proto::store::v1::LookupResponse;
 use postino_proto::store::v1::lookup_response::Entry;
 
 use crate::directory::Directory;
+use crate::expansion::Expansion;
 
 /// What one expansion has found about forwarding accounts.
 #[derive(Debug, Default, Clone, Copy)]
@@ -16,13 +18,15 @@ pub(super) struct Blocks {
 }
 
 impl Blocks {
-    /// Removes the forwarding from the entry of an account that has blocked `author`.
+    /// Removes the forwarding from the entry of an account that has blocked the author.
     pub(super) async fn apply(
         &mut self,
         directory: &impl Directory,
-        author: &str,
+        expansion: &mut Expansion<'_>,
         found: &mut LookupResponse,
     ) {
+        let author = &expansion.author;
+        expansion.allows_author = false;
         let Some(Entry::Account(entry)) = &mut found.entry else {
             return;
         };
@@ -36,7 +40,10 @@ impl Blocks {
         };
         match Box::pin(directory.has_blocked(mailbox, author)).await {
             Some(true) => (entry.forward, self.is_author_blocked) = (None, true),
-            Some(false) => {}
+            Some(false) => {
+                expansion.allows_author = expansion.passage.author_confirmed
+                    && Box::pin(directory.allows(mailbox, author)).await;
+            }
             None => {
                 tracing::info!(account = mailbox.account, "a block list cannot be read");
                 self.has_failed = true;

@@ -1,5 +1,6 @@
 //! The `GroupExpansion` gRPC service.
 
+use postino_proto::passage::loop_reply;
 use postino_proto::routing::v1::group_expansion_server::GroupExpansion;
 use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
 use postino_proto::store::v1::lookup_response::Entry;
@@ -38,8 +39,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             after,
             mut author,
             handover,
+            passage,
         } = request;
-        let handover = handover.unwrap_or_default();
+        let (handover, passage) = (handover.unwrap_or_default(), passage.unwrap_or_default());
         let principals = match self.colleague(&handover).await? {
             Some((principals, _)) => principals,
             None => self.principals(sender).await?,
@@ -66,14 +68,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             {
                 inner.set_senders(GroupSenders::Anyone);
             }
-            let mut blocks = Blocks::default();
-            blocks.apply(&self.directory, &author, &mut found).await;
             let mut expansion =
                 Expansion::new(&self.rules, &Recipient::Address(address), Relay::Allowed);
             expansion.set_sender(principals.clone());
             expansion.handover.clone_from(&handover);
-            expansion.answer(found);
+            expansion.passage.clone_from(&passage);
             expansion.author.clone_from(&author);
+            let mut blocks = Blocks::default();
+            blocks
+                .apply(&self.directory, &mut expansion, &mut found)
+                .await;
+            expansion.answer(found);
             let (step, findings) = self.finish(expansion, sender).await?;
             if blocks.has_failed || findings.blocks.has_failed {
                 author.clear();
@@ -83,7 +88,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 Step::Refused(reply) if reply.code() < 500 => {
                     return Err(DirectoryUnavailable(reply.to_string()));
                 }
-                Step::Refused(_) | Step::Lookup(_) => page.refused += 1,
+                refused => {
+                    page.refused += 1;
+                    page.looped |= refused == Step::Refused(loop_reply());
+                }
             }
             if page.targets.len() > PAGE_TARGETS {
                 page.next = member.cursor;

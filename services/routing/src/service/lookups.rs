@@ -56,7 +56,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             let missing = || DirectoryUnavailable("a lookup has no answer".to_owned());
             let mut found = answers.get(&address).cloned().ok_or_else(missing)?;
             blocks
-                .apply(&self.directory, &expansion.author, &mut found)
+                .apply(&self.directory, &mut expansion, &mut found)
                 .await;
             let is_group = matches!(found.entry, Some(Entry::Group(_)));
             if found.stale && is_unknown(&found) && (is_group || !expansion.is_at_tag()) {

@@ -99,7 +99,10 @@ impl Planner<'_, '_> {
                     .forbids(&to, origin.as_ref())
                     .or_else(|| self.forbids_redirect(&to, edit, targets.len()))
                 {
-                    None => targets.push((edit, to)),
+                    None => {
+                        plan.checks.extend(self.redirect_record(&to));
+                        targets.push((edit, to));
+                    }
                     Some(why) => {
                         note += &format!(" (not sent: {why})");
                         must_keep = true;
@@ -118,13 +121,14 @@ impl Planner<'_, '_> {
             }
             notes.push(note);
         }
-        // The redirect keeps the null sender (RFC 5228 section 4.2), so no bounce reports its failure.
-        if self.message.sender.is_empty()
-            && !targets.is_empty()
+        if !targets.is_empty()
             && plan.copies.is_empty()
             && plan.rejection.is_empty()
+            && let Some(sender) = self.unreported_sender()
         {
-            notes.push("kept, since a message with a null sender cannot bounce".to_owned());
+            notes.push(format!(
+                "kept, since a message with a {sender} sender cannot bounce"
+            ));
             must_keep = true;
         }
         // A rejected message is not kept in place of a redirect.

@@ -265,6 +265,7 @@ pub(crate) fn envelope(to: &[Option<Account>]) -> Envelope {
         notify: None,
         held: Vec::new(),
         split: None,
+        via: Vec::new(),
     };
     Envelope {
         reverse_path: "x@example.net".into(),

@@ -6,7 +6,7 @@ use postino_proto::routing::v1::{
 use postino_types::{Domain, EnhancedStatus, Reply};
 
 use super::parse::has_dmarc_pass;
-use crate::checks::{DmarcFailure, Verdict};
+use crate::checks::{DmarcFailure, Verdict, is_within};
 
 /// What happens to a message, from the mildest to the strictest.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,6 +95,17 @@ pub(super) fn may_be_forged(results: &VerifyResponse) -> bool {
             .any(|it| it.result() == AuthResult::Fail)
 }
 
+/// Whether SPF fails for the envelope sender's domain, and no DKIM signature confirms it. One that cannot be
+/// verified at the moment may.
+pub(super) fn is_sender_forged(results: &VerifyResponse, sender: &Domain) -> bool {
+    let sender = sender.as_str();
+    let is_signed = results.dkim.iter().any(|it| {
+        matches!(it.result(), AuthResult::Pass | AuthResult::Temperror)
+            && (is_within(sender, &it.domain) || is_within(&it.domain, sender))
+    });
+    results.spf() == AuthResult::Fail && !is_signed
+}
+
 fn for_domain(dmarc: &DmarcVerification, results: &VerifyResponse, trusted: &[Domain]) -> Action {
     let (result, domain) = (dmarc.result(), &dmarc.domain);
     if dmarc.policy() == DmarcPolicy::None
@@ -146,6 +157,36 @@ mod tests {
         VerifyResponse {
             dmarc: dmarc.collect(),
             ..VerifyResponse::default()
+        }
+    }
+
+    #[test]
+    fn a_sender_is_forged_only_if_spf_fails_and_its_domain_has_not_signed() {
+        use AuthResult::{Fail, None, Pass, Softfail, Temperror};
+        for (spf, dkim, signer, expected) in [
+            (Fail, Fail, "mail.a.test", true),
+            (Fail, Pass, "b.test", true),
+            (Fail, Pass, "mail.a.test", false),
+            (Fail, Pass, "A.test", false),
+            (Fail, Temperror, "a.test", false),
+            (Softfail, Fail, "a.test", false),
+            (None, Fail, "a.test", false),
+        ] {
+            let results = VerifyResponse {
+                spf: spf.into(),
+                dkim: vec![postino_proto::routing::v1::DkimVerification {
+                    result: dkim.into(),
+                    domain: signer.to_owned(),
+                    ..Default::default()
+                }],
+                ..VerifyResponse::default()
+            };
+            let sender = "mail.a.test".parse().expect("a domain");
+            assert_eq!(
+                is_sender_forged(&results, &sender),
+                expected,
+                "{spf:?} {dkim:?} {signer}"
+            );
         }
     }
 

@@ -123,6 +123,7 @@ impl Node {
         LookupResponse {
             organisation: String::new(),
             split: None,
+            via: Vec::new(),
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),

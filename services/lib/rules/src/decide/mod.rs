@@ -229,6 +229,10 @@ fn keeper(target: &Recipient, path: &Path, place: usize) -> Option<Recipient> {
         }),
         orcpt: target.orcpt.clone(),
         notify: target.notify,
+        via: path.hops[..place]
+            .iter()
+            .map(|it| it.address.clone())
+            .collect(),
         paths: vec![Path {
             hops: path.hops[..place].to_vec(),
             waived: path.waived.clone(),

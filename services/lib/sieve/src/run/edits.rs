@@ -18,11 +18,12 @@ const EDITED_BYTE: usize = 8;
 const FOLD: usize = 78;
 
 /// Section 6 requires the first two. The others record the delivery, and stop loops.
-const UNDELETABLE: [&str; 4] = [
+const UNDELETABLE: [&str; 5] = [
     "Received",
     "Auto-Submitted",
     "Delivered-To",
     "X-Original-To",
+    "X-Postino-Loop",
 ];
 
 /// Fields that can be neither added nor deleted: the envelope sender, and the description of a body

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 use postino_proto::mail::v1::{Envelope, Handover, LocalTarget, Notify, Recipient, TreatmentKind};
+use postino_proto::passage::{By, Earlier, Link, Stop, joined, pass_on};
 use postino_proto::routing::v1::ExpandGroupRequest;
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
 
+use crate::derived::resubmit::own_mailbox;
 use crate::ports::{CallError, Routing};
 
 /// The paths to one member that the rules see.
@@ -23,6 +25,8 @@ pub(super) struct Tally {
     pub(super) is_reached: bool,
     /// The members that refuse the message, or that it is not forwarded to.
     pub(super) skipped: u32,
+    /// One of them is skipped to end a loop.
+    pub(super) has_looped: bool,
 }
 
 /// Group recipients are known by their index in the envelope.
@@ -141,6 +145,7 @@ impl Members {
         let waived = envelope
             .treatment_of(named)
             .map_or(&[][..], |it| &it.stopped_by[..]);
+        let mut without_junk = Vec::new();
         let mut open = Vec::from_iter(named.group().map(|id| (id, named.clone(), waived)));
         while let Some((group, through, waived)) = open.pop() {
             if let Some(first) = self.visited.get(&group) {
@@ -156,18 +161,26 @@ impl Members {
                     after,
                     author: author.to_owned(),
                     handover: handover(envelope),
+                    passage: envelope.passage.clone(),
                 };
                 let page = routing.expand_group(request).await?;
                 tally.skipped += page.refused;
+                tally.has_looped |= page.looped;
                 for mut target in page.targets {
                     self.held.append(&mut target.held);
                     match self.paths {
                         Some(Paths) => target.pass_through(&through, waived),
                         None => target.paths = Vec::new(),
                     }
+                    let stop = pass_on(envelope.mail(), link(envelope, &through, &target)).stop;
+                    target.via = joined(&through.via, &target.via);
                     if let Some(nested) = target.group() {
                         open.push((nested, target, &[][..]));
-                    } else if !target.is_hosted() && envelope.local_members_only {
+                    } else if let Some(stop) = stop {
+                        tally.has_looped |= stop == Stop::Loop;
+                        if stop == Stop::Spam && !envelope.local_members_only {
+                            without_junk.push(target);
+                        }
                         tally.skipped += 1;
                     } else {
                         tally.is_reached = true;
@@ -175,6 +188,24 @@ impl Members {
                     }
                 }
                 next = Some(page.next).filter(|next| !next.is_empty());
+            }
+        }
+        // The built-in filter may be wrong, and nobody else would have the message.
+        if !tally.is_reached {
+            for target in without_junk {
+                (tally.is_reached, tally.skipped) = (true, tally.skipped - 1);
+                self.insert(index, as_member(target, named));
+            }
+        }
+        // The account keeps a redirect that only loops.
+        if let Some(script) = envelope
+            .script
+            .as_ref()
+            .filter(|_| tally.has_looped && !tally.is_reached)
+        {
+            for own in own_mailbox(routing, envelope, script).await? {
+                tally.is_reached = true;
+                self.insert(index, as_member(own, named));
             }
         }
         self.tallies.insert(index, tally);
@@ -229,6 +260,28 @@ impl Members {
 
     pub(super) fn tally(&self, index: u32) -> Tally {
         self.tallies.get(&index).copied().unwrap_or_default()
+    }
+}
+
+/// The step to one of routing's targets for a member of `group`.
+fn link(envelope: &Envelope, group: &Recipient, target: &Recipient) -> Link {
+    let to = target.link().to;
+    // Routing has judged the member's own forwarding.
+    if !target.is_relayed() || target.is_hosted() {
+        return Link {
+            by: By::Alias,
+            earlier: Earlier::Never,
+            to,
+        };
+    }
+    let both = envelope.passage.as_ref().zip(group.via.last());
+    let earlier = both.map_or(Earlier::Never, |(passage, address)| {
+        passage.earlier(address)
+    });
+    Link {
+        by: By::Group,
+        earlier,
+        to,
     }
 }
 

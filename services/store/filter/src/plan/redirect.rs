@@ -2,15 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use postino_message::{AddressItem, addresses, claims_domain_of, fields};
-use postino_proto::mail::v1::{Envelope, Notify, Recipient};
-use postino_proto::store::v1::PlannedMessage;
+use postino_proto::mail::v1::{Envelope, Notify, Passage, Recipient};
+use postino_proto::passage::{self, By, Dsn, Earlier, Link, Mail, Next, Stop, Verdict, pass_on};
+use postino_proto::store::v1::{PlannedMessage, RecordCheck};
+use postino_sieve::{Account as _, Key};
 use postino_types::EmailAddress;
 
 use super::{OVER_LIMIT, Planner, bare, planned};
 
 /// Accounts of this cluster that may redirect one message in a row.
 const MAX_HOPS: usize = 8;
+/// How long an account remembers that it has redirected a message.
+const REMEMBERED_MS: u64 = 24 * 3_600_000;
 
 /// Whom the `From` fields of a redirect name.
 #[derive(PartialEq, Eq)]
@@ -38,30 +43,92 @@ impl Planner<'_, '_> {
         edit: u32,
         planned: usize,
     ) -> Option<&'static str> {
-        let envelope = &self.delivery.envelope;
-        let delivered = fields(self.original).filter(|field| field.is("Delivered-To"));
-        let delivered = delivered.map(|field| String::from_utf8_lossy(field.raw).into_owned());
-        let mut visited = delivered.chain(envelope.redirected_by().iter().cloned());
-        let to = to.to_string();
-        let is_end = |address: String| {
-            let address = address.trim().trim_matches(['<', '>']);
-            address.eq_ignore_ascii_case(&to) || address.eq_ignore_ascii_case(self.address)
+        let verdict = match (self.job.is_spam, self.delivery.is_spoofed) {
+            (true, _) => Verdict::Spam,
+            (false, true) => Verdict::Spoofed,
+            (false, false) => Verdict::Clean,
         };
-        // RFC 5228 section 4.2.
-        if to.eq_ignore_ascii_case(self.address)
-            || envelope.redirected_by().len() >= MAX_HOPS
-            || visited.any(is_end)
-        {
-            Some("mail loop")
-        } else if self.job.is_spam {
-            Some("the message is spam")
-        } else if self.delivery.is_spoofed {
-            Some("the message fails DMARC")
-        } else if self.author(edit) == Author::Other {
-            Some("the edited From is not the account's address")
-        } else {
-            self.is_over_limit(planned).then_some(OVER_LIMIT)
+        let mail = Mail {
+            verdict,
+            ..self.delivery.envelope.mail()
+        };
+        match pass_on(mail, link(self.earlier(to))).stop {
+            Some(Stop::Loop) => Some("mail loop"),
+            Some(Stop::Spam) => Some("the message is spam"),
+            Some(Stop::Spoofed) => Some("the message fails DMARC"),
+            None if self.author(edit) == Author::Other => {
+                Some("the edited From is not the account's address")
+            }
+            None => self.is_over_limit(planned).then_some(OVER_LIMIT),
         }
+    }
+
+    /// The kind of sender, if no bounce would report the failure of a redirect.
+    pub(super) fn unreported_sender(&self) -> Option<&'static str> {
+        match pass_on(self.delivery.envelope.mail(), link(Earlier::Never)).dsn {
+            // The redirect keeps the null sender (RFC 5228 section 4.2).
+            Dsn::NoSender => Some("null"),
+            Dsn::Withheld => Some("forged"),
+            Dsn::AsRequested | Dsn::HeadersOnly => None,
+        }
+    }
+
+    /// Whether the account or the target has passed the message on before.
+    fn earlier(&self, to: &EmailAddress) -> Earlier {
+        let target = to.to_string();
+        if target.eq_ignore_ascii_case(self.address)
+            || self.delivery.envelope.redirected_by().len() >= MAX_HOPS
+            || self
+                .key(to)
+                .is_some_and(|key| self.facts.is_duplicate(&key))
+        {
+            return Earlier::Marked;
+        }
+        let mut passage = self.passage();
+        if !passage.handed_over {
+            passage.claims = passage::claims(fields(self.original));
+        }
+        passage.earlier(self.address).max(passage.earlier(&target))
+    }
+
+    /// The addresses that have passed this copy on to the account.
+    fn via(&self) -> &[String] {
+        let delivered = self.delivery.envelope.recipient(self.job.recipient);
+        delivered.map_or(&[], |it| it.via.as_slice())
+    }
+
+    /// The passage of this copy.
+    fn passage(&self) -> Passage {
+        let envelope = &self.delivery.envelope;
+        let mut passage = envelope.passage.clone().unwrap_or_default();
+        passage.mark(self.via());
+        passage.mark(envelope.redirected_by());
+        passage
+    }
+
+    /// The key of the record that the account has redirected a copy of the accepted message to `to`. Its only
+    /// recipient needs none, since every other copy names it.
+    fn key(&self, to: &EmailAddress) -> Option<Key> {
+        let (envelope, id) = (&self.delivery.envelope, self.delivery.id.to_string());
+        let first = envelope.first_id(&id);
+        // Several journal reports can derive from one message.
+        if envelope.is_journal_copy() || (first == id && envelope.recipients.len() == 1) {
+            return None;
+        }
+        let mut key = Key::default();
+        let mut hasher = blake3::Hasher::new_derive_key("postino redirect 1");
+        hasher.update(format!("{first} {to}").as_bytes());
+        hasher.finalize_xof().fill(&mut key);
+        Some(key)
+    }
+
+    /// Makes apply store that record, or refuse the plan if another copy has come first.
+    pub(super) fn redirect_record(&self, to: &EmailAddress) -> Option<RecordCheck> {
+        self.key(to).map(|key| RecordCheck {
+            key: Bytes::copy_from_slice(&key),
+            seen: false,
+            ttl_ms: REMEMBERED_MS,
+        })
     }
 
     /// One message for all targets that get the same edit.
@@ -90,7 +157,8 @@ impl Planner<'_, '_> {
             ..notify
         });
         let mut script = self.origin();
-        script.redirected_by = [&[self.address.to_owned()][..], old.redirected_by()].concat();
+        let own = [self.address.to_owned()];
+        script.redirected_by = [&own[..], old.redirected_by()].concat();
         script.keep_sender = !is_own && claims_domain_of(fields(self.original), self.address);
         script.only_copy = only_copy;
         // The queue must see an SRS address, even if the script saw the tagged address behind it.
@@ -100,12 +168,19 @@ impl Planner<'_, '_> {
         let recipient = |to: &EmailAddress| Recipient {
             notify,
             original: original.to_owned(),
+            via: passage::joined(self.via(), &own),
             ..bare(to)
         };
+        let mut passage = self.passage();
+        passage.mark(&own);
         let mut envelope = Envelope {
             recipients: targets.iter().copied().map(recipient).collect(),
             // Spam is not redirected, so the account's allow list has overruled any such verdict.
             spam: false,
+            passage: Some(Passage {
+                junk: false,
+                ..passage
+            }),
             release_ms: 0,
             accepted_ms: self.delivery.now_ms,
             delivery_fields: Vec::new(),
@@ -127,6 +202,15 @@ impl Planner<'_, '_> {
             edit,
             ..planned(self.mint(&format!("redirect {edit}"), targets), &envelope)
         }
+    }
+}
+
+/// The store cannot resolve the target, so it may be outside.
+fn link(earlier: Earlier) -> Link {
+    Link {
+        by: By::Redirect,
+        earlier,
+        to: Next::Outside,
     }
 }
 

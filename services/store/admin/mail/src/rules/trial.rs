@@ -172,6 +172,7 @@ impl RuleAdmin {
                 announced: Some(request.size),
                 author: author_of(envelope),
                 handover: None,
+                passage: None,
             };
             match routing.preview_resolve(question).await?.verdict {
                 Some(Verdict::Targets(found)) => {
@@ -220,6 +221,7 @@ impl RuleAdmin {
                     after,
                     author: author_of(envelope),
                     handover: None,
+                    passage: None,
                 };
                 let page = routing.preview_group(question).await?;
                 for mut target in page.targets {
