@@ -37,6 +37,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use postino_client::QueueClient;
+use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_proto::{Flow, split};
@@ -183,7 +184,7 @@ impl Parcel {
         let named = recipients
             .iter()
             .filter_map(|&index| envelope.recipient(index));
-        let first = named.clone().next();
+        let first = with_common_way(named.clone());
         let reverse_path = envelope.sender_for(named).parse::<ReversePath>();
         Ok(Self {
             id,
@@ -198,7 +199,7 @@ impl Parcel {
             next_hop: admission::next_hop(letter, recipients),
             prefetched: None,
             passage_fields: first
-                .map(|to| envelope.passage_fields(to, cluster))
+                .map(|to| envelope.passage_fields(&to, cluster))
                 .unwrap_or_default(),
             split_fields: envelope.split_fields(recipients, &id.to_string()),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
@@ -223,6 +224,15 @@ impl Parcel {
         };
         self.recipients.iter().map(result).collect()
     }
+}
+
+/// The first recipient, with only that part of its `via` that all have.
+fn with_common_way<'a>(mut recipients: impl Iterator<Item = &'a Recipient>) -> Option<Recipient> {
+    let mut first = recipients.next()?.clone();
+    for other in recipients {
+        first.via.retain(|address| other.via.contains(address));
+    }
+    Some(first)
 }
 
 impl Remote {

@@ -170,7 +170,8 @@ pub(crate) fn groups(
     let mut local: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     // Addresses that need SMTPUTF8 go by themselves: a server without it would get none of the others.
     // So do those at an old server, and those that it has returned.
-    // A transaction has one envelope sender, and names only the addresses that lead to its recipients.
+    // A transaction has one envelope sender, and names only the addresses that lead to all its recipients.
+    // An old server gets them together, so that it can deliver once to each mailbox.
     let mut remote: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     let mut treated: BTreeMap<Treatments, Vec<u32>> = BTreeMap::new();
     let (mut broken, mut cancelled, mut released) = (Vec::new(), Vec::new(), Vec::new());
@@ -202,7 +203,7 @@ pub(crate) fn groups(
                     address.needs_smtputf8(),
                     state.next_hop.as_str(),
                     recipient.split.map(|leg| leg.looped),
-                    &recipient.via,
+                    (!recipient.is_hosted()).then_some(&recipient.via),
                     letter
                         .envelope
                         .as_ref()
