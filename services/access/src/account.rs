@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use postino_client::credential::{Authenticated, Authenticator};
 use postino_client::{
-    AppendAllUpload, AppendUpload, CallError, FetchPages, Items, StoreClient, Subscriber,
-    Subscriptions,
+    AppendAllUpload, AppendUpload, CallError, DIRECTORY_MEMORY, FetchPages, Items, StoreClient,
+    Subscriber, Subscriptions,
 };
 use postino_message::ByteRange;
 use postino_proto::convert;
@@ -73,8 +73,23 @@ impl Pass {
         }
     }
 
-    async fn is_valid(&self) -> bool {
+    /// Whether the login is still valid, as far as was last asked.
+    pub(crate) async fn is_valid(&self) -> bool {
         !self.is_due() || self.authenticator.still_takes(&self.user).await
+    }
+
+    /// Returns once the login is no longer valid.
+    async fn revoked(&self) {
+        loop {
+            // A more frequent check would get the cached answer.
+            let due = *lock(&self.asked) + self.interval.max(DIRECTORY_MEMORY);
+            tokio::time::sleep_until(due.into()).await;
+            if !self.authenticator.still_takes(&self.user).await {
+                return;
+            }
+            // Only now: a wait that is dropped during the call must leave the check due.
+            *lock(&self.asked) = Instant::now();
+        }
     }
 
     /// Whether it is time to ask again. Only one is told so, and asks.
@@ -85,6 +100,22 @@ impl Pass {
             *asked = Instant::now();
         }
         due
+    }
+}
+
+/// Runs `work` unless the login is revoked first. Each waiting session then asks the store at
+/// intervals, which suits short sessions.
+pub(crate) async fn unless_revoked<T>(
+    pass: Option<Arc<Pass>>,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let Some(pass) = pass else {
+        return Some(work.await);
+    };
+    tokio::select! {
+        biased;
+        () = pass.revoked() => None,
+        done = work => Some(done),
     }
 }
 
@@ -147,6 +178,11 @@ impl MailAccount {
             Some(pass) => pass.is_valid().await,
             None => true,
         }
+    }
+
+    /// The login that has opened it.
+    pub(crate) fn pass(&self) -> Option<Arc<Pass>> {
+        self.pass.clone()
     }
 
     /// The account's id.
@@ -347,7 +383,7 @@ impl MailAccount {
         Ok(Incoming(self.store.read_message(request).await?))
     }
 
-    /// The same, collected: for headers.
+    /// The same, collected: for headers and other short ranges.
     pub(crate) async fn read_all(
         &self,
         mailbox: u64,

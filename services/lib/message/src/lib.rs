@@ -26,6 +26,7 @@ mod message_id;
 #[doc(hidden)]
 pub mod outlook;
 mod range;
+mod read_ahead;
 #[doc(hidden)]
 pub mod rewrite;
 mod scan;
@@ -55,6 +56,8 @@ pub use headline::Headline;
 pub use limits::Limits;
 pub use message_id::message_ids;
 pub use range::ByteRange;
+#[doc(hidden)]
+pub use read_ahead::ReadAhead;
 #[doc(hidden)]
 pub use scan::WinmailFiles;
 pub use scan::{Content, Kind, ScannedPart, Scanner, Structure};

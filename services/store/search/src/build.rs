@@ -2,9 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use bytes::Bytes;
 use postino_message::text::{Passage, Scope, passages, push_field_text};
-use postino_message::{ByteRange, Email, fields};
+use postino_message::{ByteRange, Email, ReadAhead, fields};
 use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_request::{body, convert};
 use postino_store_state::model::account::{self, Standing};
@@ -22,9 +21,6 @@ const MAX_WORDS: usize = 300_000;
 
 /// A message with more octets in its passages is not indexed; every search scans it.
 const MAX_MESSAGE_TEXT: u64 = 4 << 20;
-
-/// Of a larger message only the passages are read, not its attachments.
-const READ_WHOLE: u64 = 256 << 10;
 
 /// The UIDNEXT of the source, if this replica has all of it. That of a pool is above all mailbox ids.
 pub(super) fn uid_next(
@@ -109,21 +105,18 @@ pub(super) fn add_email(
     if lengths.fold(0, u64::saturating_add) > MAX_MESSAGE_TEXT {
         return Ok(None);
     }
-    let whole = match (1..=READ_WHOLE).contains(&email.size) {
-        true => read(ByteRange::at(0, email.size))?,
-        false => None,
-    };
+    let mut ahead = ReadAhead::new(passages.iter().map(|it| it.range).collect());
     for passage in &passages {
-        let octets: Option<Bytes> = match &whole {
-            Some(whole) if passage.range.end <= whole.len() as u64 => {
-                Some(whole.slice(passage.range.start as usize..passage.range.end as usize))
-            }
-            _ => read(passage.range)?,
-        };
-        let Some(octets) = octets else {
+        if let Some(window) = ahead.missing(passage.range) {
+            ahead.fill(window, read(window)?.unwrap_or_default());
+        }
+        if let Some(octets) = ahead.get(passage.range) {
+            add_passage(passage, octets, writer, text);
+        } else if let Some(octets) = read(passage.range)? {
+            add_passage(passage, &octets, writer, text);
+        } else {
             return Ok(None);
-        };
-        add_passage(passage, &octets, writer, text);
+        }
     }
     Ok(Some(()))
 }

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use postino_tests::imap::Imap;
 use postino_tests::jmap::{Jmap, text};
+use postino_tests::load::cost::get;
 use postino_tests::{ALICE, PASSWORD, Postino, seed};
 use serde_json::{Value, json};
 
@@ -40,7 +41,48 @@ async fn pieces_of_a_binary_part_equal_the_whole() -> Result<()> {
             assert!(response.literals().concat() == piece, "{fetch}");
         }
     }
+    many_parts_take_few_reads(&postino, &mut imap).await
+}
+
+async fn many_parts_take_few_reads(postino: &Postino, imap: &mut Imap) -> Result<()> {
+    let part = |number: usize| format!("{}part {number}.", "some text\r\n".repeat(100));
+    let mut message = "Content-Type: multipart/mixed; boundary=b\r\n\r\n".to_owned();
+    for number in 1..=300 {
+        message += &format!(
+            "--b\r\nContent-Type: text/plain\r\n\r\n{}\r\n",
+            part(number)
+        );
+    }
+    imap.ok("CREATE Parts").await?;
+    imap.append("Parts", (message + "--b--\r\n").as_bytes())
+        .await?;
+    imap.ok("EXAMINE Parts").await?;
+    let before = store_reads(postino).await?;
+    let jmap = Jmap::login(postino, ALICE).await?;
+    for (phrase, is_found) in [("part 300.", true), ("part some", false)] {
+        let found = imap.ok(&format!("SEARCH TEXT \"{phrase}\"")).await?;
+        assert_eq!(found.find("SEARCH 1").is_some(), is_found, "{phrase}");
+        let query = json!({"filter": {"body": format!("\"{phrase}\"")}});
+        let found = jmap.call("Email/query", query).await?;
+        assert_eq!(found["ids"][0].is_string(), is_found, "{phrase}");
+    }
+    for item in ["BODY", "BINARY"] {
+        let items = Vec::from_iter((1..=300).map(|it| format!("{item}.PEEK[{it}]")));
+        let fetched = imap.ok(&format!("FETCH 1 ({})", items.join(" "))).await?;
+        let expected = (1..=300).map(|it| part(it).into_bytes());
+        assert!(fetched.literals().into_iter().eq(expected), "{item}");
+    }
+    // Six commands read two windows each. A download repeats a read if its reader was slow.
+    let reads = store_reads(postino).await? - before;
+    assert!(reads <= 24, "{reads} reads");
     Ok(())
+}
+
+async fn store_reads(postino: &Postino) -> Result<u64> {
+    let (_, page) = get(postino.address("http"), "/metrics").await?;
+    let mut lines = page.lines();
+    let found = lines.find_map(|it| it.split_once("method=\"ReadMessage\",code=\"OK\"} "));
+    Ok(found.context("no such series")?.1.parse()?)
 }
 
 #[tokio::test]

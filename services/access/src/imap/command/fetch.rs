@@ -19,6 +19,7 @@ use postino_imap::request::{Fetch, Item, MessageSet};
 use postino_imap::response::{self, Condition, FetchWriter, ResponseCode};
 use postino_imap::state::Access;
 use postino_imap::{Numbers, Selection};
+use postino_message::ReadAhead;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{FlagOperation, MessageDetails};
 use postino_types::{Flag, FlagSet};
@@ -41,6 +42,8 @@ struct Message<'a> {
     record: Option<&'a Record>,
     /// All its octets, if it is small.
     body: Option<&'a Bytes>,
+    /// Some of its parts, if it is large and several are asked for.
+    ahead: Option<&'a ReadAhead>,
     /// Thread ids and save dates of its page, in order of UID.
     details: &'a [MessageDetails],
     /// Its flags were changed by this command, so they are told, asked for or not.
@@ -202,6 +205,7 @@ impl Progress {
                 row: now_seen.map_or(row, |at| &seen[at]),
                 record: page.records.get(at).map(AsRef::as_ref),
                 body: page.bodies.get(at).and_then(Option::as_ref),
+                ahead: None,
                 details: &self.details,
                 now_seen: now_seen.is_ok(),
             };
@@ -317,11 +321,11 @@ async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Resul
             fetch.mod_seq(out, row.modified());
         }
     }
-    let mut written = Ok(false);
+    let (mut written, mut ahead) = (Ok(false), plan.read_ahead(message));
     for planned in &plan.items {
         written = match item::put_held(session, &mut fetch, planned, message) {
             Ok(true) => continue,
-            Ok(false) => item::put_read(session, &mut fetch, planned, message)
+            Ok(false) => item::put_read(session, &mut fetch, planned, message, &mut ahead)
                 .await
                 .map(|()| true),
             Err(failure) => Err(failure),

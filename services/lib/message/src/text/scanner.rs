@@ -7,7 +7,7 @@ use super::spacing::collapse_spacing;
 use super::{
     Passage, PassageReader, Scope, casemap, push_casemap, push_field_text, remove_accents, tnef,
 };
-use crate::fields;
+use crate::{ReadAhead, fields};
 
 /// Where a needle is looked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,6 +142,16 @@ impl<'a> TextScanner<'a> {
     pub fn wants_passage(&self, passage: &Passage<'_>) -> bool {
         self.wants(|place| place.sees(passage.scope))
             || (passage.lists_files() && self.wants_file_names())
+    }
+
+    /// Plans the reads of the wanted passages that are not within `start`, the first bytes of the message.
+    #[doc(hidden)]
+    pub fn read_ahead(&self, passages: &[Passage<'_>], start: &[u8]) -> ReadAhead {
+        let later = passages
+            .iter()
+            .filter(|it| it.range.end > start.len() as u64);
+        let wanted = later.filter(|it| self.wants_passage(it));
+        ReadAhead::new(wanted.map(|it| it.range).collect())
     }
 
     /// Whether an undecided needle is looked for in file names.

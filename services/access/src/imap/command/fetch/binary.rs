@@ -96,6 +96,13 @@ const ALL: ByteRange = ByteRange {
     end: u64::MAX,
 };
 
+/// The part that is read for the item. The size of one without an encoding is known.
+pub(super) fn range(email: &Email, binary: &Binary) -> Option<ByteRange> {
+    let (range, encoding) = find(email, binary).ok()??;
+    let is_content = matches!(binary.value, BinaryValue::Content(..));
+    (is_content || encoding != Encoding::Identity).then_some(range)
+}
+
 /// A part's octets and their encoding; `None` if there is no such part.
 fn find(email: &Email, binary: &Binary) -> Result<Option<(ByteRange, Encoding)>, Failure> {
     let section = Section {

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use postino_imap::command::{self, FetchItem, Partial};
 use postino_imap::response::FetchWriter;
 use postino_imap::{LiteralKind, put_literal_head};
-use postino_message::{ByteRange, FieldFilter, Located, Section, SectionText, locate};
+use postino_message::{ByteRange, Email, FieldFilter, Located, Section, SectionText, locate};
 use postino_message::{FieldSelection, append_fields};
 use postino_types::Uid;
 
@@ -51,6 +51,14 @@ impl Wanted {
     pub(super) fn of(item: &FetchItem) -> Self {
         let (section, partial) = section_of(item);
         Self { section, partial }
+    }
+
+    /// What is read for them; `None` if there is no such part.
+    pub(super) fn range(&self, email: &Email) -> Option<ByteRange> {
+        Some(match locate(email, &self.section)? {
+            Located::Octets(range) => cut(range, self.partial),
+            Located::Filtered(header, _) => header,
+        })
     }
 }
 
@@ -110,7 +118,8 @@ pub(super) fn held<'a>(message: &Message<'a>, range: ByteRange) -> Option<&'a [u
     let start = usize::try_from(range.start).ok()?;
     let end = usize::try_from(range.end).ok()?;
     let header = message.record.and_then(|record| record.header.as_ref());
-    message.body.or(header)?.get(start..end)
+    let first = message.body.or(header).and_then(|it| it.get(start..end));
+    first.or_else(|| message.ahead?.get(range))
 }
 
 /// The section that an item asks for (RFC 3501 section 6.4.5).

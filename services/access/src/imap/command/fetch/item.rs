@@ -4,9 +4,10 @@ use postino_imap::command::{FetchItem, Numbering};
 use postino_imap::request::{Item, Preview};
 use postino_imap::response::FetchWriter;
 use postino_imap::state::Access;
+use postino_message::{ByteRange, ReadAhead};
 
 use super::body::{self, Wanted};
-use super::{Message, binary, preview};
+use super::{Message, binary, preview, reader};
 use crate::cache::Want;
 use crate::imap::failure::Failure;
 use crate::imap::session::Session;
@@ -97,6 +98,12 @@ impl Plan {
         !self.want.bodies
     }
 
+    /// Plans the reads of a message that is not in memory.
+    pub(super) fn read_ahead(&self, message: &Message<'_>) -> Option<ReadAhead> {
+        let ranges = self.items.iter().filter_map(|it| it.unread(message));
+        (self.want.bodies && message.body.is_none()).then(|| ReadAhead::new(ranges.collect()))
+    }
+
     pub(super) fn is_only_uid(&self) -> bool {
         self.items.len() == 1 && self.has(&FetchItem::Uid)
     }
@@ -115,6 +122,17 @@ impl Planned {
             (planned.label, planned.wanted) = (label, wanted);
         }
         planned
+    }
+
+    /// The range of a part that it needs from the store.
+    fn unread(&self, message: &Message<'_>) -> Option<ByteRange> {
+        let email = &message.record?.email;
+        let range = match &self.item {
+            Item::Binary(item) => binary::range(email, item),
+            item if needs(item) == Needs::RecordAndBody => self.wanted.range(email),
+            _ => None,
+        };
+        range.filter(|range| body::held(message, *range).is_none())
     }
 
     fn base(&self) -> Option<&FetchItem> {
@@ -166,7 +184,18 @@ pub(super) async fn put_read(
     fetch: &mut FetchWriter,
     planned: &Planned,
     message: &Message<'_>,
+    ahead: &mut Option<ReadAhead>,
 ) -> Result<(), Failure> {
+    if let Some(ahead) = ahead
+        && let Some(window) = planned.unread(message).and_then(|it| ahead.missing(it))
+    {
+        let octets = Box::pin(reader::read(session, message, window)).await?;
+        ahead.fill(window, octets.into());
+    }
+    let message = &Message {
+        ahead: ahead.as_ref(),
+        ..*message
+    };
     match &planned.item {
         Item::Binary(item) => Box::pin(binary::put(session, fetch, item, message)).await,
         Item::Preview(when) => Box::pin(preview::put(session, fetch, *when, message)).await,

@@ -7,10 +7,10 @@ use postino_imap::response::FetchWriter;
 use postino_imap::{LiteralKind, put_nstring};
 use postino_message::decode::TextDecoder;
 use postino_message::text::HtmlText;
-use postino_message::{ByteRange, Email, Part, PartKind, first_field};
+use postino_message::{Email, Part, PartKind, first_field};
 
 use super::Message;
-use super::reader::Reader;
+use super::reader::read;
 use crate::imap::failure::Failure;
 use crate::imap::session::Session;
 
@@ -100,18 +100,6 @@ fn is_attachment(header: &[u8]) -> bool {
             .to_ascii_lowercase()
             .starts_with(b"attachment")
     })
-}
-
-async fn read(
-    session: &mut Session,
-    message: &Message<'_>,
-    range: ByteRange,
-) -> Result<Vec<u8>, Failure> {
-    let (mut reader, mut octets) = (Reader::new(session, message, range)?, Vec::new());
-    while let Some(piece) = reader.next().await? {
-        octets.extend_from_slice(&piece);
-    }
-    Ok(octets)
 }
 
 /// The text that the start of a part shows.

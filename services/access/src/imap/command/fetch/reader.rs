@@ -12,6 +12,19 @@ use crate::imap::failure::Failure;
 use crate::imap::session::Session;
 use crate::store_error::StoreError;
 
+/// A range that fits into memory.
+pub(super) async fn read(
+    session: &mut Session,
+    message: &Message<'_>,
+    range: ByteRange,
+) -> Result<Vec<u8>, Failure> {
+    let (mut reader, mut octets) = (Reader::new(session, message, range)?, Vec::new());
+    while let Some(piece) = reader.next().await? {
+        octets.extend_from_slice(&piece);
+    }
+    Ok(octets)
+}
+
 /// A stream that breaks is resumed where it broke.
 pub(super) struct Reader {
     store: MailAccount,

@@ -1,8 +1,8 @@
 //! Looks for texts in the octets of a message.
 
 use bytes::Bytes;
-use postino_message::ByteRange;
 use postino_message::text::{Passage, TextScanner, passages};
+use postino_message::{ByteRange, ReadAhead};
 use postino_types::Uid;
 
 use super::needles::Text;
@@ -70,29 +70,43 @@ impl<'a> Scan<'a> {
         octets: Option<&Bytes>,
     ) -> Result<(), StoreError> {
         let start = octets.or(record.header.as_ref());
-        for passage in passages(&record.email) {
+        let start = start.map_or(&[][..], |start| &start[..]);
+        let passages = passages(&record.email);
+        let mut ahead = self.scanner.read_ahead(&passages, start);
+        for passage in passages {
             if !self.scanner.wants_passage(&passage) {
                 continue;
             }
-            match start.filter(|start| passage.range.end <= start.len() as u64) {
-                Some(start) => self.scanner.passage(&passage, start),
-                None => Box::pin(self.stream(&reader.mailbox, passage)).await?,
+            match passage.range.end <= start.len() as u64 {
+                true => self.scanner.passage(&passage, start),
+                false => Box::pin(self.read(&reader.mailbox, passage, &mut ahead)).await?,
             }
         }
         self.scanner.finish();
         Ok(())
     }
 
-    /// Searches a passage chunk by chunk.
-    async fn stream(&mut self, mailbox: &Mailbox, passage: Passage<'_>) -> Result<(), StoreError> {
-        let reading = mailbox
-            .account()
-            .read_message(mailbox.id(), self.uid, passage.range);
-        let mut chunks = reading.await?;
-        let (mut scan, mut turn) = (self.scanner.stream(&passage), Turn::start());
-        while let Some(chunk) = chunks.message().await? {
-            scan.feed(&chunk.data);
-            turn.yield_if_over().await;
+    /// Searches a passage that is read with its neighbours, or else chunk by chunk.
+    async fn read(
+        &mut self,
+        mailbox: &Mailbox,
+        passage: Passage<'_>,
+        ahead: &mut ReadAhead,
+    ) -> Result<(), StoreError> {
+        let (account, id) = (mailbox.account(), mailbox.id());
+        if let Some(window) = ahead.missing(passage.range) {
+            ahead.fill(window, account.read_all(id, self.uid, window).await?.into());
+        }
+        let mut scan = self.scanner.stream(&passage);
+        if let Some(octets) = ahead.get(passage.range) {
+            scan.feed(octets);
+        } else {
+            let mut chunks = account.read_message(id, self.uid, passage.range).await?;
+            let mut turn = Turn::start();
+            while let Some(chunk) = chunks.message().await? {
+                scan.feed(&chunk.data);
+                turn.yield_if_over().await;
+            }
         }
         scan.finish();
         Ok(())

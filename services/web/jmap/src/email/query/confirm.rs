@@ -2,6 +2,7 @@
 
 use futures::TryStreamExt;
 use postino_client::CallError;
+use postino_message::ReadAhead;
 use postino_message::text::{Passage, Place, TextScanner, passages};
 
 use super::file_names;
@@ -54,9 +55,11 @@ impl<'a> Scan<'a> {
         if self.scanner.wants_header() {
             self.scanner.header(&stored.header(call).await?);
         }
-        for passage in passages(&stored.record) {
+        let passages = passages(&stored.record);
+        let mut ahead = self.scanner.read_ahead(&passages, &stored.start);
+        for passage in passages {
             if self.scanner.wants_passage(&passage) {
-                self.passage(call, passage).await?;
+                self.passage(call, passage, &mut ahead).await?;
             }
         }
         if self.scanner.wants_file_names() {
@@ -68,15 +71,27 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    async fn passage(&mut self, call: &Call, passage: Passage<'_>) -> Result<(), CallError> {
+    async fn passage(
+        &mut self,
+        call: &Call,
+        passage: Passage<'_>,
+        ahead: &mut ReadAhead,
+    ) -> Result<(), CallError> {
         if passage.range.end <= self.stored.start.len() as u64 {
             self.scanner.passage(&passage, &self.stored.start);
             return Ok(());
         }
-        let mut chunks = self.stored.stream(call, passage.range).await?;
+        if let Some(window) = ahead.missing(passage.range) {
+            ahead.fill(window, self.stored.range(call, window).await?);
+        }
         let mut scan = self.scanner.stream(&passage);
-        while let Some(chunk) = chunks.try_next().await? {
-            scan.feed(&chunk.data);
+        if let Some(octets) = ahead.get(passage.range) {
+            scan.feed(octets);
+        } else {
+            let mut chunks = self.stored.stream(call, passage.range).await?;
+            while let Some(chunk) = chunks.try_next().await? {
+                scan.feed(&chunk.data);
+            }
         }
         scan.finish();
         Ok(())
