@@ -3,12 +3,11 @@
 //! The store checks a delegate's changes. The caller must check a delegate's reads.
 
 use postino_client::CallError;
-use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     AclChange, AppendBegin, AppendFinish, AppendResponse, GetAclsRequest, GetRightsResponse,
     MailboxAcl, ReadMessageRequest, SetAclRequest, ShareOwner,
 };
-use postino_types::{AccountId, ShardId};
+use postino_types::{AccountId, EmailAddress, ShardId};
 use tonic::Code;
 
 use super::details::{if_known, older_store};
@@ -26,13 +25,12 @@ impl MailAccount {
         Ok(owners.cloned().collect())
     }
 
-    /// The one address that `address` leads to, if it is an account or an alias with one target.
-    pub(crate) async fn current_address(&self, address: String) -> Answer<Option<String>> {
-        Ok(match &self.store.cached_lookup(address).await?.entry {
-            Some(Entry::Account(account)) => Some(account.address.clone()),
-            Some(Entry::Alias(alias)) if alias.targets.len() == 1 => alias.targets.first().cloned(),
-            _ => None,
-        })
+    /// The id of the account or group that an address names, also through aliases.
+    pub(crate) async fn holder_of(&self, address: &str) -> Answer<Option<u64>> {
+        match address.parse::<EmailAddress>() {
+            Ok(address) => Ok(self.store.principal_at(&address).await?),
+            Err(_) => Ok(None),
+        }
     }
 
     /// An owner's mail, which this user changes as a delegate.

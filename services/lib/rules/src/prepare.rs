@@ -6,6 +6,7 @@ use std::sync::Arc;
 use postino_client::{CallError, StoreClient};
 use postino_proto::mail::v1::{Envelope, Hop, Party, Recipient, ScriptOrigin};
 use postino_proto::store::v1::lookup_response::Entry;
+use postino_resolver::Purpose;
 use postino_types::EmailAddress;
 
 use crate::journal::may_be_report;
@@ -203,18 +204,17 @@ impl Prepared {
     }
 }
 
-/// The account with this address; 0 if there is none.
+/// The one account that an address leads to; 0 if there is none. An alias in another organisation does not
+/// speak for its target.
 async fn account_of(store: &StoreClient, address: &str) -> Result<u64, CallError> {
-    let Ok(address) = address.parse::<EmailAddress>() else {
+    let Ok(parsed) = address.parse::<EmailAddress>() else {
         return Ok(0);
     };
-    let address = store.with_plus_tag(&address).await?;
-    let mut candidates = vec![address.folded()];
-    candidates.extend(address.without_tag().map(|it| it.folded()));
-    for found in store.cached_lookups(&candidates).await? {
-        if let Some(Entry::Account(entry)) = &found.entry {
-            return Ok(entry.account);
-        }
-    }
-    Ok(0)
+    let mut walk = store.start_walk(&parsed, Purpose::Target).await?;
+    let found = store.finish_walk(&mut walk).await?;
+    let Some(Entry::Account(entry)) = &found.entry else {
+        return Ok(0);
+    };
+    let is_own = store.may_share(address, &entry.address).await?;
+    Ok(if is_own { entry.account } else { 0 })
 }

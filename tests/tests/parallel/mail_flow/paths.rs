@@ -189,6 +189,7 @@ async fn every_action_applies_on_every_path() -> Result<()> {
         .assert_signed(mail.of(ARCHIVE, "Incoming-record")[0], "example.org")
         .await?;
     a_release_gives_each_member_one_copy(&world).await?;
+    a_member_is_known_by_any_address(&world).await?;
     signatures_and_other_domains(&world).await?;
     senders_see_children_and_no_archive(&world).await
 }
@@ -222,6 +223,36 @@ async fn a_release_gives_each_member_one_copy(world: &World) -> Result<()> {
         world.settled(has_copies).await?;
     }
     Ok(())
+}
+
+/// On the relay listener, no login names the account.
+async fn a_member_is_known_by_any_address(world: &World) -> Result<()> {
+    world
+        .site
+        .run(&["alias", "add", "b.smith@example.org", BOB])
+        .await?;
+    world
+        .add_rule("legal", &["--member", STAFF, "--copy", ARCHIVE])
+        .await?;
+    let senders = [
+        ("b.smith@example.org", 1),
+        ("b.smith+tag@example.org", 1),
+        ("bob@example.com", 1),
+        ("b.smith+tag@example.com", 1),
+        (ALICE, 0),
+    ];
+    for (from, _) in senders {
+        let message = message(from, FAR, &format!("legal {from}"));
+        smtp::send(world.relay.address(), from, &[FAR], message.as_bytes()).await?;
+    }
+    let has_copies = |mail: &Mail| {
+        for (from, copies) in senders {
+            let counts = [FAR, ARCHIVE].map(|to| mail.of(to, &format!("legal {from}")).len());
+            ensure!(counts == [1, copies], "{from}: {counts:?}");
+        }
+        Ok(())
+    };
+    world.settled(has_copies).await.map(drop)
 }
 
 async fn signatures_and_other_domains(world: &World) -> Result<()> {

@@ -37,14 +37,8 @@ pub(in crate::imap) async fn follow_renames(
         by_root.remove(&namespace::root(owner));
     }
     for (root, names) in by_root.into_iter().take(LOOKUPS) {
-        let address = user
-            .current_address(namespace::address(&root))
-            .await?
-            .unwrap_or_default();
-        let Some(owner) = owners
-            .iter()
-            .find(|it| it.address.eq_ignore_ascii_case(&address))
-        else {
+        let holder = user.holder_of(&namespace::address(&root)).await?;
+        let Some(owner) = owners.iter().find(|it| Some(it.id) == holder) else {
             continue;
         };
         for name in names {

@@ -37,7 +37,7 @@ pub(super) struct World {
     sessions: Mutex<Vec<(&'static str, Imap)>>,
     postfix: Postfix,
     dns: Dns,
-    _relay: Port,
+    pub(super) relay: Port,
 }
 
 /// All delivered messages with LF line ends, each with its recipient.
@@ -135,7 +135,7 @@ impl World {
             jmap,
             postfix,
             dns,
-            _relay: relay,
+            relay,
         })
     }
 
