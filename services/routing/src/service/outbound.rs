@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
+use futures::future::poll_immediate;
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, SmartHost};
 use postino_proto::mail::v1::TlsOption;
@@ -216,9 +217,13 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
         let Some(this) = self.this.upgrade().filter(|_| asker.is_first()) else {
             return asker.run(Box::pin(self.respond(request))).await;
         };
+        let mut response =
+            Box::pin(async move { asker.run(Box::pin(this.respond(request))).await });
+        if let Some(cached) = poll_immediate(&mut response).await {
+            return cached;
+        }
         // The caller may time out, which costs no attempt. In a task, the lookups keep their place in
         // line, and the repeated call joins them.
-        let response = async move { asker.run(Box::pin(this.respond(request))).await };
         let response = postino_task::spawn(in_current_role(response.in_current_span())).await;
         response.map_err(|_| Status::unavailable("the route lookup was aborted"))?
     }
