@@ -246,6 +246,7 @@ impl Remote {
         if parcel.past.refusal == Some(ReplyClass::Rate) {
             course.go_on_after_rate();
         }
+        let has_pool = choices.source().is_some();
         choices.prefer_working(&self.unreachable);
         loop {
             let targets = choices.targets();
@@ -274,7 +275,8 @@ impl Remote {
                 }
             }
         }
-        let (mut is_again, is_blocked) = (false, course.is_source_blocked());
+        let is_blocked = has_pool && course.is_source_blocked();
+        let mut is_again = false;
         if let Some(pushback) = course.pushback() {
             let refusal = pushback.refusal(parcel);
             let (retry, scope) = slot.refused(&refusal);

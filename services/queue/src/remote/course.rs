@@ -133,6 +133,8 @@ struct Open {
     index: u32,
     address: EmailAddress,
     last: Option<RecipientResult>,
+    /// The class of that refusal, if it is about our source address.
+    of_source: Option<ReplyClass>,
     /// The preference and the permanent refusal of a host that was asked before a better one.
     unconfirmed: Option<(u32, RecipientResult)>,
     /// The preference of the best working host that has deferred it; `u32::MAX` if none has.
@@ -146,6 +148,7 @@ impl Course {
             index: *index,
             address: address.clone(),
             last: None,
+            of_source: None,
             unconfirmed: None,
             deferred_at: u32::MAX,
         };
@@ -238,7 +241,9 @@ impl Course {
                     if attempted.outcome == Outcome::Temporary {
                         recipient.defer(self.preference);
                     }
-                    recipient.note(attempted);
+                    let is_of_source = attempted.record.scope() == RefusalScope::Source;
+                    let class = is_of_source.then(|| ReplyClass::of(&attempted.reply));
+                    recipient.note(attempted, class);
                     self.open.push(recipient);
                 }
                 Verdict::RetryAlone => self.alone.push((recipient.index, recipient.address)),
@@ -310,20 +315,12 @@ impl Course {
 
     /// Whether every recipient was deferred for our source address, other than by a limit or by greylisting.
     pub(super) fn is_source_blocked(&self) -> bool {
-        let blocks = |it: &RecipientResult| {
-            it.record.scope() == RefusalScope::Source
-                && matches!(
-                    ReplyClass::of(&it.reply),
-                    ReplyClass::Policy | ReplyClass::Other
-                )
-        };
+        let blocks =
+            |it: &Open| matches!(it.of_source, Some(ReplyClass::Policy | ReplyClass::Other));
         self.ended.is_empty()
             && self.alone.is_empty()
             && !self.open.is_empty()
-            && self
-                .open
-                .iter()
-                .all(|it| it.last.as_ref().is_some_and(blocks))
+            && self.open.iter().all(blocks)
     }
 
     pub(super) fn took_part(&self) -> bool {
@@ -388,6 +385,10 @@ impl Course {
             .pushback
             .as_ref()
             .is_some_and(|it| failure.is_narrow() || it.is_overload());
+        let of_source = failure
+            .pushback
+            .as_ref()
+            .filter(|it| it.scope == Scope::Source);
         for recipient in &mut self.open {
             let last = recipient.last.as_ref();
             if is_silent && last.is_some_and(|it| it.outcome == Outcome::Temporary) {
@@ -396,7 +397,10 @@ impl Course {
             if is_up {
                 recipient.defer(self.preference);
             }
-            recipient.note(failure.result(recipient.index));
+            recipient.note(
+                failure.result(recipient.index),
+                of_source.map(|it| it.class),
+            );
         }
         self.transfers += u32::from(failure.stage == Some(Stage::EndOfData));
         self.note_rate(failure.pushback.as_ref());
@@ -434,12 +438,12 @@ impl Open {
     }
 
     /// The last word counts, but nothing is for good while a host may take the letter tomorrow.
-    fn note(&mut self, said: RecipientResult) {
+    fn note(&mut self, said: RecipientResult, of_source: Option<ReplyClass>) {
         let keeps = |last: &RecipientResult| {
             last.outcome == Outcome::Temporary && said.outcome == Outcome::Permanent
         };
         if !self.last.as_ref().is_some_and(keeps) {
-            self.last = Some(said);
+            (self.last, self.of_source) = (Some(said), of_source);
         }
     }
 }

@@ -14,6 +14,8 @@ pub(super) struct Pushback {
     pub(super) scope: Scope,
     /// The server's own reply, or else why there is none.
     pub(super) reply: Reply,
+    /// Of the server's own words, without our text around them. `Other` if it said nothing.
+    pub(super) class: ReplyClass,
     /// The recipients that got it. Empty if no transaction began.
     pub(super) recipients: Vec<EmailAddress>,
 }
@@ -40,11 +42,13 @@ pub(super) fn named_scope(reply: &Reply) -> Option<Scope> {
 }
 
 impl Pushback {
+    /// For a failure without a class.
     pub(super) fn new(kind: Kind, scope: Scope, reply: &Reply) -> Self {
         Self {
             kind,
             scope,
             reply: reply.clone(),
+            class: ReplyClass::Other,
             recipients: Vec::new(),
         }
     }
@@ -60,7 +64,16 @@ impl Pushback {
                 .is_unreachable()
                 .then(|| Self::new(Kind::Connection, Scope::Host, ours));
         };
-        let (kind, reply) = match class(reply) {
+        // A refused session only defers, so a 5xx reply is read like a temporary one.
+        if reply.failure() == Some(Permanence::Permanent) {
+            let class = ReplyClass::of(&format!("451 {reply}"));
+            return Some(Self {
+                class,
+                ..Self::new(Kind::NoSession, Scope::Source, ours)
+            });
+        }
+        let class = class(reply);
+        let (kind, reply) = match class {
             ReplyClass::Rate => (Kind::ClientRate, reply),
             ReplyClass::Greylisting => return None,
             class if class == ReplyClass::TooManyConnections || reply.code() == 421 => {
@@ -68,7 +81,10 @@ impl Pushback {
             }
             _ => (Kind::NoSession, ours),
         };
-        Some(Self::new(kind, Scope::Source, reply))
+        Some(Self {
+            class,
+            ..Self::new(kind, Scope::Source, reply)
+        })
     }
 
     /// For a transaction: a rate, or else the last failure. `lost` describes one without a reply.
@@ -100,7 +116,8 @@ impl Pushback {
             return None;
         }
         let closing = (reply.code() == 421).then_some(Kind::Closing);
-        let kind = match (class(reply), stage) {
+        let class = class(reply);
+        let kind = match (class, stage) {
             (ReplyClass::TooManyConnections, _) if reply.to_string().contains("mailbox") => {
                 closing?
             }
@@ -118,7 +135,10 @@ impl Pushback {
         };
         // The rule may still depend on the recipient, so the wording sets no limit.
         let named = named_scope(reply).filter(|_| kind == Kind::Closing);
-        Some(Self::new(kind, named.unwrap_or(scope_at(stage)), reply))
+        Some(Self {
+            class,
+            ..Self::new(kind, named.unwrap_or(scope_at(stage)), reply)
+        })
     }
 
     pub(super) fn is_rate(&self) -> bool {
@@ -127,12 +147,12 @@ impl Pushback {
 
     /// Whether the server says that the connection has carried its last message.
     pub(super) fn is_session_full(&self) -> bool {
-        self.class() == ReplyClass::SessionFull
+        self.class == ReplyClass::SessionFull
     }
 
     /// Whether the host is up, and says that it gets too much.
     pub(super) fn is_overload(&self) -> bool {
-        self.is_rate() || self.class() == ReplyClass::TooManyConnections
+        self.is_rate() || self.class == ReplyClass::TooManyConnections
     }
 
     /// Whether the message could have been sent without the recipient whose RCPT ended the connection.
@@ -140,16 +160,9 @@ impl Pushback {
         matches!(self.kind, Kind::Rate | Kind::Closing | Kind::Dropped) && !self.is_session_full()
     }
 
-    fn class(&self) -> ReplyClass {
-        match self.kind {
-            Kind::Dropped => ReplyClass::Other,
-            _ => class(&self.reply),
-        }
-    }
-
     pub(super) fn refusal(self, parcel: &Parcel) -> Refusal {
         Refusal {
-            is_repeat: parcel.past.refusal == Some(self.class()),
+            is_repeat: parcel.past.refusal == Some(self.class),
             kind: self.kind,
             scope: self.scope,
             reply: self.reply,
@@ -202,6 +215,21 @@ mod tests {
         assert_eq!(of(Rcpt, 451, "connection limit of this mailbox"), None);
         assert_eq!(of(Mail, 550, "rate limited"), None);
         assert_eq!(of(Rcpt, 450, "4.2.1 rate limited"), None);
+    }
+
+    #[test]
+    fn a_refused_greeting_has_the_class_of_the_servers_words() {
+        let ours = Reply::plain(451, "greylist.example: the server refused the session");
+        for (code, text, class) in [
+            (554, "blocked", ReplyClass::Policy),
+            (554, "too many connections", ReplyClass::TooManyConnections),
+            (450, "no", ReplyClass::Other),
+        ] {
+            let (stage, reply) = (Stage::Greeting, Reply::plain(code, text));
+            let error = SessionError::Failed(SessionFailure::Refused { stage, reply });
+            let pushback = Pushback::of_opening(&error, &ours).expect("a refusal");
+            assert_eq!((pushback.kind, pushback.class), (Kind::NoSession, class));
+        }
     }
 
     #[test]
