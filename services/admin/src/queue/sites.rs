@@ -3,6 +3,7 @@
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{ListSitesRequest, ListSitesResponse};
 use postino_proto::queue::v1::{LimitReason, SiteStatus};
+use postino_types::Scope;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -39,10 +40,10 @@ impl Reason {
     /// Whether the limit is known to delay the turn of a message from this envelope sender.
     fn delays(&self, sender: &str) -> bool {
         let address = self.address.as_deref().unwrap_or_default();
-        match self.scope.as_deref() {
-            Some("recipient" | "message") => false,
-            Some("sender") => address.eq_ignore_ascii_case(sender),
-            _ => true,
+        let is = |scope: Scope| self.scope.as_deref() == Some(scope.name());
+        match is(Scope::Sender) {
+            true => address.eq_ignore_ascii_case(sender),
+            false => !is(Scope::Recipient) && !is(Scope::Message),
         }
     }
 }

@@ -137,6 +137,7 @@ impl<W> Site<W> {
     pub fn step(&mut self, now: Instant) -> Step<W> {
         for source in &mut self.sources {
             source.admit_repeats(now);
+            source.find_stalls(now);
             if let Some((waiter, postponed)) = source.send_away(now) {
                 return Step::SendAway(waiter, postponed);
             }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use postino_types::{Flow, Scope};
 use tokio::time::Instant;
 
+use self::stalls::Stalls;
 use super::ceiling::Ceiling;
 use super::evidence::Evidence;
 use super::pause::Pause;
@@ -42,6 +43,8 @@ pub(super) struct Source<W> {
     hold: Instant,
     /// How long answered transactions take.
     usual: Duration,
+    /// As of the current step.
+    stalls: Stalls,
 
     pause: Pause,
     last_answer: Option<Instant>,
@@ -93,6 +96,7 @@ impl<W> Source<W> {
             running: BTreeMap::new(),
             hold: now,
             usual: Duration::ZERO,
+            stalls: Stalls::default(),
             pause: Pause::new(limits),
             last_answer: None,
             is_failing: false,
@@ -187,7 +191,7 @@ impl<W> Source<W> {
 
     /// Removes a waiting message that a pause or a stall concerns.
     pub(super) fn send_away(&mut self, now: Instant) -> Option<(W, Postponed)> {
-        let stalls = self.stalls(now);
+        let stalls = &self.stalls;
         // With a free connection, nothing has to step aside.
         let is_crowded = !stalls.is_empty() && self.running() >= self.window(now);
         if !self.pause.health.is_halted() && self.senders.is_empty() && !is_crowded {
@@ -207,7 +211,7 @@ impl<W> Source<W> {
     /// Starts delivery `number`, if a connection is free and the limits allow a message.
     pub(super) fn start(&mut self, number: u64, now: Instant) -> Option<W> {
         // During a pause, only expiring messages are left.
-        let (window, stalls) = (self.window(now).max(1), self.stalls(now));
+        let (window, stalls) = (self.window(now).max(1), &self.stalls);
         let most = match stalls.is_empty() {
             true => window,
             false => self.connection_limit().unwrap_or(u32::MAX),

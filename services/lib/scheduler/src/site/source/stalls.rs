@@ -13,6 +13,7 @@ const FACTOR: u32 = 4;
 const LEAST: Duration = Duration::from_millis(500);
 
 /// The stalled transactions of a source at one moment.
+#[derive(Default)]
 pub(super) struct Stalls(Vec<Stall>);
 
 struct Stall {
@@ -73,7 +74,7 @@ impl<W> Source<W> {
         Some(delivery.began? + LEAST.max(self.usual * FACTOR))
     }
 
-    pub(super) fn stalls(&self, now: Instant) -> Stalls {
+    pub(in crate::site) fn find_stalls(&mut self, now: Instant) {
         let stall = |it: &Delivery| {
             (self.stalls_at(it)? <= now).then_some(Stall {
                 sender: it.mail.flow.sender,
@@ -81,6 +82,6 @@ impl<W> Source<W> {
                 age: now - it.began?,
             })
         };
-        Stalls(self.running.values().filter_map(stall).collect())
+        self.stalls = Stalls(self.running.values().filter_map(stall).collect());
     }
 }
