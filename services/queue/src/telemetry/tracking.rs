@@ -81,6 +81,9 @@ pub(crate) fn attempted(
             }
             event.describe_filter(report);
         }
+        if record.dsn_withheld {
+            event.reason += "; DSN withheld";
+        }
         event.record = Some(record);
         events.push((result.recipient, event));
     }
