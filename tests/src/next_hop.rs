@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::Result;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::wait::{seconds, until};
@@ -40,6 +40,15 @@ pub struct Arrival {
     pub at: Instant,
 }
 
+/// A message with its envelope.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct Transaction {
+    pub sender: String,
+    pub recipients: Vec<String>,
+    pub text: String,
+}
+
 /// What the server has seen.
 #[derive(Debug, Clone, Default)]
 pub struct Seen {
@@ -62,6 +71,12 @@ pub struct NextHop {
 impl NextHop {
     /// Starts one on a free port.
     pub async fn start(mode: Mode) -> Result<Self> {
+        Self::recording(mode, mpsc::unbounded_channel().0).await
+    }
+
+    /// Also sends each message to `record`, before it answers the end of data.
+    #[doc(hidden)]
+    pub async fn recording(mode: Mode, record: mpsc::UnboundedSender<Transaction>) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
         let (mode, modes) = watch::channel(mode);
@@ -71,7 +86,12 @@ impl NextHop {
             let mut sessions = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
                 notes.send_modify(|seen| seen.connections += 1);
-                sessions.spawn(serve(stream, modes.clone(), Arc::clone(&notes)));
+                sessions.spawn(serve(
+                    stream,
+                    modes.clone(),
+                    Arc::clone(&notes),
+                    record.clone(),
+                ));
                 while sessions.try_join_next().is_some() {}
             }
         });
@@ -120,6 +140,7 @@ async fn serve(
     stream: TcpStream,
     mut mode: watch::Receiver<Mode>,
     seen: Arc<watch::Sender<Seen>>,
+    record: mpsc::UnboundedSender<Transaction>,
 ) -> Result<()> {
     let client = stream.peer_addr()?.ip();
     stream.set_nodelay(true)?;
@@ -129,7 +150,8 @@ async fn serve(
     }
     stream.write_all(b"220 next-hop.test\r\n").await?;
     let (mut line, mut helo, mut in_data) = (Vec::new(), String::new(), false);
-    let mut mail = String::new();
+    let (mut mail, mut transaction) = (String::new(), Transaction::default());
+    let is_recording = !record.is_closed();
     loop {
         line.clear();
         if stream.read_until(b'\n', &mut line).await? == 0 {
@@ -138,6 +160,7 @@ async fn serve(
         let reply = match (in_data, line.trim_ascii_end()) {
             (true, b".") => {
                 in_data = false;
+                let _ = record.send(std::mem::take(&mut transaction));
                 let arrival = Arrival {
                     client,
                     helo: helo.clone(),
@@ -155,6 +178,11 @@ async fn serve(
                     "451 4.3.0 try later\r\n"
                 }
             }
+            (true, _) if is_recording => {
+                transaction.text +=
+                    &String::from_utf8_lossy(line.strip_prefix(b".").unwrap_or(&line));
+                continue;
+            }
             (true, _) => continue,
             (false, b"DATA") => {
                 in_data = true;
@@ -162,6 +190,12 @@ async fn serve(
             }
             (false, [b'M', b'A', b'I', b'L', b' ', argument @ ..]) => {
                 mail = String::from_utf8_lossy(argument).into_owned();
+                transaction.sender = path(argument);
+                transaction.recipients.clear();
+                "250 ok\r\n"
+            }
+            (false, [b'R', b'C', b'P', b'T', b' ', argument @ ..]) => {
+                transaction.recipients.push(path(argument));
                 "250 ok\r\n"
             }
             (false, b"QUIT") => return Ok(stream.write_all(b"221 bye\r\n").await?),
@@ -175,4 +209,10 @@ async fn serve(
         };
         stream.write_all(reply.as_bytes()).await?;
     }
+}
+
+/// The address in the argument of MAIL or RCPT.
+fn path(argument: &[u8]) -> String {
+    let address = argument.split(|it| b"<>".contains(it)).nth(1);
+    String::from_utf8_lossy(address.unwrap_or_default()).into_owned()
 }

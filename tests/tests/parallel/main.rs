@@ -28,6 +28,7 @@ mod mail_flow;
 mod migration;
 mod names;
 mod outbound;
+mod passing_on;
 mod pods;
 mod queue_control;
 mod releases;

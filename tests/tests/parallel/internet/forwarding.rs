@@ -5,7 +5,7 @@ use postino_tests::wait::seconds;
 use postino_tests::{ALICE, BOB};
 
 use crate::internet::message::Message;
-use crate::internet::remote::{ANN, FAR};
+use crate::internet::remote::{ANN, BACK, CIRCLE, FAR};
 use crate::internet::world::{MALLORY, World, forge};
 
 const AWAY: &str = "away@example.org";
@@ -29,6 +29,26 @@ pub(crate) async fn forwarded_mail_passes_spf_and_dmarc(world: &World) -> Result
         "header.d=remote.test",
         "dmarc=pass header.from=remote.test",
     ])
+}
+
+pub(crate) async fn a_loop_through_postfix_bounces_after_one_round(world: &World) -> Result<()> {
+    world.postino.done(&["alias", "add", CIRCLE, BACK]).await?;
+    let message = Message::new(ANN, "forwarded back");
+    world.remote.submit(&[CIRCLE], &message).await?;
+    // Postfix's bounce reaches Ann through the SRS address.
+    let bounce = world.remote.arrived(&message).await?.0;
+    ensure!(
+        bounce.contains(&format!("\nDelivered-To: {ANN}\n")),
+        "{bounce}"
+    );
+    let rounds = bounce
+        .matches(&format!("\nDelivered-To: {CIRCLE}\n"))
+        .count();
+    ensure!(
+        rounds == 1 && bounce.contains("\nStatus: 5.4.6"),
+        "{bounce}"
+    );
+    Ok(())
 }
 
 pub(crate) async fn spam_goes_to_junk_and_is_not_forwarded(world: &World) -> Result<()> {
