@@ -82,10 +82,15 @@ async fn printed_records() -> Result<()> {
         "reverse DNS",
         "block lists: none",
         "ingress.spam.dns_lists",
+        "non-commercial",
+        "public resolvers",
     ] {
         assert!(spam.contains(part), "{spam}");
     }
     assert_eq!(said["spam"]["ready"], false);
+    for offer in said["offered_dns_lists"].as_array().context("lists")? {
+        assert!(spam.contains(&offer["entry"].to_string()), "{spam}");
+    }
     let lines = text.lines().filter(|line| line.contains(" 3600 IN "));
     let mut zone: Vec<&str> = lines
         .filter_map(|line| Some(line.split_once("  ; ")?.0))

@@ -6,6 +6,7 @@
 
 mod account;
 pub(crate) mod console;
+mod dns_lists;
 mod judge;
 mod look;
 pub mod records;
@@ -138,6 +139,10 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     );
     let clients = clients(&site);
     let spam = spam_protection(&arguments).await;
+    let offers = match spam.as_ref().is_some_and(State::has_block_lists) {
+        true => &[],
+        false => dns_lists::OFFERS,
+    };
     let unseparated = match system(&arguments) {
         Some(admin) => organisation::unseparated(&admin).await,
         None => Vec::new(),
@@ -154,6 +159,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "clients": clients,
             "web_mail": zone::web_mail_url(&site),
             "spam": spam,
+            "offered_dns_lists": offers,
             "unseparated_domains": unseparated,
         });
         output::done(true, "", &all);
@@ -169,6 +175,9 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
         None => output::line(&format_args!(
             "postino spam status shows the checks of a running system\n{BLOCK_LISTS}"
         )),
+    }
+    if !offers.is_empty() {
+        output::line(&format_args!("\n{}", dns_lists::text(offers)));
     }
     let unset = records.iter().filter(|(_, now)| *now != Presence::Set);
     let verdict = judge::verdict(&findings, unset.count());

@@ -75,6 +75,12 @@ impl State {
         }
     }
 
+    /// Whether ingress uses a DNS block list.
+    #[doc(hidden)]
+    pub fn has_block_lists(&self) -> bool {
+        !self.block_lists.is_empty()
+    }
+
     /// The state of the built-in filter, and the next step if there is one.
     pub fn filter(&self) -> String {
         let Self {
