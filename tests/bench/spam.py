@@ -6,6 +6,7 @@ mixed      trained on a random half, tested on the other
 no-route   the same, with test messages that have no Received fields
 by-date    trained on the earlier half, tested on the later
 self       trained by users' moves, replies and reading; tested on model-written transactional mail, and on spam
+untrained  plain forgeries, wanted mail that resembles them, and the corpus's wanted mail from a public client
 accept     10 KiB of wanted text over 20 connections to 100 accounts, with the filter over without it
 
 The corpus is from about 2002. Its figures compare filters, and do not predict the rates on today's mail.
@@ -13,20 +14,22 @@ The corpus is from about 2002. Its figures compare filters, and do not predict t
 
 import argparse
 import signal
+import smtplib
 from functools import partial
 from pathlib import Path
 
 import corpus
+import forgeries
 import mail
 import self_training
 import servers
 from bogofilter import DEFAULT_CUTOFF, Bogofilter
 from corpus import Half
-from lab import Lab
+from lab import Lab, run
 from rounds import alternate
-from spam_site import AUTHENTICATED, CLIENT_RECORDS, HAM, SPAM, Site
+from spam_site import AUTHENTICATED, CLIENT_RECORDS, HAM, PROBE, SPAM, Site
 
-ROWS = ("mixed", "no-route", "by-date", "self", "accept")
+ROWS = ("mixed", "no-route", "by-date", "self", "untrained", "accept")
 # The share of false positives that bogofilter's cutoff is chosen for, in the corpus and in self-training.
 TOLERATED, TOLERATED_TRANSACTIONAL = 0.002, 0.02
 
@@ -66,6 +69,22 @@ def self_trained(site: Site, own: self_training.Mail) -> None:
     report("self", {name: own.with_results(messages) for name, messages in parts.items()}, junked, peer)
 
 
+def untrained(site: Site, ham: list[bytes]) -> None:
+    def send(case: forgeries.Case) -> int:
+        source = (case.client, 0)
+        with smtplib.SMTP(site.server.plain, local_hostname=case.helo, timeout=60, source_address=source) as smtp:
+            smtp.sendmail(case.sender(), f"u{PROBE}@peer.test", case.message())
+        return 1
+
+    run("ip", "address", "add", f"{forgeries.NAMELESS}/32", "dev", "lo")
+    site.reset()
+    for name, cases in (("forgeries", forgeries.FORGED), ("similar wanted messages", forgeries.WANTED)):
+        junked = site.junked_of(PROBE, [partial(send, case) for case in cases])
+        print(f"{'untrained':11} Junk has {junked} of {len(cases)} {name}", flush=True)
+    junked = site.junked(HAM, ham, is_public=True)
+    print(f"{'untrained':11} Junk has {junked} of {len(ham)} wanted messages of the corpus", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=Path, help="the directory with postino and load")
@@ -84,13 +103,15 @@ def main() -> None:
     own = self_training.mail(training, test)
     with Lab(options.programs) as lab:
         lab.make_network()
-        servers.name_server(lab, CLIENT_RECORDS + own.records())
+        servers.name_server(lab, CLIENT_RECORDS + forgeries.RECORDS + own.records())
         site = Site(lab)
         if "by-date" in rows:
             earlier, later = corpus.halves_by_date()
             accuracy(site, earlier, {"by-date": later})
         if "self" in rows:
             self_trained(site, own)
+        if "untrained" in rows:
+            untrained(site, self_training.direct(test.ham))
         if tests := {row: half for row, half in (("mixed", test), ("no-route", unrouted)) if row in rows}:
             accuracy(site, training, tests)
         elif "accept" in rows:

@@ -3,6 +3,7 @@
 import re
 import smtplib
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from ipaddress import ip_address
@@ -123,6 +124,11 @@ class Site:
 
     def junked(self, account: int, messages: list[bytes], is_public: bool = False) -> int:
         """Sends the messages, and returns how many of them arrive in Junk."""
+        batches = [messages[first : first + 50] for first in range(0, len(messages), 50)]
+        return self.junked_of(account, [partial(self.send, account, is_public, batch) for batch in batches])
+
+    def junked_of(self, account: int, sessions: list[Callable[[], int]]) -> int:
+        """The same for SMTP sessions, each of which returns its number of accepted messages."""
         client = Client(self.server.imap, account)
 
         def count(*mailboxes: str) -> int:
@@ -131,8 +137,7 @@ class Site:
 
         with client.socket, ThreadPoolExecutor(CONNECTIONS) as pool:
             junk, total = count("Junk"), count("Junk", "INBOX")
-            batches = [messages[first : first + 50] for first in range(0, len(messages), 50)]
-            total += sum(pool.map(partial(self.send, account, is_public), batches))
+            total += sum(pool.map(lambda session: session(), sessions))
             until("Junk and INBOX have all messages", lambda: count("Junk", "INBOX") == total)
             return count("Junk") - junk
 

@@ -92,13 +92,18 @@ impl Session {
         earlier: &Outcome,
     ) -> Explanation {
         let mut signs = self.score_by_default(message.mail, earlier).await;
-        if !model.is_ready() {
-            return signs;
-        }
         let client = &message.mail.client;
         let is_judged = client.peer != Peer::Other
             || defaults::is_judged(&self.check.config, client.address.ip());
-        if is_judged && !earlier.is_allow_listed {
+        let is_judged = is_judged && !earlier.is_allow_listed;
+        signs.is_junk |= is_judged
+            && defaults::FORGERIES
+                .iter()
+                .any(|it| earlier.reasons.contains(it));
+        if !model.is_ready() {
+            return signs;
+        }
+        if is_judged {
             signs.reasons.extend(&earlier.reasons);
         }
         let added = defaults::log_odds(&signs.reasons);
@@ -135,7 +140,7 @@ impl Session {
         reasons.extend(&earlier.reasons);
         let score = defaults::score(&reasons);
         let explanation = Explanation {
-            is_junk: score >= defaults::JUNK_SCORE,
+            is_junk: score >= defaults::JUNK_SCORE && !earlier.is_client_excused,
             reasons,
             ..Explanation::default()
         };

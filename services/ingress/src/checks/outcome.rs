@@ -62,12 +62,16 @@ pub(crate) struct Outcome {
     pub(crate) dmarc_failures: Vec<DmarcFailure>,
     /// Whether SPF or DMARC suggests that the sender is forged.
     pub(crate) may_be_forged: bool,
+    /// Whether SPF fails, and no DKIM signature confirms the envelope sender's domain.
+    pub(crate) is_sender_forged: bool,
     /// The From domain, if SPF or DKIM confirms it.
     pub(crate) confirmed_domain: Option<Domain>,
     /// A trusted internal server has sent the message, and its only author is in a hosted domain.
     pub(crate) is_internal: bool,
     /// From claims a hosted domain, and nothing confirms it.
     pub(crate) is_forged: bool,
+    /// DMARC passes, so reverse DNS and the HELO name do not make the message junk by default.
+    pub(crate) is_client_excused: bool,
     /// Why a milter or rspamd has sent the message to the quarantine.
     pub(crate) quarantine: Option<String>,
     /// Whether one of the operator's allow lists has the client or the sender.
@@ -107,9 +111,11 @@ pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
     earlier.envelope_changes.extend(later.envelope_changes);
     earlier.dmarc_failures.extend(later.dmarc_failures);
     earlier.may_be_forged |= later.may_be_forged;
+    earlier.is_sender_forged |= later.is_sender_forged;
     earlier.confirmed_domain = earlier.confirmed_domain.or(later.confirmed_domain);
     earlier.is_internal |= later.is_internal;
     earlier.is_forged |= later.is_forged;
+    earlier.is_client_excused |= later.is_client_excused;
     earlier.quarantine = earlier.quarantine.or(later.quarantine);
     earlier.is_allow_listed |= later.is_allow_listed;
     earlier.reasons.extend(later.reasons);

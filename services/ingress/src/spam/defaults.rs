@@ -25,7 +25,14 @@ const GROUPS: [&[(Reason, u8)]; 3] = [
     &[(Reason::InvalidHelo, 2), (Reason::UnknownHelo, 1)],
 ];
 
+/// Each of these means Junk, whatever the score.
+pub(crate) const FORGERIES: [Reason; 2] = [Reason::UnusedDomain, Reason::ForgedName];
+
 pub(crate) fn score(reasons: &Reasons) -> u8 {
+    of_groups(reasons) + u8::from(reasons.contains(&Reason::UnreachableDomain))
+}
+
+fn of_groups(reasons: &Reasons) -> u8 {
     let highest = |group: &[(Reason, u8)]| {
         let found = group.iter().filter(|(reason, _)| reasons.contains(reason));
         found.map(|(_, weight)| *weight).max()
@@ -33,10 +40,11 @@ pub(crate) fn score(reasons: &Reasons) -> u8 {
     GROUPS.into_iter().filter_map(highest).sum()
 }
 
-/// What these signs add to the score of the content, in log-odds.
+/// What these signs add to the score of the content, in log-odds. An unreachable sender adds nothing:
+/// receipts often have one, and their content is already close to spam.
 pub(crate) fn log_odds(reasons: &Reasons) -> f32 {
     let listed = 2 * u8::from(reasons.contains(&Reason::DnsList));
-    0.5 * f32::from(score(reasons) + listed)
+    0.5 * f32::from(of_groups(reasons) + listed)
 }
 
 /// Whether a client gets the score. The operator's own weights replace it.
@@ -94,6 +102,8 @@ mod tests {
         let is_junk = |reasons: &[Reason]| score(&reasons.iter().copied().collect()) >= JUNK_SCORE;
         assert!(!is_junk(&[DmarcFail, SpfFail, DkimFail, UnknownHelo]));
         assert!(!is_junk(&[NoReverseDns, UnknownHelo]));
+        assert!(!is_junk(&[DmarcFail, SpfFail, UnreachableDomain]));
+        assert!(is_junk(&[NoReverseDns, UnknownHelo, UnreachableDomain]));
         assert!(is_junk(&[NoReverseDns, InvalidHelo]));
         assert!(is_junk(&[SpfFail, NoReverseDns]));
         assert!(is_junk(&[DmarcFail, InvalidHelo]));
@@ -105,7 +115,7 @@ mod tests {
         let added = |reasons: &[Reason]| log_odds(&reasons.iter().copied().collect());
         let found = [
             added(&[]),
-            added(&[SpfFail, DmarcFail]),
+            added(&[SpfFail, DmarcFail, UnreachableDomain]),
             added(&[SpfFail, DnsList]),
         ];
         assert_eq!(found, [0.0, 1.0, 2.0]);

@@ -5,6 +5,7 @@
 mod authors;
 mod dmarc;
 mod keys;
+mod sender_domain;
 mod signatures;
 mod spf;
 
@@ -63,8 +64,12 @@ impl AuthenticationService {
         let header = [&request.header[..], b"\r\n"].concat();
         let message = signatures::parse(&header, &request.body_hashes);
         let (authors, from_problem) = authors::domains(&header, &message.from);
-        let (spf, dkim, (arc, arc_sets), policies) = tokio::join!(
-            spf::verify(&first, ip, request),
+        let envelope = async {
+            let spf = spf::verify(&first, ip, request).await;
+            (sender_domain::examine(&first, request, spf.0).await, spf)
+        };
+        let ((sender_domain, spf), dkim, (arc, arc_sets), policies) = tokio::join!(
+            envelope,
             signatures::dkim(&self.verifier, &first, &message),
             signatures::arc(&self.verifier, &first, &message),
             join_all(
@@ -96,6 +101,7 @@ impl AuthenticationService {
             arc_sets,
             dmarc,
             from_problem: from_problem.into(),
+            sender_domain: sender_domain.into(),
         }
     }
 }

@@ -11,7 +11,7 @@ const CLEAN: (&str, &str) = (CLIENT, HELO);
 /// A client whose mail is authenticated, and junk by the default score.
 const SUSPECT: (&str, &str) = (NAMELESS, "desktop");
 const SUSPECTED: &str = "Junk: junk; reasons=no-reverse-dns,invalid-helo";
-const FORGED: &str = "Junk: junk; reasons=spf-fail,no-reverse-dns";
+const FORGED: &str = "Junk: junk; reasons=spf-fail,no-reverse-dns,unreachable-domain";
 const BLOCKED: &str = "Junk: junk; reasons=blocked-sender";
 const ALLOWED: &str = "INBOX: no; reasons=allowed-sender";
 const KNOWN: &str = "INBOX: no; reasons=known-sender";

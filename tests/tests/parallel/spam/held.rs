@@ -17,9 +17,10 @@ fn read_all(path: &Path) -> Result<String> {
         .collect()
 }
 
-#[tokio::test]
-async fn a_hold_keeps_submitted_and_forwarded_mail_out_of_sight() -> Result<()> {
-    let site = Site::start().await?;
+/// Needs empty mailboxes. Alice and Bob get their own mail again afterwards.
+pub(super) async fn a_hold_keeps_submitted_and_forwarded_mail_out_of_sight(
+    site: &Site,
+) -> Result<()> {
     let note = |from, body: &str| message(from, "note", "", &format!("{body}\r\n"));
     site.submit(&["x@far.test"], &note(ALICE, "before the hold"))
         .await?;
@@ -92,5 +93,6 @@ async fn a_hold_keeps_submitted_and_forwarded_mail_out_of_sight() -> Result<()> 
         1,
         "only as the sender: {trace}"
     );
-    Ok(())
+    site.done(&["account", "forward", "clear", ALICE]).await?;
+    site.activate_script(BOB, "keep;").await
 }

@@ -5,6 +5,9 @@ use postino_tests::wait::{seconds, until};
 
 use super::*;
 
+/// Without it, the built-in filter takes mail from a client without DNS names for a forgery.
+const SENDER_MX: &str = "a.test. MX 10 mail.a.test.";
+
 /// Sends a message with this subject to Alice, and returns the reply.
 async fn send(
     postino: &Postino,
@@ -30,6 +33,7 @@ async fn the_weights_of_dns_lists_decide() -> Result<()> {
         "0.".repeat(23)
     );
     let dns = Dns::start(&[
+        SENDER_MX,
         "2.2.0.192.light.test. A 127.0.0.2",
         "3.2.0.192.heavy.test. A 127.0.0.4",
         "4.2.0.192.heavy.test. A 127.0.0.4",
@@ -183,7 +187,7 @@ async fn a_silent_name_server_adds_no_weight() -> Result<()> {
 
 #[tokio::test]
 async fn greylisting_defers_until_a_retry_after_the_delay() -> Result<()> {
-    let dns = Dns::start(&["9.2.0.192.allow.test. A 127.0.0.2"]).await?;
+    let dns = Dns::start(&[SENDER_MX, "9.2.0.192.allow.test. A 127.0.0.2"]).await?;
     let builder = server(&dns)
         .set("ingress.spam.greylist", true)
         .set("ingress.spam.greylist_delay", "200ms")

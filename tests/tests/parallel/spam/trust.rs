@@ -12,8 +12,9 @@ const FORGED: &str = "Junk: junk; reasons=dmarc-fail,forged-domain";
 const RECEIVED: &str = "Received: from mail.a.test ([192.0.2.1]) by gw.example.org\r\n";
 
 #[tokio::test]
-async fn only_trusted_servers_and_proofs_vouch_for_an_author() -> Result<()> {
+async fn holds_keep_mail_and_only_trusted_servers_and_proofs_vouch_for_an_author() -> Result<()> {
     let site = Site::start().await?;
+    held::a_hold_keeps_submitted_and_forwarded_mail_out_of_sight(&site).await?;
     forgeries(&site).await?;
     gateways(&site).await?;
     invitations(&site).await?;

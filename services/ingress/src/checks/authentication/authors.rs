@@ -10,10 +10,15 @@ use crate::session::from_addresses;
 /// Limits the lookups for one message.
 const MAX_DOMAINS: usize = 10;
 
+/// The addresses in From.
+pub(super) fn authors(header: &[u8]) -> impl Iterator<Item = String> {
+    let from = fields(header).filter(|field| field.is("From"));
+    from.flat_map(|field| from_addresses(&field.unfolded()))
+}
+
 /// The address in From, if there is exactly one.
 pub(super) fn sole_author(header: &[u8]) -> Option<EmailAddress> {
-    let from = fields(header).filter(|field| field.is("From"));
-    let mut authors = from.flat_map(|field| from_addresses(&field.unfolded()));
+    let mut authors = authors(header);
     match (authors.next(), authors.next()) {
         (Some(author), None) => author.parse().ok(),
         _ => None,

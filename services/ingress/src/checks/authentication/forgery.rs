@@ -10,12 +10,15 @@ use postino_proto::store::v1::{Account, LookUpSenderRequest};
 use postino_types::{Domain, EmailAddress};
 
 use super::Shared;
-use super::authors::{is_within, sole_author};
+use super::authors::{authors, is_within, sole_author};
 use super::decision::is_vouched_for;
+use super::display_name::{Origin, posed_domains, resembles};
 use crate::checks::Message;
 
 /// Parent domains that are looked up, from the shortest. The sender chooses the number of labels.
 const MAX_PARENTS: usize = 4;
+/// Domains in a display name that are looked up.
+const MAX_SHOWN: usize = 4;
 /// The accounts behind the author's address that are asked about a mailing list.
 const MAX_ACCOUNTS: usize = 4;
 /// How long that may take.
@@ -112,6 +115,35 @@ impl Shared {
             }
         }
         Ok(false)
+    }
+
+    /// Whether an outsider's display name poses as an address in a hosted domain, or in one that resembles
+    /// a recipient's. While the directory cannot say, it does not.
+    pub(super) async fn has_forged_name(
+        &self,
+        message: Message<'_>,
+        results: &VerifyResponse,
+        recipients: &[Domain],
+    ) -> bool {
+        let Some(author) = authors(message.header).find_map(|it| it.parse::<EmailAddress>().ok())
+        else {
+            return false;
+        };
+        let sender = message.mail.reverse_path.address().map(|it| it.domain());
+        let origin = Origin {
+            author: &author,
+            is_confirmed: unconfirmed(results, sender, &self.trusted_sealers).is_empty(),
+            identities: &identities(results, sender, &[AuthResult::Pass, AuthResult::Temperror]),
+            has_null_sender: sender.is_none(),
+        };
+        let shown = posed_domains(message.header, &origin);
+        let mut is_ours = !shown.is_empty() && resembles(&shown, recipients);
+        for domain in shown.iter().take(MAX_SHOWN) {
+            is_ours = is_ours || matches!(self.store.was_hosted(domain.as_str()).await, Ok(true));
+        }
+        // `is_forged` judges an author in a hosted domain.
+        let own = author.domain().as_str();
+        is_ours && matches!(self.store.was_hosted(own).await, Ok(false))
     }
 
     /// Whether a mailing list returns a user's post, with the signature broken. Anyone can write list

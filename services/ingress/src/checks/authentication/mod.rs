@@ -4,6 +4,7 @@ mod authors;
 mod body_hashes;
 mod counts;
 mod decision;
+mod display_name;
 mod enforcement;
 mod field;
 mod forgery;
@@ -21,7 +22,7 @@ use postino_client::{CallError, RoutingClient, StoreClient};
 use postino_proto::routing::v1::{
     AuthResult, BodyHash, DkimVerification, DmarcVerification, VerifyRequest, VerifyResponse,
 };
-use postino_types::{Domain, ReversePath};
+use postino_types::{Domain, EmailAddress, ReversePath};
 use tracing::{Instrument, Span, field::Empty};
 
 pub(crate) use counts::DmarcCounts;
@@ -65,6 +66,8 @@ struct Verifier {
     hashes: BodyHashes,
     /// Whether the current message is verified.
     applies: bool,
+    /// The domains of its recipients.
+    recipients: Vec<Domain>,
 }
 
 impl Authentication {
@@ -106,6 +109,7 @@ impl Check for Authentication {
             shared: Arc::clone(&self.0),
             hashes: BodyHashes::default(),
             applies: false,
+            recipients: Vec::new(),
         }))
     }
 }
@@ -113,6 +117,15 @@ impl Check for Authentication {
 impl Stages for Verifier {
     fn reason(&self) -> Option<Reason> {
         Some(Reason::DmarcQuarantine)
+    }
+
+    fn rcpt<'a>(&'a mut self, _mail: &'a Mail, recipient: &'a str) -> Pending<'a> {
+        if let Ok(address) = recipient.parse::<EmailAddress>()
+            && !self.recipients.contains(address.domain())
+        {
+            self.recipients.push(address.domain().clone());
+        }
+        pass()
     }
 
     fn header<'a>(&'a mut self, mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
@@ -151,11 +164,13 @@ impl Stages for Verifier {
             mail.outcome = Empty,
         );
         let hashes = std::mem::take(&mut self.hashes).finish();
-        Box::pin(self.shared.authenticate(message, hashes).instrument(span))
+        let outcome = self.shared.authenticate(message, hashes, &self.recipients);
+        Box::pin(outcome.instrument(span))
     }
 
     fn reset(&mut self) {
         (self.hashes, self.applies) = (BodyHashes::default(), false);
+        self.recipients.clear();
     }
 
     fn memory(&self) -> usize {
@@ -188,11 +203,18 @@ impl Shared {
         }))
     }
 
-    async fn authenticate(&self, message: Message<'_>, hashes: Vec<BodyHash>) -> Outcome {
+    async fn authenticate(
+        &self,
+        message: Message<'_>,
+        hashes: Vec<BodyHash>,
+        recipients: &[Domain],
+    ) -> Outcome {
         let began = Instant::now();
         let client = &message.mail.client;
         let sender = message.mail.reverse_path.address().map(|it| it.domain());
-        let (results, wanted) = match self.verify(message, hashes).await {
+        let checks_sender =
+            is_origin(client) && self.inbound.checks_senders().await.unwrap_or(false);
+        let (results, wanted) = match self.verify(message, hashes, checks_sender).await {
             Ok(mut results) => {
                 let is_relayed = client.peer != Peer::Other;
                 if is_relayed {
@@ -242,14 +264,21 @@ impl Shared {
         let is_kept = action < Action::Defer;
         let is_forged = is_incoming && is_kept && self.is_forged(message, &results).await;
         let confirmed_domain = signs::confirmed_domain(&results, sender);
+        let mut reasons = match confirmed_domain.is_some() || action == Action::Override {
+            true => Reasons::new(),
+            false => signs::failures(&results),
+        };
+        if checks_sender && is_kept && self.has_forged_name(message, &results, recipients).await {
+            reasons.insert(Reason::ForgedName);
+        }
         Outcome {
-            reasons: match confirmed_domain.is_some() || action == Action::Override {
-                true => Reasons::new(),
-                false => signs::failures(&results),
-            },
+            reasons,
+            is_client_excused: checks_sender && signs::passes_dmarc(&results),
             confirmed_domain,
             dmarc_failures: self.enforcement.filter(failures).await,
             may_be_forged: is_incoming && decision::may_be_forged(&results),
+            is_sender_forged: is_incoming
+                && sender.is_some_and(|it| decision::is_sender_forged(&results, it)),
             is_forged,
             verdict: action.verdict(),
             edits: field.into_iter().map(Edit::Prepend).collect(),
@@ -261,6 +290,7 @@ impl Shared {
         &self,
         message: Message<'_>,
         body_hashes: Vec<BodyHash>,
+        examine_sender: bool,
     ) -> Result<VerifyResponse, CallError> {
         let Mail {
             client,
@@ -278,6 +308,7 @@ impl Shared {
             body_hashes,
             timeout_ms: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
             for_reports: self.counts.is_some(),
+            examine_sender,
         };
         if !is_origin(client) {
             // Without an identity, SPF has no result.

@@ -1,6 +1,6 @@
 //! What the results mean for the spam filter and for personal sender lists.
 
-use postino_proto::routing::v1::{AuthResult, FromProblem, VerifyResponse};
+use postino_proto::routing::v1::{AuthResult, FromProblem, SenderDomain, VerifyResponse};
 use postino_types::Domain;
 
 use crate::spam::reasons::{Reason, Reasons};
@@ -27,14 +27,35 @@ pub(super) fn confirmed_domain(
     author.domain.parse().ok().filter(|_| is_confirmed)
 }
 
-/// The methods that failed.
+/// Whether From has one domain, which passes DMARC.
+pub(super) fn passes_dmarc(results: &VerifyResponse) -> bool {
+    let ([author], FromProblem::None) = (&results.dmarc[..], results.from_problem()) else {
+        return false;
+    };
+    author.result() == AuthResult::Pass
+}
+
+/// The methods that failed, and what is wrong with the domain of the reverse-path.
 pub(super) fn failures(results: &VerifyResponse) -> Reasons {
     let has_dkim = |result| results.dkim.iter().any(|it| it.result() == result);
     let fails_dmarc = results
         .dmarc
         .iter()
         .any(|it| it.result() == AuthResult::Fail);
+    // A DNS failure may hide the signature that confirms From.
+    let is_open = has_dkim(AuthResult::Temperror)
+        || (has_dkim(AuthResult::Pass)
+            && results
+                .dmarc
+                .iter()
+                .any(|it| it.result() == AuthResult::Temperror));
+    let sender = match results.sender_domain() {
+        SenderDomain::Unreachable => Some(Reason::UnreachableDomain),
+        SenderDomain::Unused => Some(Reason::UnusedDomain),
+        SenderDomain::Unspecified | SenderDomain::Reachable => None,
+    };
     let signs = [
+        sender.filter(|_| !is_open),
         fails_dmarc.then_some(Reason::DmarcFail),
         matches!(results.spf(), AuthResult::Fail | AuthResult::Softfail).then_some(Reason::SpfFail),
         (has_dkim(AuthResult::Fail) && !has_dkim(AuthResult::Pass)).then_some(Reason::DkimFail),
@@ -47,6 +68,26 @@ mod tests {
     use postino_proto::routing::v1::{DkimVerification, DmarcVerification};
 
     use super::*;
+
+    #[test]
+    fn the_senders_domain_counts_only_if_no_signature_can_confirm_from() {
+        use AuthResult::{Fail, Pass, Temperror};
+        for (dkim, dmarc, counts) in [
+            (Pass, Fail, true),
+            (Temperror, AuthResult::None, false),
+            (Pass, Temperror, false),
+        ] {
+            let mut results = VerifyResponse {
+                dkim: vec![DkimVerification::default()],
+                dmarc: vec![DmarcVerification::default()],
+                sender_domain: SenderDomain::Unused.into(),
+                ..VerifyResponse::default()
+            };
+            results.dkim[0].set_result(dkim);
+            results.dmarc[0].set_result(dmarc);
+            assert_eq!(failures(&results).contains(&Reason::UnusedDomain), counts);
+        }
+    }
 
     #[test]
     fn only_a_pass_for_the_author_domain_confirms_it() {

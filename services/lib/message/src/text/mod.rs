@@ -13,6 +13,8 @@ mod collation;
 mod header;
 mod html;
 #[doc(hidden)]
+pub mod lookalike;
+#[doc(hidden)]
 pub mod markup;
 mod passage;
 mod scanner;

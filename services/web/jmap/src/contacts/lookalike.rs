@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use postino_cache::Cache;
 use postino_client::{CallError, StoreClient};
-use postino_contacts::fold;
 use postino_groupware::colleagues::Directory;
 use postino_jmap::{Arguments, MethodError};
+use postino_message::text::lookalike::{latin, words};
 use postino_types::EmailAddress;
 use serde::Deserialize;
 use serde_json::json;
@@ -23,8 +23,6 @@ const MAX_SENDERS: usize = 200;
 /// Characters of a display name that are read, and addresses in it.
 const MAX_NAME: usize = 300;
 const MAX_SHOWN: usize = 3;
-/// Cyrillic and Greek letters, and the Latin ones that they look like.
-const CONFUSABLE: (&str, &str) = ("авеіјкмнорстухѕαβεικορτχ", "abeijkmhopctyxsabeikoptx");
 
 /// The address of each person, by the key of their name.
 type Names = Arc<HashMap<String, String>>;
@@ -115,12 +113,7 @@ fn colleague<'a>(names: &'a Names, name: &str) -> Option<&'a String> {
 /// The words of a name in sorted order. A single ASCII word, such as "Support", is too common to
 /// name a person.
 fn key(name: &str) -> Option<String> {
-    let folded = fold(name);
-    let latin: String = folded
-        .chars()
-        .filter(|c| !is_format(*c))
-        .map(to_latin)
-        .collect();
+    let latin = latin(name);
     let words = latin.split(|c: char| !c.is_alphanumeric());
     let mut words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     words.sort_unstable();
@@ -128,31 +121,11 @@ fn key(name: &str) -> Option<String> {
     (words.len() > 1 || !key.is_ascii()).then_some(key)
 }
 
-/// Joiners and direction marks, which a reader does not see.
-fn is_format(character: char) -> bool {
-    matches!(character, '\u{200c}'..='\u{200f}') || postino_message::text::reorders(character)
-}
-
-fn to_latin(character: char) -> char {
-    if character.is_ascii() {
-        return character;
-    }
-    let mut pairs = CONFUSABLE.0.chars().zip(CONFUSABLE.1.chars());
-    pairs
-        .find(|pair| pair.0 == character)
-        .map_or(character, |pair| pair.1)
-}
-
 /// The addresses in a display name.
 fn shown_addresses(name: &str) -> Vec<String> {
-    let text: String = postino_message::text::casemap(name)
-        .chars()
-        .filter(|c| !is_format(*c))
-        .collect();
-    let words = text.split(|c: char| c.is_whitespace() || "<>()[]\"',;:".contains(c));
-    let words = words.map(|word| word.trim_matches('.'));
+    let words = words(name).into_iter();
     let addresses = words.filter(|word| word.parse::<EmailAddress>().is_ok());
-    addresses.take(MAX_SHOWN).map(str::to_owned).collect()
+    addresses.take(MAX_SHOWN).collect()
 }
 
 #[cfg(test)]
@@ -178,7 +151,6 @@ mod tests {
             assert_eq!(colleague(&names, name).is_some(), matches, "{name}");
         }
         assert_eq!(key("Support"), None);
-        assert_eq!(CONFUSABLE.0.chars().count(), CONFUSABLE.1.len());
     }
 
     #[test]
