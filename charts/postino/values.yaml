@@ -21,6 +21,8 @@ tls:
     dnsNames: []
     duration: 2160h
     renewBefore: 720h
+    # An RSA certificate beside the ECDSA one, for older mail servers.
+    rsa: false
   # PEM text. The chart creates the Secret.
   certificate: ""
   key: ""
@@ -29,6 +31,8 @@ tls:
   acme: false
   # Each pod creates its own, for trials. Clients will warn.
   selfSigned: false
+  # Beside any source: Secrets of type kubernetes.io/tls for other names or key types, such as RSA.
+  extraSecrets: []
 
 # ---- gRPC between the pods --------------------------------------------------------------------
 # Pods use mutual TLS. Each certificate names a role: store, routing, queue, ingress, access, or admin for commands.

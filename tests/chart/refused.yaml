@@ -125,5 +125,7 @@
 - {values: {cluster: {holdLevel: 0.4.0}}, says: "at '/cluster/holdLevel': got string, want integer"}
 - {values: {cluster: {holdLevel: 111}}, says: "at '/cluster/holdLevel': maximum"}
 - {values: {cluster: {holdLevel: 11}, image: {tag: 0.4.0}}, says: need Postino 0.5.0 or later}
+- {values: {tls: {extraSecrets: [rsa]}, image: {tag: 0.4.0}}, says: need Postino 0.5.0 or later}
+- {values: {tls: {extraSecrets: [mail/rsa]}}, says: "at '/tls/extraSecrets/0'"}
 - {values: {config: {upgrade: {hold_level: 11}}}, says: "'upgrade' not allowed"}
 - {values: {store: {persistence: {reservePercent: 50}}}, says: "at '/store/persistence/reservePercent'"}

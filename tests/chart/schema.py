@@ -18,7 +18,7 @@ OWNED = {
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
     "acme.enabled", "web.console", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
     "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client", "object_storage", "encryption",
-    "upgrade",
+    "upgrade", "tls_extra.certificates",
     *(f"archive.{name}" for name in (
         "url", "keep_for", "standby", "key_file", "previous_key_files", "endpoint", "region", "access_key_id_file",
         "secret_access_key_file", "ca_file", "virtual_hosted", "kms_key_id")),
@@ -32,6 +32,7 @@ SHAPES = {
     "queue.remote.destinations": {"type": "object", "additionalProperties": {
         "type": "object", "anyOf": [{"required": ["recipients"]}, {"required": ["mx"]}]}},
     "queue.remote.source_pools": {"type": "object", "additionalProperties": {"type": "object"}},
+    "tls_extra.acme_rsa": {"type": "boolean"},
     "quota.warn_at": {"type": "array", "items": {"type": "integer", "minimum": 10, "maximum": 100}},
     "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},
 }
@@ -173,6 +174,7 @@ RULES = {
     "image.pullPolicy": one_of("Always", "IfNotPresent", "Never"),
     "image.pullSecrets": OBJECTS,
     "serviceAccount.annotations": TEXTS,
+    "tls.extraSecrets": {"type": "array", "items": {"type": "string", "pattern": r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"}},
     "tls.certManager.dnsNames": {"type": "array", "items": NAME},
     "tls.certManager.duration": LENGTH,
     "tls.certManager.renewBefore": LENGTH,

@@ -9,7 +9,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use crate::dns::Dns;
-use crate::pki::Ca;
+use crate::pki::{Ca, RSA_ONLY};
 use crate::policy_host::PolicyHost;
 use crate::port::Port;
 use crate::process::Process;
@@ -125,8 +125,13 @@ impl Pebble {
 
     /// The certificate at a TLS port, if it is this CA's and valid for the name.
     pub async fn verify(&self, port: SocketAddr, name: &str) -> Option<String> {
+        self.verify_with(port, name, "").await
+    }
+
+    /// The same for a client with these options of `openssl s_client`.
+    pub async fn verify_with(&self, port: SocketAddr, name: &str, options: &str) -> Option<String> {
         let (port, root) = (port.to_string(), self.root.display().to_string());
-        let arguments = [
+        let mut arguments = vec![
             "s_client",
             "-connect",
             &port,
@@ -136,8 +141,24 @@ impl Pebble {
             name,
             "-verify_return_error",
         ];
+        arguments.extend(options.split_whitespace());
         let printed = run("openssl", &arguments).await.ok()?.success().ok()?;
         Some(printed.split("-----").nth(2)?.to_owned())
+    }
+
+    /// Waits for such a certificate with an RSA key, other than `old`.
+    pub async fn rsa_certificate(
+        &self,
+        port: SocketAddr,
+        name: &str,
+        old: Option<&str>,
+    ) -> Result<String> {
+        let what = format!("{port} has a new RSA certificate for {name}");
+        until(&what, seconds(90), async || {
+            let found = self.verify_with(port, name, RSA_ONLY).await;
+            found.filter(|it| Some(it.as_str()) != old)
+        })
+        .await
     }
 
     /// Waits for such a certificate.

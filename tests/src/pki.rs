@@ -9,6 +9,10 @@ use tempfile::TempDir;
 
 use crate::program::run;
 
+/// Options of `openssl s_client` for a client that accepts only RSA certificates.
+pub const RSA_ONLY: &str =
+    "-tls1_2 -cipher ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-AES128-GCM-SHA256";
+
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";
 
 /// A CA. Its files and those of its certificates are removed with it.

@@ -233,4 +233,7 @@ values:
     quorumWaitSeconds: 7200
   tls:
     acme: false
+    certManager:
+      rsa: false
+    extraSecrets: []
   trial: false

@@ -44,6 +44,11 @@ Which certificates a pod has: (list $ "ingress"), as JSON, the folder below /etc
   mountPath: /etc/postino/{{ $folder }}
   readOnly: true
 {{- end }}
+{{- if include "postino.extraTlsSecrets" . | fromJsonArray }}
+- name: postino-tls-extra
+  mountPath: /etc/postino/tls-extra
+  readOnly: true
+{{- end }}
 {{- end -}}
 
 {{/* The volumes of these mounts. */}}
@@ -53,6 +58,45 @@ Which certificates a pod has: (list $ "ingress"), as JSON, the folder below /etc
   secret:
     secretName: {{ $secret }}
     defaultMode: 0440
+{{- end }}
+{{- with include "postino.extraTlsSecrets" . | fromJsonArray }}
+- name: postino-tls-extra
+  projected:
+    defaultMode: 0440
+    sources:
+      {{- range . }}
+      - secret:
+          name: {{ quote . }}
+          items:
+            - {key: tls.crt, path: {{ . }}.crt}
+            - {key: tls.key, path: {{ . }}.key}
+      {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The Secrets of a pod's further certificates for clients, as JSON: (list $ "ingress"). */}}
+{{- define "postino.extraTlsSecrets" -}}
+{{- $ := index . 0 -}}
+{{- $secrets := $.Values.tls.extraSecrets -}}
+{{- if and $.Values.tls.certManager.enabled $.Values.tls.certManager.rsa -}}
+{{- $secrets = prepend $secrets (printf "%s-rsa" (include "postino.tlsSecret" $)) -}}
+{{- end -}}
+{{- ternary (uniq $secrets) list (has (index . 1) (list "ingress" "access")) | toJson -}}
+{{- end -}}
+
+{{/* Section [tls_extra], as variables. An old pod that restarts reads the new ConfigMap, but lacks the new volume. */}}
+{{- define "postino.extraTlsEnv" -}}
+{{- $pairs := list -}}
+{{- range include "postino.extraTlsSecrets" . | fromJsonArray -}}
+{{- $pairs = append $pairs (printf "{certificate='/etc/postino/tls-extra/%s.crt',key='/etc/postino/tls-extra/%s.key'}" . .) -}}
+{{- end -}}
+{{- with $pairs }}
+- name: POSTINO__TLS_EXTRA__CERTIFICATES
+  value: {{ printf "[%s]" (join "," .) | quote }}
+{{- end }}
+{{- range $key, $value := (index . 0).Values.config.tls_extra }}
+- name: POSTINO__TLS_EXTRA__{{ upper $key }}
+  value: {{ quote $value }}
 {{- end }}
 {{- end -}}
 

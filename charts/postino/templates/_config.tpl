@@ -171,8 +171,8 @@ these are others than before, its pods must start anew.
       "ingress" (dict "rates" (dict "exempt" list) "authentication" (dict "exempt" list) "spam" (dict "allow_networks" list))
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- include "postino.config.resolveAliases" (list $ $all) -}}
-{{- /* Stores get this section from "postino.env". */ -}}
-{{- $all = omit $all "store_bodies" -}}
+{{- /* Pods get these sections from "postino.env". */ -}}
+{{- $all = omit $all "store_bodies" "tls_extra" -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- with include "postino.sourcePools" $ | fromJson }}{{- $all = mergeOverwrite $all (dict "queue" (dict "remote" (dict "source_pools" .))) }}{{- end -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}

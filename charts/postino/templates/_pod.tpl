@@ -225,10 +225,14 @@ spec:
       workingDir: /var/lib/postino
       securityContext:
         {{- include "postino.containerSecurity" $ | nindent 8 }}
-      {{- if or $grpc $tier.extraEnv }}
+      {{- $extraTls := ternary (include "postino.extraTlsEnv" . | trim) "" $front }}
+      {{- if or $grpc $extraTls $tier.extraEnv }}
       env:
         {{- if $grpc }}
         {{- include "postino.env" . | nindent 8 }}
+        {{- end }}
+        {{- with $extraTls }}
+        {{- nindent 8 . }}
         {{- end }}
         {{- with $tier.extraEnv }}
         {{- toYaml . | nindent 8 }}

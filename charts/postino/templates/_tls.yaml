@@ -11,20 +11,25 @@ stringData:
     {{- .Values.tls.key | trim | nindent 4 }}
 {{- else if .Values.tls.certManager.enabled }}
 {{- $names := concat (include "postino.hosts" . | fromJsonArray) .Values.tls.certManager.dnsNames }}
+{{- range $suffix := ternary (list "" "-rsa") (list "") .Values.tls.certManager.rsa }}
+{{- if $suffix }}
+---
+{{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  {{- include "postino.metadata" (list . (include "postino.fullname" .) "tls") | nindent 2 }}
+  {{- include "postino.metadata" (list $ (print (include "postino.fullname" $) $suffix) "tls") | nindent 2 }}
 spec:
-  secretName: {{ include "postino.tlsSecret" . }}
+  secretName: {{ include "postino.tlsSecret" $ }}{{ $suffix }}
   issuerRef:
-    {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
+    {{- toYaml $.Values.tls.certManager.issuerRef | nindent 4 }}
   dnsNames:
     {{- toYaml ($names | uniq) | nindent 4 }}
-  duration: {{ .Values.tls.certManager.duration }}
-  renewBefore: {{ .Values.tls.certManager.renewBefore }}
+  duration: {{ $.Values.tls.certManager.duration }}
+  renewBefore: {{ $.Values.tls.certManager.renewBefore }}
   privateKey:
-    algorithm: ECDSA
-    size: 256
+    algorithm: {{ ternary "ECDSA" "RSA" (empty $suffix) }}
+    size: {{ ternary 256 2048 (empty $suffix) }}
     rotationPolicy: Always
+{{- end }}
 {{- end }}

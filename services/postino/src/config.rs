@@ -23,6 +23,7 @@ use postino_config::smart_host::OutboundSection;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::{InboundConfig, IngressConfig, RelayConfig};
 use postino_net::NetConfig;
+use postino_net::tls::TlsExtraConfig;
 use postino_queue::QueueSection;
 use postino_routing::RoutingConfig;
 use postino_store::{
@@ -81,6 +82,7 @@ pub(crate) struct Config {
     pub(crate) jmap: JmapConfig,
     pub(crate) auth: AuthConfig,
     pub(crate) tls: TlsConfig,
+    pub(crate) tls_extra: TlsExtraConfig,
     pub(crate) acme: AcmeConfig,
     pub(crate) net: NetConfig,
     pub(crate) grpc: GrpcConfig,

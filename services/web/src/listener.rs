@@ -271,6 +271,7 @@ impl Server {
             Ok(None) => {}
             Err(error) => {
                 self.connections.without_tls();
+                let error = postino_net::TlsError::Handshake(error);
                 tracing::debug!(%peer, %error, "the TLS handshake failed");
             }
         }
@@ -285,8 +286,7 @@ impl Server {
         let peer = connection.peer_address().ip();
         let start = LazyConfigAcceptor::new(Default::default(), connection).await?;
         let Some(name) = challenged(&start.client_hello()) else {
-            let config = with_http2(tls.server_config(), &start.client_hello());
-            return start.into_stream(config).await.map(Some);
+            return tls.complete(start, with_http2).await.map(Some);
         };
         if !self.gate.requests.takes(peer) {
             return Err(io::Error::other("too many ACME challenges"));

@@ -21,8 +21,12 @@ pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
     }
     let stores = overview.nodes.iter().map(|it| (name(it), it.certificate));
     let processes = overview.roles.iter().flat_map(|role| &role.processes);
-    let processes = processes.map(|it| (it.name.as_str(), it.certificate));
-    notes.extend(certificate_notes(stores.chain(processes), now_ms));
+    let grpc = processes
+        .clone()
+        .map(|it| (it.name.as_str(), it.certificate));
+    notes.extend(certificate_notes("the gRPC", stores.chain(grpc), now_ms));
+    let mail = processes.map(|it| (it.name.as_str(), it.mail_certificate));
+    notes.extend(certificate_notes("a mail", mail, now_ms));
     notes.iter().map(|note| output::harmless(note)).collect()
 }
 
@@ -30,7 +34,11 @@ pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
 pub(super) fn of_store(status: &StatusResponse, now_ms: u64) -> Vec<String> {
     let name = "this store";
     let mut notes = body_notes(name, status.bodies.unwrap_or_default());
-    notes.extend(certificate_notes([(name, status.certificate)], now_ms));
+    notes.extend(certificate_notes(
+        "the gRPC",
+        [(name, status.certificate)],
+        now_ms,
+    ));
     notes
 }
 
@@ -110,6 +118,7 @@ fn body_notes(name: &str, bodies: BodyStorage) -> Vec<String> {
 
 /// One note for each date, the earliest first.
 fn certificate_notes<'a>(
+    which: &str,
     owners: impl IntoIterator<Item = (&'a str, Option<CertificateExpiry>)>,
     now_ms: u64,
 ) -> Vec<String> {
@@ -134,7 +143,7 @@ fn certificate_notes<'a>(
         };
         let (names, date) = (listed(names)?, output::time(expires_ms));
         Some(format!(
-            "the gRPC {kind} of {names} {verb} on {date}; renew it"
+            "{which} {kind} of {names} {verb} on {date}; renew it"
         ))
     });
     notes.collect()
@@ -239,6 +248,7 @@ mod tests {
         let process = ProcessOverview {
             name: "edge\n1".to_owned(),
             certificate: Some(due),
+            mail_certificate: Some(due),
             ..ProcessOverview::default()
         };
         let role = RoleOverview {
@@ -249,6 +259,7 @@ mod tests {
         let expected = [
             "the gRPC CA certificate of store-3 expired on 1970-01-02T00:00:00Z; renew it",
             "the gRPC certificate of edge 1, store-1 expires on 1970-01-04T00:00:00Z; renew it",
+            "a mail certificate of edge 1 expires on 1970-01-04T00:00:00Z; renew it",
         ];
         assert_eq!(of_cluster(&overview, 2 * DAY_MS), expected);
     }

@@ -17,7 +17,7 @@ use postino_config::GrpcConfig;
 use postino_proto::Fault;
 use postino_proto::cluster::v1::CertificateExpiry;
 use postino_telemetry::Role;
-use postino_tls::MutualTls;
+use postino_tls::{Expiry, MutualTls};
 use postino_types::Opaque;
 use tokio::sync::Notify;
 use tonic::body::Body;
@@ -133,6 +133,15 @@ impl Inner {
 /// said why.
 const GRACE: Duration = Duration::from_secs(1);
 
+/// An expiry as the cluster's status shows it.
+pub(crate) fn reported_expiry(expiry: Expiry) -> CertificateExpiry {
+    CertificateExpiry {
+        expires_ms: expiry.at.saturating_mul(1000),
+        is_ca: expiry.is_ca,
+        is_soon: expiry.is_soon(std::time::SystemTime::now()),
+    }
+}
+
 impl Channels {
     /// No connection yet, and no TLS.
     pub fn new(config: GrpcConfig) -> Self {
@@ -154,12 +163,7 @@ impl Channels {
     /// When this process's certificate expires; `None` without mutual TLS.
     #[doc(hidden)]
     pub fn certificate_expiry(&self) -> Option<CertificateExpiry> {
-        let expiry = self.shared.tls.as_ref()?.expiry()?;
-        Some(CertificateExpiry {
-            expires_ms: expiry.at.saturating_mul(1000),
-            is_ca: expiry.is_ca,
-            is_soon: expiry.is_soon(std::time::SystemTime::now()),
-        })
+        self.shared.tls.as_ref()?.expiry().map(reported_expiry)
     }
 
     fn made(config: GrpcConfig, tls: Option<MutualTls>, program: Option<String>) -> Self {

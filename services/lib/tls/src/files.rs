@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::pem::{self, PemObject as _};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 /// Why a file with a certificate or a key is none.
@@ -38,7 +38,7 @@ pub fn read(path: &Path) -> Result<Vec<u8>, FileError> {
 
 /// The certificates in the text of a file; at least one.
 pub fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, FileError> {
-    let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
+    let found = CertificateDer::pem_slice_iter(without_bom(pem)).collect::<Result<Vec<_>, _>>();
     match found {
         Ok(found) if found.is_empty() => Err(content(path, "holds no certificate")),
         Ok(found) => Ok(found),
@@ -68,7 +68,19 @@ pub fn chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Fi
 
 /// The private key in the text of a file.
 pub fn key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, FileError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| content(path, error))
+    PrivateKeyDer::from_pem_slice(without_bom(pem)).map_err(|error| match error {
+        _ if String::from_utf8_lossy(pem).contains("ENCRYPTED") => content(
+            path,
+            "the key has a passphrase; remove it with openssl pkey",
+        ),
+        pem::Error::NoItemsFound => content(path, "holds no private key in PEM format"),
+        error => content(path, error),
+    })
+}
+
+/// A byte order mark would hide the first item of the file.
+fn without_bom(pem: &[u8]) -> &[u8] {
+    pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(pem)
 }
 
 /// The system does not give a file, or does not take one.

@@ -38,6 +38,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../lib/config/src/outbound.rs"),
     include_str!("../../../lib/config/src/reports.rs"),
     include_str!("../../../lib/net/src/config.rs"),
+    include_str!("../../../lib/net/src/tls/config.rs"),
     include_str!("../../../lib/telemetry/src/init.rs"),
     include_str!("../../../lib/client/src/store/settings.rs"),
     include_str!("../../../lib/client/src/store/cached/settings.rs"),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail, ensure};
 use postino_config::SecretRef;
 use postino_net::TlsAcceptor;
+use postino_net::tls::CertificateFiles;
 use postino_store::Keyring;
 use postino_tls::{MutualTls, Parties, files};
 
@@ -12,7 +13,7 @@ use super::Config;
 
 /// Directories that appear only when the server starts: the systemd unit creates the first, Compose
 /// mounts the second, and the Helm chart the others. Settings are checked before that, or elsewhere.
-const PROVIDED_AT_START: [&str; 12] = [
+const PROVIDED_AT_START: [&str; 13] = [
     "/var/lib/postino/certificates",
     "/etc/postino/certificates",
     "/etc/postino/grpc",
@@ -20,6 +21,7 @@ const PROVIDED_AT_START: [&str; 12] = [
     "/etc/postino/archive",
     "/etc/postino/archive-key",
     "/etc/postino/tls",
+    "/etc/postino/tls-extra",
     "/etc/postino/smart-host",
     "/etc/postino/socks",
     "/etc/postino/outbound-ca",
@@ -32,12 +34,13 @@ const PROVIDED_AT_START: [&str; 12] = [
 pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
     let mut report = Report::default();
     if let (Some(certificate), Some(key)) = (&config.tls.certificate, &config.tls.key) {
-        report.open("tls", &[certificate.as_path(), key.as_path()], || {
-            let timeout = config.net.handshake_timeout.get();
-            // With both files set, nothing is written to the data directory.
-            TlsAcceptor::load(&config.tls, config.directory(), &config.hostname, timeout)?;
-            Ok(())
-        });
+        report.certificate(
+            "tls",
+            &CertificateFiles::new(certificate.clone(), key.clone()),
+        );
+    }
+    for paths in &config.tls_extra.certificates {
+        report.certificate("tls_extra.certificates", paths);
     }
     if let Some(grpc) = config.grpc.tls.files() {
         let paths = [grpc.certificate, grpc.key, grpc.authorities];
@@ -128,6 +131,11 @@ impl Report {
         }
     }
 
+    fn certificate(&mut self, setting: &str, paths: &CertificateFiles) {
+        let both = [paths.certificate.as_path(), paths.key.as_path()];
+        self.open(setting, &both, || Ok(TlsAcceptor::check(paths)?));
+    }
+
     fn file(&mut self, setting: &str, path: Option<&Path>, load: fn(&Path) -> Result<()>) {
         if let Some(path) = path {
             self.open(setting, &[path], || load(path));
@@ -174,6 +182,10 @@ mod tests {
     /// For each setting that names a file: the name in the error, and assignments with FILE as the path.
     const SETTINGS: &[(&str, &str)] = &[
         ("tls", "tls.certificate=FILE tls.key=FILE"),
+        (
+            "tls_extra.certificates",
+            "tls_extra.certificates=[{certificate='FILE',key='FILE'}]",
+        ),
         (
             "grpc.tls",
             "grpc.tls.certificate=FILE grpc.tls.key=FILE grpc.tls.authorities=FILE",

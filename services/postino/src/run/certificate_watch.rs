@@ -17,18 +17,26 @@ const REPEAT: Duration = Duration::from_secs(24 * 3600);
 pub(super) fn start(process: &mut Process) {
     let grpc = process.grpc_tls.clone();
     // The self-signed certificate does not expire, and ACME logs its own failures.
-    let mail = process
-        .loaded_tls()
-        .zip(process.config.tls.certificate.clone());
+    let (tls, config) = (process.loaded_tls(), &process.config);
+    let extra = config.tls_extra.certificates.iter();
+    let mut settings = HashMap::new();
+    for path in extra.map(|it| &it.certificate) {
+        let setting = format!("tls_extra.certificates: {}", path.display());
+        settings.insert(path.clone(), setting);
+    }
+    if let Some(path) = &config.tls.certificate {
+        settings.insert(path.clone(), "tls.certificate".to_owned());
+    }
     let watch = async move {
         let mut warnings = Warnings::default();
         loop {
             let grpc = grpc.as_ref().map(MutualTls::expiries).unwrap_or_default();
-            let mail = mail
-                .as_ref()
-                .filter(|(tls, _)| tls.replacement_expiry().is_none());
-            let mail = mail.and_then(|(_, path)| expiry_of(path));
-            for warning in warnings.due(&grpc, mail, SystemTime::now()) {
+            let mail: Vec<_> = tls
+                .iter()
+                .flat_map(|tls| tls.expiries())
+                .filter_map(|(path, expiry)| Some((settings.get(&path)?.as_str(), expiry)))
+                .collect();
+            for warning in warnings.due(&grpc, &mail, SystemTime::now()) {
                 tracing::warn!("{warning}");
             }
             tokio::time::sleep(INTERVAL).await;
@@ -55,11 +63,13 @@ struct Warnings(HashMap<String, SystemTime>);
 
 impl Warnings {
     /// The warnings to log now.
-    fn due(&mut self, grpc: &[Expiry], mail: Option<Expiry>, now: SystemTime) -> Vec<String> {
+    fn due(&mut self, grpc: &[Expiry], mail: &[(&str, Expiry)], now: SystemTime) -> Vec<String> {
         self.0
             .retain(|_, at| now.duration_since(*at).is_ok_and(|age| age < REPEAT));
         let grpc = grpc.iter().map(|it| ("grpc.tls", *it, RENEWAL_ADVICE));
-        let mail = mail.map(|it| ("tls.certificate", it, "renew it, and replace the files"));
+        let mail = mail
+            .iter()
+            .map(|&(setting, it)| (setting, it, "renew it, and replace the files"));
         let due: Vec<String> = grpc
             .chain(mail)
             .filter(|(_, expiry, _)| expiry.is_soon(now))
@@ -88,12 +98,14 @@ mod tests {
         let mut warnings = Warnings::default();
         let logged = (0..90).filter_map(|hour| {
             let now = SystemTime::UNIX_EPOCH + Duration::from_secs(hour * 3600);
-            let count = warnings.due(&grpc, Some(own), now).len();
+            let count = warnings
+                .due(&grpc, &[("a.pem", own), ("b.pem", own)], now)
+                .len();
             (count > 0).then_some((hour, count))
         });
         assert_eq!(
             Vec::from_iter(logged),
-            [10, 34, 58, 61, 85].map(|hour| (hour, 3))
+            [10, 34, 58, 61, 85].map(|hour| (hour, 4))
         );
     }
 }

@@ -226,6 +226,8 @@ impl Process {
         let hostname = self.hostname.to_string();
         let (data, keyring) = (self.data.path(), self.keyring.as_ref());
         let made = TlsAcceptor::load_with(&self.config.tls, data, &hostname, timeout, keyring)?;
+        let extra = &self.config.tls_extra.certificates;
+        let made = made.with_extra(extra, self.config.tls.reload.get())?;
         Ok(self.tls.get_or_init(|| made).clone())
     }
 
@@ -285,7 +287,13 @@ impl Process {
         if roles.is_empty() {
             return;
         }
-        let reporter = ProcessReporter::new(self.store.clone(), &roles);
+        let tls = self.loaded_tls();
+        let most_urgent = move || {
+            let expiries = tls.as_ref()?.expiries().into_iter();
+            expiries.map(|(_, it)| it).min_by_key(|it| it.warn_from)
+        };
+        let reporter =
+            ProcessReporter::new(self.store.clone(), &roles).with_mail_expiry(most_urgent);
         let shutdown = self.tiers.shutdown(Place::Leads);
         self.tiers.spawn(Place::Leads, "reports", async move {
             if shutdown.until_begun(store_reached).await.is_some() {

@@ -2,12 +2,11 @@
 //! which build it is, and until when its certificates are good.
 
 use std::fs;
-use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use postino_client::credential::Authenticator;
+use postino_telemetry::Registry;
 use postino_telemetry::metric::Exposition;
-use postino_telemetry::{Registry, Role};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -18,7 +17,7 @@ use super::process::Process;
 pub(super) fn register(process: &Process) {
     let roles: Vec<&str> = process.roles.iter().map(|role| role.as_str()).collect();
     let (roles, started) = (roles.join(","), SystemTime::now());
-    let certificates = certificates(process);
+    let grpc = process.config.grpc.tls.certificate.clone();
     let tls = process.loaded_tls();
     let readiness = process.readiness.clone();
     process.registry.source(move |to| {
@@ -33,12 +32,12 @@ pub(super) fn register(process: &Process) {
             "postino_certificate_expiry_timestamp_seconds",
             "Expiry time of the certificates in use",
         );
-        for (name, path) in &certificates {
-            let mail = tls.as_ref().filter(|_| *name == "mail");
-            let by_acme = mail.and_then(|tls| tls.replacement_expiry());
-            if let Some(expiry) = by_acme.or_else(|| Some(expiry_of(path)?.at)) {
-                expiries.put(&[("certificate", name)], expiry);
-            }
+        if let Some(expiry) = grpc.as_deref().and_then(expiry_of) {
+            expiries.put(&[("certificate", "grpc")], expiry.at);
+        }
+        let mail = tls.iter().flat_map(|tls| tls.expiries());
+        if let Some(earliest) = mail.map(|(_, expiry)| expiry.at).min() {
+            expiries.put(&[("certificate", "mail")], earliest);
         }
     });
 }
@@ -82,20 +81,6 @@ pub(super) fn watch_passwords(registry: &Registry, authenticator: Authenticator)
             to.counter(name, help).put(&[], count);
         }
     });
-}
-
-/// The files of the certificates that this process shows, and to whom.
-fn certificates(process: &Process) -> Vec<(&'static str, PathBuf)> {
-    let config = &process.config;
-    let grpc = config.grpc.tls.files();
-    let grpc = grpc.map(|files| ("grpc", files.certificate.to_owned()));
-    // An old one may lie where other roles were before: nobody is shown that.
-    let has_mail_ports = [Role::Ingress, Role::Access].map(|role| process.roles.contains(&role));
-    let mail = has_mail_ports.contains(&true).then(|| {
-        let own = process.data.path().join("tls/cert.pem");
-        ("mail", config.tls.certificate.clone().unwrap_or(own))
-    });
-    grpc.into_iter().chain(mail).collect()
 }
 
 fn usage(started: SystemTime, to: &mut Exposition) {

@@ -132,6 +132,7 @@ fn follow(process: &mut Process) -> Result<()> {
     let (store, readiness) = (process.store.clone(), process.readiness.clone());
     let (data, keyring) = (process.data.path(), process.keyring.clone());
     let follower = Follower::with_keyring(store, process.tls()?, data, readiness, keyring);
+    let follower = follower.with_rsa(process.config.tls_extra.acme_rsa);
     let following = follower.run(process.config.tls.reload.get());
     until_stopped(process, "acme certificate", following);
     Ok(())
@@ -152,6 +153,7 @@ fn renew(process: &mut Process, challenge: Challenge) -> Result<()> {
     let renewal = Renewal::new(acme, store, challenge, &names, &process.registry);
     let renewing = renewal
         .context("acme.ca_file")?
+        .with_rsa(config.tls_extra.acme_rsa)
         .run(config.tls.reload.get());
     until_stopped(process, "acme renewal", role(Role::Access, renewing));
     Ok(())

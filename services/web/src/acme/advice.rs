@@ -10,6 +10,7 @@ use postino_tls::files;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
+use super::key_type::KeyType;
 use super::records::{self, Certificate};
 use super::{AcmeConfig, AcmeError, order};
 
@@ -43,6 +44,7 @@ pub(super) fn identifier(certificate: &Certificate) -> Option<CertificateIdentif
 pub(super) async fn renewal_time(
     config: &AcmeConfig,
     store: &StoreClient,
+    key_type: KeyType,
     certificate: &Certificate,
 ) -> Result<Option<u64>, AcmeError> {
     let now = wall_ms();
@@ -50,7 +52,11 @@ pub(super) async fn renewal_time(
     let Some(id) = identifier(certificate).filter(|_| now < certificate.expires_ms) else {
         return Ok(None);
     };
-    let (key, name) = (config.key("advice"), id.to_string());
+    let record = match key_type {
+        KeyType::Ecdsa => "advice",
+        KeyType::Rsa => "advice-rsa",
+    };
+    let (key, name) = (config.key(record), id.to_string());
     let (advice, version) = records::read::<Advice>(store, &key).await?;
     let advice = advice.filter(|advice| advice.certificate == name);
     let mut advice = advice.unwrap_or_default();

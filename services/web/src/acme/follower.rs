@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use postino_client::StoreClient;
-use postino_net::{Readiness, TlsAcceptor};
-use postino_proto::ACME_CERTIFICATE;
+use postino_net::{Readiness, TlsAcceptor, TlsError};
 use postino_seal::Keyring;
 use postino_tls::files;
 
 use super::AcmeError;
+use super::key_type::{KeyType, uses_rsa};
 use super::records::{self, Certificate};
 
 /// The least time between two reads of the store.
@@ -20,8 +20,16 @@ const PURPOSE: &str = "ACME certificate";
 /// Installs each new certificate, and keeps a copy for the next start.
 pub struct Follower {
     store: StoreClient,
-    tls: TlsAcceptor,
     readiness: Readiness,
+    ecdsa: Slot,
+    rsa: Slot,
+    rsa_setting: Option<bool>,
+}
+
+/// One certificate in this process.
+struct Slot {
+    key_type: KeyType,
+    tls: TlsAcceptor,
     copy: PathBuf,
     keyring: Option<Keyring>,
     installed: String,
@@ -42,23 +50,31 @@ impl Follower {
         readiness: Readiness,
         keyring: Option<Keyring>,
     ) -> Self {
-        let copy = data.join("tls/acme.pem");
-        let mut installed = read_copy(&copy, keyring.as_ref());
-        if !installed.is_empty()
-            && let Err(error) = tls.replace(&copy, installed.as_bytes())
-        {
-            tracing::warn!(%error, "the copy of the ACME certificate is unusable");
-            installed.clear();
-        }
         readiness.wait_for(PART);
+        let slot = |key_type, file| Slot {
+            key_type,
+            tls: tls.clone(),
+            copy: data.join(file),
+            keyring: keyring.clone(),
+            installed: String::new(),
+        };
+        let mut ecdsa = slot(KeyType::Ecdsa, "tls/acme.pem");
+        ecdsa.restore();
         Self {
             store,
-            tls,
             readiness,
-            copy,
-            keyring,
-            installed,
+            ecdsa,
+            rsa: slot(KeyType::Rsa, "tls/acme-rsa.pem"),
+            rsa_setting: Some(false),
         }
+    }
+
+    /// Also serves the RSA certificate, as `tls_extra.acme_rsa` says.
+    #[doc(hidden)]
+    pub fn with_rsa(mut self, setting: Option<bool>) -> Self {
+        self.rsa_setting = setting;
+        self.rsa.restore();
+        self
     }
 
     /// Reads the store every `interval`. Never returns.
@@ -83,13 +99,57 @@ impl Follower {
     }
 
     async fn follow(&mut self) -> Result<(), AcmeError> {
-        let (found, _) = records::read::<Certificate>(&self.store, ACME_CERTIFICATE).await?;
+        self.ecdsa.follow(&self.store).await?;
+        match self.follow_rsa().await {
+            // A store of an older release refuses ingress this record, which must not stall a rollout.
+            Err(AcmeError::Store(error)) => {
+                tracing::debug!(%error, "the ACME certificate for RSA was not read");
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn follow_rsa(&mut self) -> Result<(), AcmeError> {
+        let rsa = &mut self.rsa;
+        if uses_rsa(self.rsa_setting, &self.store).await? {
+            return rsa.follow(&self.store).await;
+        }
+        // It is no longer renewed.
+        if !std::mem::take(&mut rsa.installed).is_empty() {
+            rsa.tls.replace_rsa(&rsa.copy, None)?;
+            std::fs::remove_file(&rsa.copy).map_err(|error| files::access(&rsa.copy, error))?;
+        }
+        Ok(())
+    }
+}
+
+impl Slot {
+    fn restore(&mut self) {
+        let pem = read_copy(&self.copy, self.keyring.as_ref());
+        if !pem.is_empty()
+            && let Err(error) = self.install(pem)
+        {
+            tracing::warn!(%error, "the copy of the ACME certificate is unusable");
+        }
+    }
+
+    fn install(&mut self, pem: String) -> Result<(), TlsError> {
+        match self.key_type {
+            KeyType::Ecdsa => self.tls.replace(&self.copy, pem.as_bytes())?,
+            KeyType::Rsa => self.tls.replace_rsa(&self.copy, Some(pem.as_bytes()))?,
+        }
+        self.installed = pem;
+        Ok(())
+    }
+
+    async fn follow(&mut self, store: &StoreClient) -> Result<(), AcmeError> {
+        let (found, _) = records::read::<Certificate>(store, self.key_type.record()).await?;
         let Some(found) = found.filter(|found| found.pem != self.installed) else {
             return Ok(());
         };
-        self.tls.replace(&self.copy, found.pem.as_bytes())?;
-        self.installed = found.pem;
-        tracing::info!(names = ?found.names, "ACME certificate installed");
+        self.install(found.pem)?;
+        tracing::info!(names = ?found.names, key_type = ?self.key_type, "ACME certificate installed");
         let seal = |keyring: &Keyring| keyring.seal_text(&self.installed, PURPOSE);
         let sealed = self.keyring.as_ref().map(seal);
         let file = sealed.as_ref().unwrap_or(&self.installed);

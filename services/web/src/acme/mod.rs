@@ -1,6 +1,7 @@
 //! Certificates by ACME (RFC 8555).
 //!
-//! One certificate serves all listeners of a cluster. A [`Renewal`] runs beside each web listener, and
+//! One ECDSA certificate serves all listeners of a cluster. An RSA certificate for the same names may
+//! follow each one. A [`Renewal`] runs beside each web listener, and
 //! a [`Follower`] in each ingress and access process. They share records of kind `Acme`:
 //!
 //! | Key | Value |
@@ -11,11 +12,13 @@
 //! | `renewal` | the version of `certificate` that `postino acme renew` wants replaced |
 //! | `challenge/NAME` | the key authorization, so that any web listener can answer |
 //! | `certificate` | chain and private key, which ingress can read too |
+//! | `certificate-rsa`, `advice-rsa/CA` | the same for the RSA certificate |
 
 mod advice;
 pub(crate) mod challenge;
 mod config;
 mod follower;
+mod key_type;
 mod order;
 mod plan;
 mod records;
@@ -39,8 +42,10 @@ pub(crate) enum AcmeError {
     Tls(#[from] postino_net::TlsError),
     #[error(transparent)]
     File(#[from] postino_tls::FileError),
-    #[error("challenge certificate: {0}")]
+    #[error("key generation: {0}")]
     Generate(#[from] rcgen::Error),
+    #[error("key generation: {0}")]
+    Interrupted(#[from] tokio::task::JoinError),
     #[error("challenge certificate: {0}")]
     Key(#[from] rustls::Error),
     #[error("no challenge is pending for this name")]

@@ -8,6 +8,7 @@ use instant_acme::{
 };
 use postino_client::StoreClient;
 
+use super::key_type::KeyType;
 use super::{AcmeConfig, AcmeError, Challenge, challenge, records};
 
 /// The first and the longest delay between two polls of an authorization.
@@ -66,10 +67,11 @@ impl<'a> Ca<'a> {
     /// Orders a certificate for all of these names, as the successor of `replaces`.
     pub(super) async fn order(
         &self,
+        key_type: KeyType,
         names: &[String],
         replaces: Option<CertificateIdentifier<'static>>,
     ) -> Result<Outcome, AcmeError> {
-        let problem = match self.try_order(names, replaces).await {
+        let problem = match self.try_order(key_type, names, replaces).await {
             Err(AcmeError::Ca(Error::Api(problem))) => problem,
             outcome => return outcome,
         };
@@ -87,6 +89,7 @@ impl<'a> Ca<'a> {
 
     async fn try_order(
         &self,
+        key_type: KeyType,
         names: &[String],
         replaces: Option<CertificateIdentifier<'static>>,
     ) -> Result<Outcome, AcmeError> {
@@ -112,7 +115,9 @@ impl<'a> Ca<'a> {
             return Ok(Outcome::Refused(refused));
         }
         order.poll_ready(&RETRIES).await?;
-        let key = order.finalize().await?;
+        let names = names.to_vec();
+        let (request, key) = tokio::task::spawn_blocking(move || key_type.request(names)).await??;
+        order.finalize_csr(request.der()).await?;
         let chain = order.poll_certificate(&RETRIES).await?;
         Ok(Outcome::Issued(format!("{}\n{key}", chain.trim_end())))
     }

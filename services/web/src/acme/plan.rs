@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::key_type::KeyType;
 use super::records::Certificate;
 
 /// Names in one certificate: the limit of Let's Encrypt.
@@ -30,7 +31,32 @@ impl Backoff {
     }
 }
 
-/// The backoff that all processes share.
+/// The record that all processes share. The orders of both certificates use the same challenge records, so
+/// one compare-and-set must exclude the other's order too.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Schedules {
+    /// Releases before 0.5.0 read and write only these fields.
+    #[serde(flatten)]
+    ecdsa: Schedule,
+    #[serde(default)]
+    rsa: Schedule,
+}
+
+impl Schedules {
+    pub(super) fn of(&mut self, key_type: KeyType) -> &mut Schedule {
+        match key_type {
+            KeyType::Ecdsa => &mut self.ecdsa,
+            KeyType::Rsa => &mut self.rsa,
+        }
+    }
+
+    /// Whether an attempt is under way.
+    pub(super) fn is_leased(&self, now_ms: u64) -> bool {
+        now_ms < self.ecdsa.lease_ms.max(self.rsa.lease_ms)
+    }
+}
+
+/// The backoff of one certificate.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Schedule {
     /// Random for each attempt, so that two processes never write the same value.
@@ -160,6 +186,7 @@ mod tests {
             names: list(covered),
             issued_ms: 0,
             expires_ms: 600,
+            follows_ms: None,
         };
         let mut schedule = Schedule::default();
         for &(name, failures) in failing {
@@ -198,6 +225,7 @@ mod tests {
             names: list("host"),
             issued_ms: 0,
             expires_ms: 600,
+            follows_ms: None,
         };
         for (advice, expected) in [(0, 0), (100, 100), (450, 450), (9000, 500)] {
             let plan = Plan {
@@ -221,6 +249,19 @@ mod tests {
             schedule.serve(request, now);
             assert_eq!(schedule.orders.until_ms, expected);
         }
+    }
+
+    #[test]
+    fn both_certificates_share_the_lease_in_a_record_that_older_releases_read() {
+        let old =
+            r#"{"attempt":18446744073709551615,"orders":{"failures":9,"until_ms":900},"names":{}}"#;
+        let mut both: Schedules = serde_json::from_str(old).expect("schedules");
+        assert_eq!(both.of(KeyType::Rsa).orders, Backoff::default());
+        both.of(KeyType::Rsa).lease_ms = 10;
+        assert!(both.is_leased(9) && !both.is_leased(10));
+        let new = serde_json::to_string(&both).expect("JSON");
+        let read: Schedule = serde_json::from_str(&new).expect("a schedule");
+        assert_eq!((read.attempt, read.orders.until_ms), (u64::MAX, 900));
     }
 
     #[test]

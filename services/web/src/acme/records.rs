@@ -17,6 +17,9 @@ pub(super) struct Certificate {
     pub(super) names: Vec<String>,
     pub(super) issued_ms: u64,
     pub(super) expires_ms: u64,
+    /// In an RSA certificate: `issued_ms` of the ECDSA certificate that it was ordered for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) follows_ms: Option<u64>,
 }
 
 /// A value and its version, which is 0 if there is none.

@@ -8,16 +8,16 @@ use postino_tests::Postino;
 use postino_tests::cluster::Cluster;
 use postino_tests::dns::Dns;
 use postino_tests::pebble::{BLOCKED, Pebble};
+use postino_tests::pki::RSA_ONLY;
 use postino_tests::process::{Process, binary, read_ports};
 use postino_tests::wait::{seconds, until};
 
-use crate::web::metric;
+use crate::web::{MAIL_EXPIRY, metric};
 
 const HOST: &str = "mail.example.org";
 const DAY: u64 = 86_400;
 const FAILED: &str = r#"postino_access_acme_orders_total{outcome="failed"}"#;
 const MISSING: &str = "postino_access_acme_missing_names";
-const EXPIRY: &str = r#"postino_certificate_expiry_timestamp_seconds{certificate="mail"}"#;
 /// Without the last one, a name fails.
 const ZONE: [&str; 5] = [
     "mail.example.org. A 127.0.0.1",
@@ -59,22 +59,28 @@ async fn all_listeners_get_the_certificate_and_a_failed_name_follows() -> Result
     assert_eq!(pebble.verify(pebble.web, late).await, None);
     assert!(metric(access["http"], FAILED).await > Some(0));
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let expiry = metric(ingress["http"], EXPIRY).await.context("an expiry")?;
+    let expiry = metric(ingress["http"], MAIL_EXPIRY)
+        .await
+        .context("an expiry")?;
     assert!((now..=now + DAY).contains(&expiry), "{expiry}");
 
     dns.publish(&ZONE)?;
     pebble.certificate(ingress["submissions"], late).await?;
     pebble.certificate(pebble.web, late).await?;
+    for port in [ingress["submissions"], pebble.web] {
+        pebble.rsa_certificate(port, late, None).await?;
+    }
     let complete = async || (metric(access["http"], MISSING).await? == 0).then_some(());
     until("no name is missing", seconds(30), complete).await
 }
 
-/// HTTP-01, since the listener is plain.
+/// HTTP-01, since the listener is plain. The cluster is older than the RSA certificate, and orders none.
 #[tokio::test]
 async fn the_certificate_is_renewed_although_the_ca_refuses_a_domain() -> Result<()> {
     let dns = Dns::start(&ZONE).await?;
     let pebble = Pebble::start(&dns, 15).await?;
     let postino = Postino::builder().arguments(pebble.flags());
+    let postino = postino.environment("POSTINO_FEATURE_LEVEL", "11");
     let postino = postino.set("listen.web", pebble.web).start().await?;
     let imaps = postino.address("imaps");
     postino.done(&["domain", "add", BLOCKED]).await?;
@@ -86,6 +92,7 @@ async fn the_certificate_is_renewed_although_the_ca_refuses_a_domain() -> Result
     let renewed = async || pebble.verify(imaps, HOST).await.filter(|now| *now != first);
     until("the certificate is renewed", seconds(60), renewed).await?;
     assert_eq!(metric(postino.address("http"), MISSING).await, Some(3));
+    assert_eq!(pebble.verify_with(imaps, HOST, RSA_ONLY).await, None);
     Ok(())
 }
 
@@ -126,12 +133,18 @@ async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
     let ((mut one, ports), (mut two, other)) = tokio::try_join!(start("one"), start("two"))?;
     let first = pebble.certificate(ports["imaps"], HOST).await?;
     assert_eq!(pebble.certificate(other["imaps"], HOST).await?, first);
+    pebble.rsa_certificate(ports["imaps"], HOST, None).await?;
 
     // Once no name is missing, no order is in progress when the processes stop.
     dns.publish(&ZONE)?;
     let late = "autodiscover.example.org";
     let second = pebble.certificate(ports["imaps"], late).await?;
     assert_eq!(pebble.certificate(other["imaps"], late).await?, second);
+    let rsa = pebble.rsa_certificate(ports["imaps"], late, None).await?;
+    assert_eq!(
+        pebble.rsa_certificate(other["imaps"], late, None).await?,
+        rsa
+    );
     one.stop(seconds(40)).await?;
     two.stop(seconds(40)).await?;
     dev.stop().await?;
@@ -141,11 +154,15 @@ async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
         Some(second),
         "without the store"
     );
+    assert_eq!(
+        pebble.verify_with(ports["imaps"], HOST, RSA_ONLY).await,
+        Some(rsa)
+    );
     dev.start_again().await?;
     // Failed validations of a new domain show that the process has compared the names.
     dev.done(&["domain", "add", "new.test"]).await?;
     let tried = async || (metric(ports["http"], FAILED).await? >= 2).then_some(());
     until("two orders have failed", seconds(60), tried).await?;
-    assert_eq!(pebble.issued(), 2);
+    assert_eq!(pebble.issued(), 4, "two of each key type");
     Ok(())
 }

@@ -9,6 +9,9 @@ use std::net::SocketAddr;
 use anyhow::{Context, Result};
 use postino_tests::program::run;
 
+pub(crate) const MAIL_EXPIRY: &str =
+    r#"postino_certificate_expiry_timestamp_seconds{certificate="mail"}"#;
+
 /// The status and the body of a request by curl.
 async fn curl(url: &str, arguments: &[&str]) -> Result<(u16, String)> {
     let fixed = ["-sS", "--noproxy", "*", "-w", "\n%{http_code}", url];
@@ -20,7 +23,7 @@ async fn curl(url: &str, arguments: &[&str]) -> Result<(u16, String)> {
 }
 
 /// The value of a series in `/metrics`.
-async fn metric(http: SocketAddr, series: &str) -> Option<u64> {
+pub(crate) async fn metric(http: SocketAddr, series: &str) -> Option<u64> {
     let (_, text) = curl(&format!("http://{http}/metrics"), &[]).await.ok()?;
     let value = text
         .lines()

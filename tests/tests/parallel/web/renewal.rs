@@ -54,22 +54,30 @@ async fn a_window_in_the_past_replaces_the_certificate() -> Result<()> {
         .await?;
     let imaps = postino.address("imaps");
     let first = pebble.certificate(imaps, LAST_NAME).await?;
+    let rsa = pebble.rsa_certificate(imaps, LAST_NAME, None).await?;
     let path = format!("ari/{}", identifier(&first).await?);
-    let advise = |start: &str, end: &str| {
+    let advise = |path: &str, start: &str, end: &str| {
         let body = json!({ "suggestedWindow": { "start": start, "end": end } });
         let head = "200 OK\r\nRetry-After: 0\r\nConnection: close";
-        front.serve(&path, head, &body.to_string())
+        front.serve(path, head, &body.to_string())
     };
     let issued = pebble.issued();
-    advise("2020-01-02T00:00:00Z", "2020-01-01T00:00:00Z")?;
+    advise(&path, "2020-01-02T00:00:00Z", "2020-01-01T00:00:00Z")?;
     let ignored = async || postino.output().find("ends before it starts");
     until("the invalid window is logged", seconds(90), ignored).await?;
     assert_eq!(pebble.issued(), issued);
 
-    advise("2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")?;
+    advise(&path, "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")?;
     let renewed = async || pebble.verify(imaps, HOST).await.filter(|now| *now != first);
     until("the certificate is replaced", seconds(90), renewed).await?;
-    assert_eq!(pebble.issued(), issued + 1);
+    let rsa = pebble.rsa_certificate(imaps, HOST, Some(&rsa)).await?;
+    assert_eq!(pebble.issued(), issued + 2);
+
+    // The CA may revoke the RSA certificate alone.
+    let path = format!("ari/{}", identifier(&rsa).await?);
+    advise(&path, "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")?;
+    pebble.rsa_certificate(imaps, HOST, Some(&rsa)).await?;
+    assert_eq!(pebble.issued(), issued + 3);
     Ok(())
 }
 
@@ -84,15 +92,17 @@ async fn the_command_renews_once_from_any_store_despite_the_backoff() -> Result<
     let cluster = cluster.start().await?;
     let imaps = cluster.address("access-1", "imaps")?;
     let mut current = pebble.certificate(imaps, HOST).await?;
+    let mut rsa = pebble.rsa_certificate(imaps, HOST, None).await?;
     for store in ["store-1", "store-2", "store-3"] {
         let requested = cluster.command_at(store, &["acme", "renew"]).await?;
         requested.success()?;
         let renewed = async || pebble.verify(imaps, HOST).await.filter(|it| *it != current);
         current = until("the certificate is replaced", seconds(90), renewed).await?;
+        rsa = pebble.rsa_certificate(imaps, HOST, Some(&rsa)).await?;
     }
     let audit = cluster.command(&["audit", "list"]).await?.success()?;
     assert!(audit.contains("RenewCertificate"), "{audit}");
-    assert_eq!(pebble.issued(), 4);
+    assert_eq!(pebble.issued(), 8, "four of each key type");
     Ok(())
 }
 

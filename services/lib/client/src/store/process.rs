@@ -9,12 +9,14 @@ use std::time::Duration;
 use postino_proto::cluster::v1::placement_client::PlacementClient;
 use postino_proto::cluster::v1::{ProcessOverview, ReportProcessRequest};
 use postino_telemetry::Role;
+use postino_tls::Expiry;
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 
 use super::unreachable::OLD_STORE;
 use super::{StoreClient, timed};
 use crate::Channel;
+use crate::channel::reported_expiry;
 use crate::lane::Lane;
 use crate::retry::Verdict;
 
@@ -30,6 +32,7 @@ const FAILED_STORE: Duration = Duration::from_secs(5);
 pub struct ProcessReporter {
     store: StoreClient,
     report: ReportProcessRequest,
+    mail_expiry: Box<dyn Fn() -> Option<Expiry> + Send + Sync>,
 }
 
 impl ProcessReporter {
@@ -40,6 +43,7 @@ impl ProcessReporter {
             pid: std::process::id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             certificate: None,
+            mail_certificate: None,
         };
         let report = ReportProcessRequest {
             instance: getrandom::u64().unwrap_or_else(|_| fastrand::u64(..)),
@@ -47,7 +51,20 @@ impl ProcessReporter {
             process: Some(process),
             leaving: false,
         };
-        Self { store, report }
+        Self {
+            store,
+            report,
+            mail_expiry: Box::new(|| None),
+        }
+    }
+
+    /// Also reports the most urgent certificate of the mail ports, which `expiry` returns.
+    pub fn with_mail_expiry(
+        mut self,
+        expiry: impl Fn() -> Option<Expiry> + Send + Sync + 'static,
+    ) -> Self {
+        self.mail_expiry = Box::new(expiry);
+        self
     }
 
     /// Reports until it is dropped.
@@ -102,6 +119,7 @@ impl ProcessReporter {
         // The certificate may have been renewed since the last report.
         let process = report.process.get_or_insert_default();
         process.certificate = self.store.channels().certificate_expiry();
+        process.mail_certificate = (self.mail_expiry)().map(reported_expiry);
         let send = |channel: Channel, limit: Duration| {
             let request = timed(report.clone(), limit);
             async move {

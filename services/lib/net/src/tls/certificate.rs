@@ -1,24 +1,77 @@
-//! The certificate that is made where none is configured.
+//! The certificates that are made where none is configured.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
+use postino_config::TlsConfig;
 use postino_seal::Keyring;
-use postino_tls::{FileError, files};
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair};
+use postino_tls::{FileError, Reloaded, files};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, SignatureAlgorithm};
 
-use super::TlsError;
+use super::identity::Identity;
+use super::{CertificateFiles, TlsError};
 
 const PURPOSE: &str = "self-signed certificate";
+const KEY: &str = "key.pem";
+
+/// The self-signed RSA certificate; `None` if it cannot be stored. Its key takes up to a second of CPU, so it
+/// is generated when the first client needs it.
+pub(super) type LazyRsa = Shared<BoxFuture<'static, Option<Arc<Reloaded<Identity>>>>>;
+
+/// The ECDSA certificate in `folder`, and the RSA one in its subdirectory `rsa`.
+pub(super) fn generated(
+    folder: &Path,
+    hostname: &str,
+    config: &TlsConfig,
+    keyring: Option<&Keyring>,
+) -> Result<(Reloaded<Identity>, LazyRsa), TlsError> {
+    let rsa_folder = folder.join("rsa");
+    if let Some(keyring) = keyring {
+        // The previous master key may be gone when a client next needs this key.
+        seal_key(&rsa_folder.join(KEY), keyring)?;
+    }
+    let (hostname, config, keyring) = (hostname.to_owned(), config.clone(), keyring.cloned());
+    let load = move |folder: &Path, algorithm| -> Result<_, TlsError> {
+        let (chain, key) = self_signed(
+            folder,
+            &hostname,
+            &config.names,
+            keyring.as_ref(),
+            algorithm,
+        )?;
+        let paths = CertificateFiles::new(chain, key);
+        Ok(Identity::follow(
+            paths,
+            config.reload.get(),
+            keyring.clone(),
+        )?)
+    };
+    let ecdsa = load(folder, &rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let rsa = async move {
+        let load = move || load(&rsa_folder, &rcgen::PKCS_RSA_SHA256);
+        match tokio::task::spawn_blocking(load).await.ok()? {
+            Ok(rsa) => Some(Arc::new(rsa)),
+            Err(error) => {
+                tracing::warn!(%error, "there is no self-signed RSA certificate until a restart");
+                None
+            }
+        }
+    };
+    Ok((ecdsa, rsa.boxed().shared()))
+}
 
 /// The files of the self-signed certificate in `folder`, made if they are not there, or are for other
 /// names than `hostname` and `others`.
-pub(super) fn self_signed(
+fn self_signed(
     folder: &Path,
     hostname: &str,
     others: &[String],
     keyring: Option<&Keyring>,
+    algorithm: &'static SignatureAlgorithm,
 ) -> Result<(PathBuf, PathBuf), TlsError> {
-    let (certificate, mut key) = (folder.join("cert.pem"), folder.join("key.pem"));
+    let (certificate, mut key) = (folder.join("cert.pem"), folder.join(KEY));
     if let Some(keyring) = keyring {
         key = seal_key(&key, keyring)?;
     }
@@ -29,8 +82,8 @@ pub(super) fn self_signed(
     if found.starts_with(&head) && key.exists() {
         return Ok((certificate, key));
     }
-    let (certificate_pem, key_pem) =
-        make(hostname, names).map_err(|error| TlsError::Certificate(error.to_string()))?;
+    let (certificate_pem, key_pem) = make(hostname, names, algorithm)
+        .map_err(|error| TlsError::Certificate(error.to_string()))?;
     std::fs::create_dir_all(folder).map_err(|error| files::access(folder, error))?;
     // The old one goes, then the key comes: if a certificate is there, so is its key.
     if certificate.exists() {
@@ -86,13 +139,17 @@ fn names(hostname: &str, others: &[String]) -> Vec<String> {
     names
 }
 
-fn make(hostname: &str, names: Vec<String>) -> Result<(String, String), rcgen::Error> {
+fn make(
+    hostname: &str,
+    names: Vec<String>,
+    algorithm: &'static SignatureAlgorithm,
+) -> Result<(String, String), rcgen::Error> {
     let mut params = CertificateParams::new(names)?;
     params.distinguished_name.push(DnType::CommonName, hostname);
     params
         .extended_key_usages
         .push(ExtendedKeyUsagePurpose::ServerAuth);
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(algorithm)?;
     let certificate = params.self_signed(&key)?;
     Ok((certificate.pem(), key.serialize_pem()))
 }
@@ -101,6 +158,8 @@ fn make(hostname: &str, names: Vec<String>) -> Result<(String, String), rcgen::E
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
+    use rcgen::PKCS_ECDSA_P256_SHA256 as ECDSA;
+
     use super::*;
 
     #[test]
@@ -108,7 +167,13 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let master = |byte| postino_seal::DataKey::from_bytes(&[byte; 32]).expect("32 bytes");
         let made = |keyring: Option<Keyring>| {
-            let made = self_signed(folder.path(), "mail.example.org", &[], keyring.as_ref());
+            let made = self_signed(
+                folder.path(),
+                "mail.example.org",
+                &[],
+                keyring.as_ref(),
+                &ECDSA,
+            );
             let (certificate, key) = made.expect("made");
             let mut file = std::fs::read_to_string(&key).expect("readable");
             if let Some(keyring) = &keyring {
@@ -128,7 +193,8 @@ mod tests {
     #[test]
     fn the_key_is_private_and_both_are_kept() {
         let folder = tempfile::tempdir().expect("a folder");
-        let made = || self_signed(folder.path(), "mail.example.org", &[], None).expect("made");
+        let made =
+            || self_signed(folder.path(), "mail.example.org", &[], None, &ECDSA).expect("made");
         let (certificate, key) = made();
         let mode = std::fs::metadata(&key).expect("there").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

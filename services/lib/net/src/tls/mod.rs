@@ -1,17 +1,28 @@
 //! TLS of the mail ports: TLS 1.2 and 1.3 by rustls.
 
 mod certificate;
+mod config;
+mod identity;
+mod offer;
 
-use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_config::TlsConfig;
 use postino_seal::Keyring;
-use postino_tls::{FileError, Reloaded, files};
+use postino_tls::{Expiry, FileError, Reloaded};
 use rustls::ServerConfig;
+use rustls::server::ClientHello;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout_at};
+use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 
+pub use self::config::{CertificateFiles, TlsExtraConfig};
+use self::identity::Identity;
+use self::offer::Offer;
 use crate::Connection;
 
 /// Why TLS does not work.
@@ -34,20 +45,28 @@ pub enum TlsError {
     Handshake(#[from] std::io::Error),
 }
 
-/// Accepts TLS with one certificate; clones share it. New files count from the next handshake on, and
-/// a connection that is up stays up.
+/// Accepts TLS with the certificate that fits each client; clones share the certificates. New files count
+/// from the next handshake on, and a connection that is up stays up.
 #[derive(Clone)]
 pub struct TlsAcceptor {
-    server: Arc<Reloaded<ServerConfig>>,
-    replacement: Arc<Mutex<Option<Replacement>>>,
+    main: Arc<Main>,
+    extra: Arc<[Reloaded<Identity>]>,
     timeout: Duration,
 }
 
-/// A certificate that is used instead of the files.
-#[derive(Clone)]
-struct Replacement {
-    server: Arc<ServerConfig>,
-    expiry: Option<u64>,
+/// The certificates of `[tls]` and `[acme]`.
+struct Main {
+    hostname: String,
+    files: Reloaded<Identity>,
+    generated_rsa: Option<certificate::LazyRsa>,
+    replacements: Mutex<Replacements>,
+}
+
+/// Certificates that are used instead of the files.
+#[derive(Clone, Default)]
+struct Replacements {
+    main: Option<Arc<Identity>>,
+    rsa: Option<Arc<Identity>>,
 }
 
 impl std::fmt::Debug for TlsAcceptor {
@@ -78,69 +97,148 @@ impl TlsAcceptor {
         timeout: Duration,
         keyring: Option<&Keyring>,
     ) -> Result<Self, TlsError> {
-        let (certificate, key) = match (&config.certificate, &config.key) {
-            (Some(certificate), Some(key)) => (certificate.clone(), key.clone()),
+        let (files, generated_rsa) = match (&config.certificate, &config.key) {
+            (Some(certificate), Some(key)) => {
+                let paths = CertificateFiles::new(certificate.clone(), key.clone());
+                (Identity::follow(paths, config.reload.get(), None)?, None)
+            }
             (None, None) => {
-                certificate::self_signed(&data.join("tls"), hostname, &config.names, keyring)?
+                let (ecdsa, rsa) =
+                    certificate::generated(&data.join("tls"), hostname, config, keyring)?;
+                (ecdsa, Some(rsa))
             }
             _ => {
                 let reason = "tls.certificate and tls.key must be set together";
                 return Err(TlsError::Certificate(reason.to_owned()));
             }
         };
-        let paths = vec![certificate.clone(), key.clone()];
-        let keyring = keyring.filter(|_| config.key.is_none()).cloned();
-        let make = move |texts: &Vec<Vec<u8>>| match (&keyring, &texts[..]) {
-            (Some(keyring), [chain, sealed]) => {
-                let private = certificate::open_key(&key, sealed, keyring)?;
-                server(&certificate, &key, &[chain.clone(), private.into_bytes()])
-            }
-            _ => server(&certificate, &key, texts),
+        let main = Main {
+            hostname: hostname.to_owned(),
+            files,
+            generated_rsa,
+            replacements: Mutex::default(),
         };
         Ok(Self {
-            server: Arc::new(Reloaded::load(paths, config.reload.get(), make)?),
-            replacement: Arc::default(),
+            main: Arc::new(main),
+            extra: Arc::default(),
             timeout,
         })
+    }
+
+    /// Also serves these certificates, for their names and key types. Each is checked for changes every
+    /// `reload`. The error names the first unusable file.
+    pub fn with_extra(
+        self,
+        extra: &[CertificateFiles],
+        reload: Duration,
+    ) -> Result<Self, TlsError> {
+        let follow = |paths| Identity::follow(paths, reload, None);
+        let extra = extra
+            .iter()
+            .cloned()
+            .map(follow)
+            .collect::<Result<_, _>>()?;
+        Ok(Self { extra, ..self })
+    }
+
+    /// Whether these files could be served.
+    #[doc(hidden)]
+    pub fn check(paths: &CertificateFiles) -> Result<(), FileError> {
+        Identity::follow(paths.clone(), Duration::MAX, None).map(drop)
     }
 
     /// Uses the chain and the private key in `pem` from the next handshake on, instead of the files.
     /// `origin` names them in errors.
     pub fn replace(&self, origin: &Path, pem: &[u8]) -> Result<(), TlsError> {
-        let chain = files::certificates(origin, pem)?;
-        let expiry = chain.first().and_then(postino_tls::expiry);
-        let replacement = Replacement {
-            server: Arc::new(server(origin, origin, &[pem.to_vec(), pem.to_vec()])?),
-            expiry: expiry.map(|expiry| expiry.as_secs()),
-        };
-        let held = self.replacement.lock();
-        *held.unwrap_or_else(PoisonError::into_inner) = Some(replacement);
+        let identity = Identity::from_pem(origin, pem)?;
+        self.replacements().main = Some(Arc::new(identity));
         Ok(())
     }
 
-    fn replacement(&self) -> Option<Replacement> {
-        let held = self.replacement.lock();
-        held.unwrap_or_else(PoisonError::into_inner).clone()
+    /// As [`Self::replace`], for the RSA certificate beside that one. `None` withdraws it.
+    #[doc(hidden)]
+    pub fn replace_rsa(&self, origin: &Path, pem: Option<&[u8]>) -> Result<(), TlsError> {
+        let identity = pem.map(|pem| Identity::from_pem(origin, pem)).transpose()?;
+        self.replacements().rsa = identity.map(Arc::new);
+        Ok(())
+    }
+
+    fn replacements(&self) -> MutexGuard<'_, Replacements> {
+        let held = self.main.replacements.lock();
+        held.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// When the certificate given to [`Self::replace`] expires, in Unix seconds.
     pub fn replacement_expiry(&self) -> Option<u64> {
-        self.replacement()?.expiry
+        Some(self.replacements().main.as_ref()?.expiry?.at)
     }
 
-    /// The current configuration, for a listener that does its own handshakes.
+    /// The file and expiry of each certificate in use, except the self-signed RSA one, which never expires.
+    #[doc(hidden)]
+    pub fn expiries(&self) -> Vec<(PathBuf, Expiry)> {
+        let all = self.identities().into_iter();
+        all.filter_map(|it| Some((it.file.clone(), it.expiry?)))
+            .collect()
+    }
+
+    /// The current configuration of the main certificate, for a listener that does its own handshakes.
     pub fn server_config(&self) -> Arc<ServerConfig> {
-        self.replacement()
-            .map_or_else(|| self.server.get(), |replacement| replacement.server)
+        Arc::clone(&self.identities()[0].server)
+    }
+
+    /// The main certificate, then the others.
+    fn identities(&self) -> Vec<Arc<Identity>> {
+        let Replacements { main, rsa } = self.replacements().clone();
+        let main = main.unwrap_or_else(|| self.main.files.get());
+        let extra = self.extra.iter().map(Reloaded::get);
+        [main].into_iter().chain(rsa).chain(extra).collect()
+    }
+
+    /// The main certificate if none fits, so that rustls sends the client its alert.
+    async fn choose(&self, offer: &Offer) -> Arc<Identity> {
+        let mut all = self.identities();
+        if let Some(chosen) = offer.choose(&all, &self.main.hostname) {
+            return chosen;
+        }
+        let is_replaced = self.replacements().main.is_some();
+        if let Some(rsa) = &self.main.generated_rsa
+            && !is_replaced
+            && offer.accepts_rsa()
+            && let Some(rsa) = rsa.clone().await
+        {
+            return rsa.get();
+        }
+        all.swap_remove(0)
+    }
+
+    /// Completes a handshake with the certificate that fits the client. `adapt` may change its configuration.
+    #[doc(hidden)]
+    pub async fn complete<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        start: StartHandshake<S>,
+        adapt: fn(Arc<ServerConfig>, &ClientHello<'_>) -> Arc<ServerConfig>,
+    ) -> io::Result<TlsStream<S>> {
+        let offer = Offer::of(&start.client_hello());
+        let served = self.choose(&offer).await;
+        let config = adapt(Arc::clone(&served.server), &start.client_hello());
+        start.into_stream(config).await.map_err(|error| {
+            let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
+            match inner.and_then(|inner| offer.cause(&served, inner)) {
+                Some(cause) => io::Error::new(error.kind(), format!("{error} ({cause})")),
+                None => error,
+            }
+        })
     }
 
     /// Shakes hands as the server.
     #[postino_boxed::boxed]
     pub async fn accept(&self, connection: Connection) -> Result<Connection, TlsError> {
         let (stream, peer, local) = connection.into_plain().ok_or(TlsError::AlreadyActive)?;
-        let acceptor = tokio_rustls::TlsAcceptor::from(self.server_config());
-        let handshake = tokio::time::timeout(self.timeout, acceptor.accept(stream));
-        match handshake.await {
+        let handshake = async {
+            let start = LazyConfigAcceptor::new(Default::default(), stream).await?;
+            self.complete(start, |config, _| config).await
+        };
+        match tokio::time::timeout(self.timeout, handshake).await {
             Ok(stream) => Ok(Connection::server_tls(stream?, peer, local)),
             Err(_) => Err(TlsError::Timeout),
         }
@@ -159,22 +257,4 @@ impl TlsAcceptor {
         let accepted = timeout_at(deadline, self.accept(connection)).await;
         Some(accepted.unwrap_or(Err(TlsError::Timeout)))
     }
-}
-
-/// What a server shakes hands with, of the texts of certificate and key.
-fn server(certificate: &Path, key: &Path, texts: &[Vec<u8>]) -> Result<ServerConfig, FileError> {
-    let [chain, private] = texts else {
-        unreachable!("there are two files")
-    };
-    let chain = files::chain(certificate, chain)?;
-    let private = files::key(key, private)?;
-    // Also a key that is not the certificate's.
-    let wrong = |error: rustls::Error| files::content(key, error);
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
-        .map_err(wrong)?
-        .with_no_client_auth()
-        .with_single_cert(chain, private)
-        .map_err(wrong)
 }

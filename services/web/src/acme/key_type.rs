@@ -1,0 +1,61 @@
+//! The cluster's two certificates, and whether it has the second.
+
+use postino_client::StoreClient;
+use postino_proto::store::v1::RecordKind;
+use postino_proto::{ACME_CERTIFICATE, ACME_RSA_CERTIFICATE, CREATED_AT_LEVEL, CREATED_BY_LEVEL};
+use rcgen::{CertificateParams, CertificateSigningRequest, DistinguishedName, KeyPair};
+
+use super::AcmeError;
+
+/// Clusters that a build with this level created get both by default. Older ones keep their number of orders,
+/// which CAs limit.
+const RSA_LEVEL: u32 = 12;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyType {
+    Ecdsa,
+    Rsa,
+}
+
+impl KeyType {
+    /// The key of the certificate's record.
+    pub(super) fn record(self) -> &'static str {
+        match self {
+            Self::Ecdsa => ACME_CERTIFICATE,
+            Self::Rsa => ACME_RSA_CERTIFICATE,
+        }
+    }
+
+    /// A request for these names, and its new private key in PEM. RSA takes up to a second of CPU.
+    pub(super) fn request(
+        self,
+        names: Vec<String>,
+    ) -> Result<(CertificateSigningRequest, String), rcgen::Error> {
+        let key = KeyPair::generate_for(match self {
+            Self::Ecdsa => &rcgen::PKCS_ECDSA_P256_SHA256,
+            Self::Rsa => &rcgen::PKCS_RSA_SHA256,
+        })?;
+        let mut params = CertificateParams::new(names)?;
+        params.distinguished_name = DistinguishedName::new();
+        Ok((params.serialize_request(&key)?, key.serialize_pem()))
+    }
+}
+
+/// Whether the RSA certificate is ordered and served. `setting` is `tls_extra.acme_rsa`.
+pub(super) async fn uses_rsa(
+    setting: Option<bool>,
+    store: &StoreClient,
+) -> Result<bool, AcmeError> {
+    if let Some(setting) = setting {
+        return Ok(setting);
+    }
+    for key in [CREATED_AT_LEVEL, CREATED_BY_LEVEL] {
+        let created = store.cached_record(RecordKind::Cluster, key).await?;
+        let level: Option<u32> =
+            created.and_then(|it| String::from_utf8_lossy(&it.value).parse().ok());
+        if level >= Some(RSA_LEVEL) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
