@@ -17,7 +17,7 @@ use super::command::fetch;
 use super::failure::Failure;
 use super::link::Closed;
 use super::notify;
-use super::session::{LOGGED_OUT, Session, Stage};
+use super::session::{Session, Stage};
 use super::sharing::selected::refresh;
 use crate::account::MailAccount;
 use crate::store_error::StoreError;
@@ -176,10 +176,7 @@ pub(super) async fn wait(session: &mut Session) -> Option<Result<Event<AnyReques
 
 /// Writes the pending notifications. Fails only if the session has to end.
 pub(super) async fn push(session: &mut Session, expunges: Expunges) -> Result<(), Failure> {
-    if !session.store()?.is_open().await {
-        session.unselect().await;
-        return Err(Failure::Bye(None, LOGGED_OUT));
-    }
+    session.check_login().await?;
     let pushed = match push_selected(session, expunges).await {
         Ok(()) => push_others(session).await,
         failed => failed,

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use postino_imap::request::{AnyRequest, AppendStep};
@@ -12,6 +13,7 @@ use tokio::time::timeout;
 
 use super::ImapConfig;
 use super::deflate::{self, Deflate};
+use crate::account::Pass;
 
 /// Responses are sent when so many octets wait, or when there is nothing to read.
 const SEND_AT: usize = 64 * 1024;
@@ -51,6 +53,9 @@ pub(super) enum Closed {
     /// The octets of a literal did not all come from the store, so the stream cannot go on.
     #[error("a literal was truncated")]
     CutOff,
+    /// The login was revoked during a long response.
+    #[error("the password has been changed or revoked")]
+    LoggedOut,
 }
 
 /// A place in what is written, see [`Link::take_back`].
@@ -62,7 +67,7 @@ pub(super) struct Mark {
 
 /// A connection.
 pub(super) struct Link {
-    /// `None` only while, or after, a TLS handshake has failed.
+    /// `None` during a TLS handshake, after a failed one, and after a revoked login.
     wire: Option<Wire>,
     receiver: Receiver,
     /// Set after COMPRESS.
@@ -75,6 +80,7 @@ pub(super) struct Link {
     write_timeout: Duration,
     /// Who has not logged in by then has to go; `None` once somebody has.
     log_in_by: Option<Instant>,
+    pass: Option<Arc<Pass>>,
 }
 
 impl Link {
@@ -88,6 +94,7 @@ impl Link {
             all_sent: Instant::now(),
             write_timeout: config.write_timeout.get(),
             log_in_by: Instant::now().checked_add(config.login_timeout.get()),
+            pass: None,
         }
     }
 
@@ -99,7 +106,8 @@ impl Link {
     }
 
     /// Somebody has logged in, and may stay and say more.
-    pub(super) fn logged_in(&mut self, limits: Limits) {
+    pub(super) fn logged_in(&mut self, limits: Limits, pass: Option<Arc<Pass>>) {
+        self.pass = pass;
         self.receiver.set_limits(limits);
         self.log_in_by = None;
     }
@@ -238,9 +246,21 @@ impl Link {
     pub(super) async fn pace(&mut self) -> Result<(), Closed> {
         let is_late = !self.out.is_empty() && self.all_sent.elapsed() >= HOLD;
         match is_late || self.is_full() {
-            true => self.flush().await,
+            true => self.flush_part().await,
             false => Ok(()),
         }
+    }
+
+    /// Sends part of a long response, unless the login has been revoked: one FETCH can read a whole mailbox.
+    async fn flush_part(&mut self) -> Result<(), Closed> {
+        if let Some(pass) = &self.pass
+            && !Box::pin(pass.is_valid()).await
+        {
+            // Without a BYE, which could fall inside a literal.
+            self.wire = None;
+            return Err(Closed::LoggedOut);
+        }
+        self.flush().await
     }
 
     /// Whether enough was written to send it.
@@ -287,11 +307,11 @@ impl Link {
         if octets.len() < SEND_AT {
             self.out.extend_from_slice(octets);
             return match self.is_full() {
-                true => self.flush().await,
+                true => self.flush_part().await,
                 false => Ok(()),
             };
         }
-        self.flush().await?;
+        self.flush_part().await?;
         self.send(octets).await
     }
 

@@ -31,7 +31,7 @@ use crate::store_error::StoreError;
 use crate::watch::{AccountWatch, Heard};
 
 /// Said to those who have logged in with a password that is void by now.
-pub(super) const LOGGED_OUT: &str = "the password has been changed or revoked, log in again";
+const LOGGED_OUT: &str = "the password has been changed or revoked, log in again";
 
 /// A logged-in user.
 pub(super) struct User {
@@ -277,6 +277,16 @@ impl Session {
             return None;
         }
         Some(event)
+    }
+
+    /// The same check within a command.
+    pub(super) async fn check_login(&mut self) -> Result<(), Failure> {
+        if Box::pin(self.store()?.is_open()).await {
+            return Ok(());
+        }
+        // Otherwise the mailbox's changes would be sent before the BYE.
+        self.unselect().await;
+        Err(Failure::Bye(None, LOGGED_OUT))
     }
 
     async fn bad(&mut self, tag: Option<&Tag>, error: SyntaxError) {

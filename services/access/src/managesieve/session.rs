@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::scripts;
 use super::server::Server;
-use crate::account::MailAccount;
+use crate::account::{MailAccount, unless_revoked};
 use crate::link::{Closed, Link};
 use crate::login::{LoginError, Progress};
 
@@ -107,15 +107,16 @@ impl Session {
         let read = match limit.is_zero() {
             true => Some(Err(Closed::Silent)),
             false => {
-                self.server
-                    .shutdown
-                    .until_begun(self.link.read(limit))
-                    .await
+                let pass = self.account.as_ref().and_then(MailAccount::pass);
+                let read = self.server.shutdown.until_begun(self.link.read(limit));
+                let read = Box::pin(unless_revoked(pass, read)).await;
+                read.unwrap_or(Some(Err(Closed::LoggedOut)))
             }
         };
         match read {
             Some(Ok(bytes)) => self.machine.input(&bytes),
             Some(Err(Closed::Silent)) => self.machine.close(None, "timeout"),
+            Some(Err(closed @ Closed::LoggedOut)) => self.machine.close(None, &closed.to_string()),
             Some(Err(closed)) => return Err(closed),
             None => self
                 .machine

@@ -1,11 +1,13 @@
 //! The maildrop: an account's INBOX.
 
+use std::sync::Arc;
+
 use postino_message::ByteRange;
 use postino_pop3::{Maildrop, Message};
 use postino_proto::store::v1::{BodyChunk, UidRange};
 use postino_types::{MailboxName, Uid, UidValidity};
 
-use crate::account::{Incoming, MailAccount, Purpose};
+use crate::account::{Incoming, MailAccount, Pass, Purpose};
 use crate::store_error::StoreError;
 use crate::training::Trainer;
 
@@ -53,6 +55,11 @@ impl Inbox {
     /// Whether the password that has opened it is still good.
     pub(super) async fn is_open(&self) -> bool {
         self.account.is_open().await
+    }
+
+    /// The login that has opened it.
+    pub(super) fn pass(&self) -> Option<Arc<Pass>> {
+        self.account.pass()
     }
 
     /// The octets of a message from an offset on; there must be some.

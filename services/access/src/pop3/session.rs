@@ -18,7 +18,7 @@ use super::hold::Hold;
 use super::inbox::Inbox;
 use super::metrics::Work;
 use super::server::Server;
-use crate::account::MailAccount;
+use crate::account::{MailAccount, Pass, unless_revoked};
 use crate::link::{Closed, Link};
 use crate::login::{LoginError, Progress};
 use crate::store_error::StoreError;
@@ -100,6 +100,10 @@ impl Session {
         }
     }
 
+    fn pass(&self) -> Option<Arc<Pass>> {
+        self.maildrop.as_ref().and_then(|(_, inbox)| inbox.pass())
+    }
+
     async fn flush(&mut self) -> Result<(), Closed> {
         let output = self.machine.take_output();
         self.link.send(&output).await
@@ -123,7 +127,10 @@ impl Session {
                 self.server.metrics.asked(Work::Open, &opened, began);
                 self.machine.opened(opened);
             }
-            Step::Read(message) => return Box::pin(self.read(message)).await,
+            Step::Read(message) => {
+                let read = unless_revoked(self.pass(), Box::pin(self.read(message)));
+                return Box::pin(read).await.ok_or(Closed::LoggedOut)?;
+            }
             Step::Commit(uids) => {
                 let committed = Box::pin(self.commit(&uids)).await;
                 self.server.metrics.asked(Work::Delete, &committed, began);
@@ -143,7 +150,8 @@ impl Session {
         }
         let silence = self.server.config.idle_timeout.get();
         let shutdown = self.server.shutdown.clone();
-        match shutdown.until_begun(self.link.read(silence)).await {
+        let read = unless_revoked(self.pass(), shutdown.until_begun(self.link.read(silence)));
+        match Box::pin(read).await.ok_or(Closed::LoggedOut)? {
             Some(octets) => self.machine.input(&octets?),
             None => self.machine.shut_down(),
         }

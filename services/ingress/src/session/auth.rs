@@ -52,6 +52,7 @@ impl Session {
             }
             Ok(user) => {
                 self.user = Some(user);
+                self.login_checked = began.into();
                 ("accepted", Authentication::Accepted)
             }
             Err(AuthError::Rejected) => ("rejected", Authentication::Rejected),

@@ -80,9 +80,8 @@ fn too_many_letters() -> Reply {
 
 impl Session {
     pub(super) async fn check_sender(&mut self, mail: MailCommand) {
-        if self.is_logged_out().await {
-            let refusal = Verdict::Refuse(logged_out());
-            return self.machine.handle(Event::Sender(refusal));
+        if let Err(reply) = self.check_login().await {
+            return self.machine.handle(Event::Sender(Verdict::Refuse(reply)));
         }
         let span = tracing::info_span!(
             parent: None,
@@ -197,16 +196,6 @@ impl Session {
         }
     }
 
-    /// Whether the password is void by now with which the user has logged in.
-    async fn is_logged_out(&self) -> bool {
-        match &self.user {
-            Some(user) if self.delegation.is_none() => {
-                !self.server.clients.authenticator.still_takes(user).await
-            }
-            _ => false,
-        }
-    }
-
     /// Whether a user may send from an address. A letter that is put off here counts as one: its client never
     /// comes to name a recipient.
     async fn check_owner(
@@ -238,12 +227,6 @@ impl Session {
             unavailable()
         })
     }
-}
-
-/// 421 ends the session.
-fn logged_out() -> Reply {
-    let text = "The password has been changed or revoked, log in again";
-    Reply::new(421, EnhancedStatus::temporary(7, 0), text)
 }
 
 pub(super) fn not_yours() -> Reply {

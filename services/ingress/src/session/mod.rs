@@ -14,16 +14,19 @@ mod from;
 mod granted;
 mod hand_over;
 mod header;
+mod limits;
 mod mail;
 mod options;
 mod originals;
 mod outbound;
+mod passage;
 mod private;
 mod probe;
 mod rcpt;
 mod readdress;
 mod replace;
 mod resolving;
+mod revocation;
 mod rules;
 mod separator;
 mod split;
@@ -64,6 +67,7 @@ pub(crate) struct Session {
     port: Port,
     machine: machine::Session,
     user: Option<Authenticated>,
+    login_checked: Instant,
     /// Set if the message comes by gRPC.
     delegation: Option<Box<Delegation>>,
     /// The SASL exchange in progress.
@@ -132,6 +136,7 @@ impl Session {
                 .with_refusals()
                 .with_protocol(protocol),
             user: None,
+            login_checked: Instant::now(),
             delegation: None,
             sasl: sasl::Negotiation::default(),
             transaction: None,
@@ -217,7 +222,12 @@ impl Session {
                     }
                 }
             }
-            self.wait(&mut wire, deadline).await?;
+            while self.wait(&mut wire, deadline).await? == Woken::ForLoginCheck {
+                Box::pin(self.close_if_revoked()).await;
+                if self.machine.is_closed() {
+                    break;
+                }
+            }
         }
     }
 
@@ -274,7 +284,7 @@ impl Session {
     }
 
     /// Waits for the client, for a verdict on a recipient, or for the process to stop.
-    async fn wait(&mut self, wire: &mut Wire, deadline: Instant) -> Result<(), SessionError> {
+    async fn wait(&mut self, wire: &mut Wire, deadline: Instant) -> Result<Woken, SessionError> {
         if self.input == Input::Ended && self.resolving.is_empty() {
             return Err(SessionError::Closed);
         }
@@ -285,9 +295,13 @@ impl Session {
         // A read that is ready comes before its timeout: who never pauses would stay.
         if latest <= Instant::now() {
             self.time_out();
-            return Ok(());
+            return Ok(Woken::ToAct);
         }
         let deadline = deadline.min(latest);
+        let login_check = self.next_login_check().filter(|it| *it < deadline);
+        if login_check.is_some_and(|it| it <= Instant::now()) {
+            return Ok(Woken::ForLoginCheck);
+        }
         // While the machine waits for a verdict it takes nothing in: one line is enough to know that
         // the client goes on, the rest stays where the client has to wait.
         let enough = self.server.config.max_command_line.as_usize();
@@ -306,7 +320,7 @@ impl Session {
             biased;
             Some(resolved) = self.resolving.join_next() => Box::pin(self.on_resolved(resolved?)).await,
             () = shutdown.begun(), if waiting_for_stop => {}
-            read = timeout_at(deadline, fill), if reads => match read {
+            read = timeout_at(login_check.unwrap_or(deadline), fill), if reads => match read {
                 Ok(read) => match read? {
                     0 => self.input = Input::Ended,
                     _ => {
@@ -315,6 +329,7 @@ impl Session {
                         self.machine.input().unsplit(wire.input().split());
                     }
                 },
+                Err(_) if login_check.is_some() => return Ok(Woken::ForLoginCheck),
                 Err(_) => self.time_out(),
             },
         }
@@ -322,7 +337,7 @@ impl Session {
             self.is_draining = true;
             self.machine.handle(Event::Shutdown);
         }
-        Ok(())
+        Ok(Woken::ToAct)
     }
 
     fn time_out(&mut self) {
@@ -379,6 +394,14 @@ async fn in_time(
         Ok(sent) => Ok(sent?),
         Err(_) => Err(SessionError::WriteTimeout),
     }
+}
+
+/// Why a wait has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Woken {
+    ToAct,
+    /// This is no progress of the client, so its timeout keeps running.
+    ForLoginCheck,
 }
 
 /// Whether the machine wanted anything.

@@ -1,7 +1,6 @@
 //! Who sent a request.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use axum::extract::{FromRef, FromRequestParts};
 use axum::http::request::Parts;
@@ -15,10 +14,8 @@ use postino_types::{EmailAddress, Secret};
 
 use crate::logins::{is_exposed_demo, throttled, unauthenticated, wrong_password};
 use crate::memory::RequestMemory;
+use crate::proof::{Accepted, Proof};
 use crate::{Arrival, Logins, Problem, cookie, cross_site};
-
-/// How long a stream waits to learn whether its token is still valid.
-const RECHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How a caller has authenticated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,12 +28,6 @@ pub enum Method {
     MailToken,
     /// An API token with the scope admin.
     AdminToken,
-}
-
-#[derive(Clone)]
-enum Proof {
-    Password(Authenticated),
-    Token(Secret),
 }
 
 /// An authenticated account. As an extractor, it accepts the credentials that open mail: Basic, a
@@ -102,13 +93,7 @@ impl Caller {
     /// Whether the credential was still valid at most 1 s ago, for long responses. True while the
     /// store is unavailable.
     pub async fn is_still_valid(&self) -> bool {
-        match &self.proof {
-            Proof::Password(user) => self.logins.authenticator().still_takes(user).await,
-            Proof::Token(token) => {
-                let holder = tokio::time::timeout(RECHECK_TIMEOUT, self.logins.holder(token));
-                !matches!(holder.await, Ok(Ok(None)))
-            }
-        }
+        self.proof.is_valid(&self.logins).await
     }
 
     /// Accepts every kind of credential. The cookie comes before Basic, which a browser may have cached.
@@ -155,6 +140,7 @@ impl Caller {
     fn bind_memory(&mut self, parts: &Parts) {
         if let Some(memory) = parts.extensions.get::<RequestMemory>() {
             memory.bind(self.account.account);
+            memory.set_login(Accepted::now(self.logins.clone(), self.proof.clone()));
             self.memory = memory.clone();
         }
     }

@@ -26,7 +26,9 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Json<T> {
             let detail = "The Content-Type must be application/json.";
             return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
         }
+        let memory = request.extensions().get::<RequestMemory>().cloned();
         let body = read_body(request.into_body(), JSON_LIMIT).await?;
+        memory.unwrap_or_default().confirm_login().await?;
         serde_json::from_slice(&body)
             .map(Self)
             .map_err(|error| Problem::bad_request(format!("The body is not valid: {error}.")))

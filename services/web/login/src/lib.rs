@@ -12,6 +12,7 @@ mod logins;
 pub mod memory;
 mod origin;
 mod problem;
+mod proof;
 mod routes;
 mod send_caller;
 

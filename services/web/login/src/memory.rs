@@ -19,6 +19,7 @@ use tokio::sync::Mutex;
 pub use postino_net::Tenure;
 
 use crate::Problem;
+use crate::proof::Accepted;
 
 /// How long a request waits for memory. Web mail and many proxies give up after 60 s.
 const WAIT: Duration = Duration::from_secs(30);
@@ -34,6 +35,7 @@ struct Shared {
     budget: Option<LetterMemory>,
     /// Set once the account is known.
     reservation: OnceLock<Mutex<Reservation>>,
+    login: OnceLock<Accepted>,
     /// Bytes in use.
     used: AtomicUsize,
     /// After one timeout, the request's other steps do not wait.
@@ -60,6 +62,18 @@ impl RequestMemory {
         if let Some(budget) = &self.0.budget {
             let reservation = || Mutex::new(budget.reservation(account));
             self.0.reservation.get_or_init(reservation);
+        }
+    }
+
+    pub(crate) fn set_login(&self, login: Accepted) {
+        self.0.login.get_or_init(|| login);
+    }
+
+    /// A 401 if the request's credential was revoked while its body arrived.
+    pub async fn confirm_login(&self) -> Result<(), Problem> {
+        match self.0.login.get() {
+            Some(login) => login.confirm().await,
+            None => Ok(()),
         }
     }
 

@@ -11,6 +11,7 @@ use postino_types::{EmailAddress, Secret};
 use crate::caller::authorization;
 use crate::logins::unauthenticated;
 use crate::memory::RequestMemory;
+use crate::proof::{Accepted, Proof};
 use crate::{Arrival, Logins, Problem};
 
 /// A caller with an API key as its Bearer token. As an extractor, it refuses any other credential with 401.
@@ -40,6 +41,7 @@ impl SendCaller {
         let memory = parts.extensions.get::<RequestMemory>();
         let memory = memory.cloned().unwrap_or_default();
         memory.bind(holder.account);
+        memory.set_login(Accepted::now(logins, Proof::Token(key)));
         Ok(Self {
             account: Account {
                 account: holder.account,

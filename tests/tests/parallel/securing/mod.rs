@@ -1,5 +1,6 @@
 //! When access ends, all of it ends: redirects, scheduled mail, and what a thief has left behind.
 
+mod connections;
 mod redirects;
 mod scheduled;
 mod stolen;
@@ -163,5 +164,6 @@ async fn when_access_ends_all_of_it_ends() -> Result<()> {
         .context("scheduled mail")?;
     stolen::is_secured(&office)
         .await
-        .context("a stolen password")
+        .context("a stolen password")?;
+    connections::end_with_their_login(&office).await
 }

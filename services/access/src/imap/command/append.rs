@@ -86,6 +86,7 @@ async fn receive(
     loop {
         let silence = session.silence();
         let step = session.link.append_step(silence).await?;
+        session.check_login().await?;
         match (step, &mut current) {
             (AppendStep::Message(options), current) => {
                 transfer.begin_message().await?;

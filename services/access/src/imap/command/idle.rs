@@ -9,7 +9,7 @@ use tracing::{Instrument, Span};
 use crate::imap::events::{self, Events};
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::notify;
-use crate::imap::session::{LOGGED_OUT, Session, Stage};
+use crate::imap::session::{Session, Stage};
 use crate::imap::sharing::selected::refresh;
 use crate::store_error::StoreError;
 
@@ -49,15 +49,12 @@ pub(in crate::imap) async fn run(session: &mut Session) -> Outcome {
                 Box::pin(events::push(session, Expunges::Tell)).await?;
             }
             Woken::Changed => {
-                if !Box::pin(session.store()?.is_open()).await {
-                    // Else the changes would be told on the way out.
-                    session.unselect().await;
-                    return Err(Failure::Bye(None, LOGGED_OUT));
-                }
+                session.check_login().await?;
                 let span = notify_span(session);
                 tell(session).instrument(span).await?;
             }
             Woken::KeepAlive => {
+                session.check_login().await?;
                 next_keepalive = Instant::now() + keepalive;
                 response::put_untagged(session.link.out(), Condition::Ok, None, "still here");
             }

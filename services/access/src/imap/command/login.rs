@@ -45,8 +45,8 @@ pub(super) async fn conclude(
             span.record("postino.account", store.id().get());
             server.metrics.login("ok");
             let watch = server.watches.follow(&store);
+            session.link.logged_in(server.config.limits(), store.pass());
             session.stage = Stage::Authenticated(User { store, watch });
-            session.link.logged_in(server.config.limits());
             let code = ResponseCode::Capability(session.capabilities());
             Ok(Done::with(code, "logged in"))
         }

@@ -250,6 +250,14 @@ impl Session {
         }
     }
 
+    /// Ends the session with a 421 reply, and drops its transaction.
+    #[doc(hidden)]
+    pub fn close(&mut self, reply: Reply) {
+        if !self.is_closed() {
+            self.close_with(reply);
+        }
+    }
+
     /// How the client greeted, if it did.
     pub fn hello(&self) -> Option<&Hello> {
         self.hello.as_ref()

@@ -8,7 +8,6 @@ use postino_dav::Refusal;
 use postino_dav::multistatus::href;
 use postino_dav::xml::{CALDAV, Element};
 use postino_groupware::{Availability, Home};
-use postino_web_login::read_body;
 
 use crate::failure::{Failure, Result};
 use crate::report::free_busy;
@@ -20,7 +19,7 @@ use crate::response;
 const MAX_SIZE: usize = 64 << 10;
 
 pub(super) async fn post(request: &Request, body: Body) -> Result<Response> {
-    let body = read_body(body, MAX_SIZE).await?;
+    let body = request.memory.read_body(body, MAX_SIZE).await?;
     let Resource::Outbox(_, home) = request.resource().await? else {
         return Err(Failure::new(405, "POST is only for the scheduling outbox."));
     };

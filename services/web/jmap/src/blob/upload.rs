@@ -71,6 +71,7 @@ pub(crate) async fn serve(
             write(buffer.split_to(CHUNK).freeze()).await?;
         }
     }
+    caller.memory().confirm_login().await?;
     write(buffer.freeze()).await?;
     let kind = headers
         .get(header::CONTENT_TYPE)

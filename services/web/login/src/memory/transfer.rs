@@ -73,6 +73,7 @@ impl RequestMemory {
             whole.extend_from_slice(&frame);
             pace.moved(frame.len());
         }
+        self.confirm_login().await?;
         Ok(whole.into())
     }
 
