@@ -51,6 +51,14 @@ pub struct AddArgs {
     /// Stop a sync if more than 5 users have vanished, and more than this share of them.
     #[arg(long, value_name = "PERCENT", default_value_t = 10)]
     max_disabled: u32,
+    /// The most failed binds of an account in a row; 0: no limit. Keep it below the directory's
+    /// lockout threshold. Default: 8, or unchanged with --replace.
+    #[arg(long, value_name = "COUNT")]
+    max_failed_binds: Option<u32>,
+    /// The time after which the directory forgets failed binds; 0s: never. Default: 30m, or
+    /// unchanged with --replace.
+    #[arg(long, value_name = "DURATION")]
+    lockout_window: Option<Duration>,
     /// Replace all settings of the domain's directory.
     #[arg(long)]
     replace: bool,
@@ -89,6 +97,11 @@ fn read(path: &Path) -> Result<String, AdminError> {
     Err(AdminError::Input(format!("{}: {why}", path.display())))
 }
 
+fn seconds(time: Duration, flag: &str) -> Result<u32, AdminError> {
+    let seconds = u32::try_from(time.as_millis().div_ceil(1000));
+    seconds.map_err(|_| AdminError::Input(format!("{flag} is too long")))
+}
+
 impl AddArgs {
     fn password(&self) -> Result<String, AdminError> {
         let text = match (&self.password_file, &self.bind_dn) {
@@ -109,8 +122,9 @@ impl AddArgs {
             Some(Schema::ActiveDirectory) => LdapSchema::ActiveDirectory,
             Some(Schema::Openldap) => LdapSchema::Openldap,
         };
-        let seconds = u32::try_from(self.interval.as_millis().div_ceil(1000));
-        let seconds = seconds.map_err(|_| AdminError::Input("--interval is too long".into()))?;
+        let window = self
+            .lockout_window
+            .map(|it| seconds(it, "--lockout-window"));
         let certificates = self.ca_file.as_deref().map(read).transpose()?;
         Ok(LdapSettings {
             domain: self.domain,
@@ -127,8 +141,10 @@ impl AddArgs {
             mail_attribute: self.mail_attribute.unwrap_or_default(),
             alias_attribute: self.alias_attribute.unwrap_or_default(),
             name_attribute: self.name_attribute.unwrap_or_default(),
-            interval_seconds: Some(seconds),
+            interval_seconds: Some(seconds(self.interval, "--interval")?),
             max_disabled_percent: Some(self.max_disabled),
+            max_failed_binds: self.max_failed_binds,
+            lockout_window_seconds: window.transpose()?,
         })
     }
 }

@@ -41,6 +41,8 @@ pub(super) fn fields(status: &DirectoryStatus) -> Value {
         "name_attribute": settings.name_attribute,
         "interval_seconds": settings.interval_seconds,
         "max_disabled_percent": settings.max_disabled_percent,
+        "max_failed_binds": settings.max_failed_binds(),
+        "lockout_window_seconds": settings.lockout_window_seconds,
         "scheduled": status.scheduled,
         "state": state(status),
         "last_success": output::time(status.last_success_ms),
@@ -93,7 +95,7 @@ pub(super) fn list(json: bool, directories: &[DirectoryStatus]) {
 
 pub(super) fn show(json: bool, status: &DirectoryStatus) {
     let mut fields = fields(status);
-    let line = |name: &str, text: &str| format!("{name:22}{}", output::harmless(text));
+    let line = |name: &str, text: &str| format!("{name:21} {}", output::harmless(text));
     let named = fields.as_object().into_iter().flatten();
     let mut lines = Vec::from_iter(named.map(|(name, value)| line(name, &output::cell(value))));
     if let Some(report) = status.last_sync.as_ref().and_then(|it| it.report.as_ref()) {

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use postino_proto::account::v1::{AccessToken, AccessTokenHolder, Proof, SignOnOffer};
-use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse, ReportLoginRequest};
+use postino_proto::store::v1::{
+    Credential, DirectoryLogin, DirectoryVerdict, JudgeRequest, JudgeResponse, ReportLoginRequest,
+};
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 
 use crate::AuthError;
@@ -85,6 +87,13 @@ pub trait Backend: Send + Sync {
         _password: &Secret,
     ) -> Lookup<'_, bool> {
         Box::pin(async { Ok(false) })
+    }
+
+    /// Combines [`Self::bind`] and [`Self::judge`] within the directory's limit on failed binds; `None`
+    /// if the backend cannot.
+    #[doc(hidden)]
+    fn limited_bind(&self, _login: DirectoryLogin) -> Lookup<'_, Option<DirectoryVerdict>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// The last known offer of single sign-on; `None` if no domain has a provider.

@@ -5,6 +5,7 @@
 mod bind;
 mod connection;
 mod entry;
+mod lockout;
 mod metrics;
 mod settings;
 mod snapshot;
@@ -86,15 +87,17 @@ impl LdapService {
 #[tonic::async_trait]
 impl Ldap for LdapService {
     async fn bind(&self, request: Request<BindRequest>) -> Result<Response<BindResponse>, Status> {
-        let checked = connection::in_time(self.check_password(request.get_ref())).await;
+        let progress = bind::Progress::default();
+        let checked = connection::in_time(self.check_password(request.get_ref(), &progress)).await;
         let result = checked.unwrap_or_else(|error| {
             let (account, error) = (request.get_ref().account, error.to_string());
             tracing::info!(account, error, "the directory cannot check a password");
             BindResult::Unavailable
         });
-        self.metrics.bound(result);
-        let result = result.into();
-        Ok(Response::new(BindResponse { result }))
+        if !request.get_ref().inspect {
+            self.metrics.bound(result);
+        }
+        Ok(Response::new(progress.finish(result)))
     }
 
     async fn probe_directory(

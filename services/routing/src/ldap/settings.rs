@@ -74,6 +74,8 @@ pub(super) fn check(directory: &LdapDirectory) -> Result<(), String> {
         "the CA file contains a private key; give only certificates"
     } else if it.max_disabled_percent() > 100 {
         "the share of accounts that a sync may disable is at most 100 percent"
+    } else if it.max_failed_binds() == 1 {
+        "the limit on failed binds is at least 2, since half are reserved; 0 turns it off"
     } else {
         return Ok(());
     };

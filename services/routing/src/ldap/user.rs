@@ -10,7 +10,7 @@ pub(super) const EXPIRY: &[&str] = &[
     "krbPrincipalExpiration",
 ];
 /// Those of Active Directory, OpenLDAP's password policy, and FreeIPA.
-const PASSWORD_CHANGED: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "krbLastPwdChange"];
+pub(super) const PASSWORD_CHANGED: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "krbLastPwdChange"];
 const HIDDEN: &str = "msExchHideFromAddressLists";
 const MAILBOX_TYPE: &str = "msExchRecipientTypeDetails";
 /// The characters of a password stamp that are kept.
@@ -77,7 +77,7 @@ pub(super) fn has_expired(entry: &Entry, now_ms: u64) -> bool {
 }
 
 /// Unix seconds, without the fraction (RFC 4517 section 3.3.13).
-fn generalized_time(text: &str) -> Option<i64> {
+pub(super) fn generalized_time(text: &str) -> Option<i64> {
     let (time, zone) = text.split_at(text.find(['Z', '+', '-'])?);
     let digits = format!("{:0<14}", time.split(['.', ',']).next()?);
     let zone = format!("{:0<5}", zone.replace('Z', "+"));
@@ -86,10 +86,10 @@ fn generalized_time(text: &str) -> Option<i64> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn entry(attributes: &[(&str, &str)]) -> Entry {
+    pub(in crate::ldap) fn entry(attributes: &[(&str, &str)]) -> Entry {
         let mut entry = Entry::default();
         for (name, value) in attributes {
             let values = vec![value.as_bytes().to_vec()];

@@ -50,7 +50,7 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         (RecordKind::Dkim | RecordKind::Webhook, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
         (RecordKind::Acme | RecordKind::Web | RecordKind::Push, _) => &[Role::Access],
-        (RecordKind::Secured, _) => &[],
+        (RecordKind::Secured | RecordKind::Binds, _) => &[],
         (RecordKind::Sasl, _) => &[Role::Ingress, Role::Access],
         (RecordKind::Report | RecordKind::Sieve | RecordKind::Retention, _) => &[],
     }
@@ -62,7 +62,7 @@ fn authorize<T>(request: &Request<T>, kind: RecordKind, access: Access) -> Resul
     admit(request, kind, roles(kind, access))
 }
 
-/// The same for reading one record. Ingress reads the ACME certificate, but not the account key.
+/// The same for reading one record. Ingress reads the ACME certificates, but not the account key.
 fn authorize_get(request: &Request<GetRecordRequest>) -> Result<(), Status> {
     authorize_record(request, request.get_ref())
 }
@@ -70,9 +70,10 @@ fn authorize_get(request: &Request<GetRecordRequest>) -> Result<(), Status> {
 /// The same for a record that a call of another service asks for.
 pub fn authorize_record<T>(request: &Request<T>, record: &GetRecordRequest) -> Result<(), Status> {
     match (record.kind(), record.key.as_str()) {
-        (kind @ RecordKind::Acme, postino_proto::ACME_CERTIFICATE) => {
-            admit(request, kind, &[Role::Ingress, Role::Access])
-        }
+        (
+            kind @ RecordKind::Acme,
+            postino_proto::ACME_CERTIFICATE | postino_proto::ACME_RSA_CERTIFICATE,
+        ) => admit(request, kind, &[Role::Ingress, Role::Access]),
         (kind, _) => authorize(request, kind, Access::Read),
     }
 }
@@ -228,6 +229,8 @@ mod tests {
                 [Role::Access, Role::Ingress].map(|role| party == Party::Role(role));
             let certificate = get(postino_proto::ACME_CERTIFICATE);
             assert_eq!(authorize_get(&certificate).is_ok(), is_access || is_ingress);
+            let rsa = get(postino_proto::ACME_RSA_CERTIFICATE);
+            assert_eq!(authorize_get(&rsa).is_ok(), is_access || is_ingress);
             assert_eq!(authorize_get(&get("account")).is_ok(), is_access);
             // Listing and writing.
             for access in [Access::Read, Access::Write] {

@@ -53,6 +53,10 @@ struct DirectorySettings {
     interval_seconds: Option<u32>,
     /// A sync stops if more than 5 users have vanished, and more than this share. Null: 10.
     max_disabled_percent: Option<u32>,
+    /// The most failed binds of an account in a row; 0: no limit. Null: 8, or unchanged with `replace`.
+    max_failed_binds: Option<u32>,
+    /// When the server forgets failed binds; 0: never. Null: 1800, or unchanged with `replace`.
+    lockout_window_seconds: Option<u32>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -104,6 +108,8 @@ impl From<LdapSettings> for DirectorySettings {
             name_attribute: settings.name_attribute,
             interval_seconds: settings.interval_seconds,
             max_disabled_percent: settings.max_disabled_percent,
+            max_failed_binds: settings.max_failed_binds,
+            lockout_window_seconds: settings.lockout_window_seconds,
         }
     }
 }
@@ -132,6 +138,8 @@ impl DirectorySettings {
             name_attribute: self.name_attribute,
             interval_seconds: self.interval_seconds,
             max_disabled_percent: self.max_disabled_percent,
+            max_failed_binds: self.max_failed_binds,
+            lockout_window_seconds: self.lockout_window_seconds,
         }
     }
 }

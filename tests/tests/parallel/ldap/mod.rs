@@ -2,6 +2,7 @@
 
 mod active_directory;
 mod groups;
+mod lockout;
 mod openldap;
 mod people;
 mod slapd;

@@ -18,6 +18,8 @@ const LOCK: &str = "pwdAccountLockedTime";
 async fn a_domain_follows_its_directory() -> Result<()> {
     let mut slapd = Slapd::new().await?;
     let builder = Cluster::builder().tls().set("listen.web", "127.0.0.1:0");
+    let builder = builder.set("web.proxies", "127.0.0.0/8");
+    let builder = builder.set("access.imap.login_failure_delay", "0s");
     let site = Site::start(builder.set("access.login_recheck", "1s")).await?;
     site.done("admin grant bob@example.org --global").await?;
     site.done("domain add example.net").await?;
@@ -34,6 +36,7 @@ async fn a_domain_follows_its_directory() -> Result<()> {
     super::users::scenario(&site, &slapd).await?;
     offboarding(&site, &slapd).await?;
     organisations(&site, &slapd).await?;
+    super::lockout::scenario(&site, &slapd).await?;
     schedule(&site, &slapd, &flags).await?;
 
     site.done("directory remove example.org").await?;
@@ -94,12 +97,14 @@ async fn connect(site: &Site, slapd: &Slapd, dead: &Port) -> Result<String> {
         (format!("{reader} {wrong}"), "password is wrong"),
         (format!("{url} {ca} --base-dn=o=other"), "base DN"),
         (format!("{url} --user-filter=(cn"), "not an LDAP filter"),
+        (format!("{url} --max-failed-binds=1"), "at least 2"),
     ] {
         site.refused(&add(&flags), why).await?;
     }
     assert_eq!(site.json("directory list").await?, json!([]));
 
-    site.done(&add(&format!("{url} --plaintext"))).await?;
+    site.done(&add(&format!("{url} --plaintext --lockout-window=1h")))
+        .await?;
     site.refused(SYNC, "limits the size of searches").await?;
     let flags = format!("--url=ldap://{} {reader} {right}", dead.address());
     site.refused(&add(&flags), "has a directory").await?;
@@ -107,6 +112,7 @@ async fn connect(site: &Site, slapd: &Slapd, dead: &Port) -> Result<String> {
         .await?;
     let shown = site.done(SHOW).await?;
     assert!(shown.contains("entryUUID") && !shown.contains(SECRET));
+    assert_eq!(site.json(SHOW).await?["lockout_window_seconds"], 3600);
     Ok(flags)
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use postino_tests::pki::Ca;
 use postino_tests::port::Port;
 use postino_tests::process::Process;
-use postino_tests::program::run_with;
+use postino_tests::program::{run, run_with};
 use postino_tests::wait::{seconds, until};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -76,6 +76,16 @@ impl Slapd {
         listens.with_context(|| process.output())?;
         self.process = Some(process);
         Ok(())
+    }
+
+    /// The number of values of a user's attribute.
+    pub(super) async fn count(&self, name: &str, attribute: &str) -> Result<usize> {
+        let (url, dn) = (
+            format!("ldap://{}", self.port.address()),
+            format!("cn={name},o=test"),
+        );
+        let found = run("ldapsearch", &["-xLLL", "-H", &url, "-b", &dn, attribute]).await?;
+        Ok(found.success()?.matches(attribute).count())
     }
 
     /// Applies LDIF records.

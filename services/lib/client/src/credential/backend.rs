@@ -11,8 +11,8 @@ use postino_proto::account::v1::{
 use postino_proto::routing::v1::{BindRequest, BindResult};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
-    Account, AccountState, Credential, GetCredentialRequest, JudgeRequest, JudgeResponse,
-    PutRecordRequest, RecordKind, ReportLoginRequest,
+    Account, AccountState, Credential, DirectoryLogin, DirectoryVerdict, GetCredentialRequest,
+    JudgeRequest, JudgeResponse, PutRecordRequest, RecordKind, ReportLoginRequest,
 };
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tonic::Code;
@@ -184,6 +184,7 @@ impl Backend for StoreBackend {
             account: account.get(),
             address: address.to_string(),
             password: password.expose().to_owned(),
+            inspect: false,
         };
         Box::pin(async move {
             let unavailable = || AuthError::Unavailable("the directory is unavailable".to_owned());
@@ -192,6 +193,16 @@ impl Backend for StoreBackend {
                 BindResult::Accepted => Ok(true),
                 BindResult::Rejected => Ok(false),
                 BindResult::Unavailable => Err(unavailable()),
+            }
+        })
+    }
+
+    fn limited_bind(&self, login: DirectoryLogin) -> Lookup<'_, Option<DirectoryVerdict>> {
+        Box::pin(async move {
+            match self.store().check_directory_password(login).await {
+                Ok(verdict) => Ok(Some(verdict)),
+                Err(error) if error.is_unknown_method() => Ok(None),
+                Err(error) => Err(error.into()),
             }
         })
     }

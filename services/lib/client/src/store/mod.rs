@@ -3,6 +3,7 @@
 mod account;
 mod append;
 mod applications;
+mod binds;
 mod blobs;
 mod bodies;
 mod cached;

@@ -8,6 +8,8 @@ use postino_cache::Cache;
 use postino_clock::now_ms;
 use postino_config::AuthConfig;
 use postino_proto::account::v1::{AccessToken, AccessTokenHolder, SignOnOffer};
+use postino_proto::routing::v1::{BindRequest, BindResult};
+use postino_proto::store::v1::{DirectoryLogin, DirectoryVerdict, JudgeRequest};
 use postino_types::{AccountId, EmailAddress, Secret};
 
 use super::{AuthError, Authenticated, Authenticator};
@@ -47,19 +49,61 @@ impl Authenticator {
         if self.accepted.passwords.contains_key(&memory) {
             return Ok(());
         }
-        if self
-            .backend
-            .bind(user.account, &user.address, password)
-            .await?
-        {
-            self.throttle.right(claim).await?;
-            self.accepted.passwords.insert(memory, ());
-            return Ok(());
+        // All names of an account must reach the leader that counts its binds.
+        let claim = claim.named(&user.address);
+        let login = DirectoryLogin {
+            bind: Some(BindRequest {
+                account: user.account.get(),
+                address: user.address.to_string(),
+                password: password.expose().to_owned(),
+                inspect: false,
+            }),
+            attempt: Some(JudgeRequest {
+                hash: claim.password_hash(password),
+                ..claim.request(claim.shard(&*self.backend).await?)
+            }),
+        };
+        let checked = match self.backend.limited_bind(login).await? {
+            Some(verdict) => self.conclude_bind(claim, &verdict),
+            None => self.unlimited_bind(user, password, claim).await,
+        };
+        match checked {
+            Ok(()) => self.accepted.passwords.insert(memory, ()),
+            Err(AuthError::Unavailable(_)) => {}
+            // A guess must not be cheaper than one at an unknown user.
+            Err(AuthError::Rejected | AuthError::Throttled) => {
+                let nobody = AccountId::new(claim.nobody());
+                self.checker.check_nobody(nobody, password).await?;
+            }
         }
-        // A guess must not be cheaper than one at an unknown user.
-        self.checker
-            .check_nobody(AccountId::new(claim.nobody()), password)
-            .await?;
+        checked
+    }
+
+    fn conclude_bind(&self, claim: Claim, verdict: &DirectoryVerdict) -> Result<(), AuthError> {
+        self.throttle
+            .enforce(claim, verdict.throttle.unwrap_or_default())?;
+        match verdict.result() {
+            BindResult::Accepted => Ok(()),
+            BindResult::Rejected if verdict.withheld => Err(AuthError::Throttled),
+            BindResult::Rejected => Err(AuthError::Rejected),
+            BindResult::Unavailable => {
+                let why = "the directory is unavailable";
+                Err(AuthError::Unavailable(why.to_owned()))
+            }
+        }
+    }
+
+    /// For stores of release 0.4, and other backends.
+    async fn unlimited_bind(
+        &self,
+        user: &Authenticated,
+        password: &Secret,
+        claim: Claim,
+    ) -> Result<(), AuthError> {
+        let accepted = self.backend.bind(user.account, &user.address, password);
+        if accepted.await? {
+            return self.throttle.right(claim).await;
+        }
         self.throttle.wrong(claim, password).await?;
         Err(AuthError::Rejected)
     }

@@ -419,6 +419,12 @@ export interface components {
              * @default null
              */
             intervalSeconds?: number | null;
+            /**
+             * Format: int32
+             * @description When the server forgets failed binds; 0: never. Null: 1800, or unchanged with `replace`.
+             * @default null
+             */
+            lockoutWindowSeconds?: number | null;
             /** @default  */
             mailAttribute?: string;
             /**
@@ -427,6 +433,12 @@ export interface components {
              * @default null
              */
             maxDisabledPercent?: number | null;
+            /**
+             * Format: int32
+             * @description The most failed binds of an account in a row; 0: no limit. Null: 8, or unchanged with `replace`.
+             * @default null
+             */
+            maxFailedBinds?: number | null;
             /** @default  */
             nameAttribute?: string;
             /**

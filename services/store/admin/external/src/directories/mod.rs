@@ -34,6 +34,9 @@ use runs::Runs;
 
 /// How long `GetDirectorySync` waits.
 const POLL: Duration = Duration::from_secs(1);
+/// The defaults suit a directory that locks after 10 failures, and forgets them within 30 minutes.
+const MAX_FAILED_BINDS: u32 = 8;
+const LOCKOUT_WINDOW_SECONDS: u32 = 1800;
 
 #[derive(Clone)]
 pub struct LdapAdmin {
@@ -126,12 +129,24 @@ impl Directories for LdapAdmin {
         if !request.bind_password.is_empty() || !is_same_login(&old, &settings) {
             directory.bind_password = request.bind_password;
         }
+        // A directory of release 0.4 has no limit until one is asked for.
+        let limit = if record.version == 0 {
+            MAX_FAILED_BINDS
+        } else {
+            old.max_failed_binds()
+        };
+        let window = old.lockout_window_seconds.unwrap_or(LOCKOUT_WINDOW_SECONDS);
+        let limit = *settings.max_failed_binds.get_or_insert(limit);
+        let window = *settings.lockout_window_seconds.get_or_insert(window);
         directory.settings = Some(settings);
         let probed = self.identity.routing()?.probe_directory(directory.clone());
-        let settings = probed.await.map_err(|error| match error.is_temporary() {
+        let mut settings = probed.await.map_err(|error| match error.is_temporary() {
             true => Status::failed_precondition(schedule::no_routing(&error)),
             false => error.into(),
         })?;
+        // Routing of release 0.4 drops both.
+        settings.max_failed_binds = Some(limit);
+        settings.lockout_window_seconds = Some(window);
         if directory.started
             && !old
                 .id_attribute

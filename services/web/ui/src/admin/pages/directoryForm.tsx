@@ -35,6 +35,8 @@ export const words = messages("directoryForm", {
   nameAttribute: "Name attribute",
   intervalSeconds: "Seconds between syncs",
   maxDisabledPercent: "Percentage of users that may vanish in one sync",
+  maxFailedBinds: "Failed binds allowed per account (0: no limit)",
+  lockoutWindowSeconds: "Seconds until the directory forgets failed binds (0: never)",
   lastSuccess: "Last successful sync",
   removal: "The accounts and their mail stay, but their directory passwords stop working.",
 });
@@ -50,7 +52,7 @@ const TEXTS = [
   "aliasAttribute",
   "nameAttribute",
 ] as const;
-const NUMBERS = ["intervalSeconds", "maxDisabledPercent"] as const;
+const NUMBERS = ["intervalSeconds", "maxDisabledPercent", "maxFailedBinds", "lockoutWindowSeconds"] as const;
 export const SCHEMAS = { openldap: "OpenLDAP", activeDirectory: "Active Directory" };
 
 function fields(old?: DirectoryEntry["settings"]): JSX.Element {

@@ -163,6 +163,8 @@ export const directoryForm: ConsoleTexts["directoryForm"] = {
   nameAttribute: "Attributo del nome",
   intervalSeconds: "Secondi tra le sincronizzazioni",
   maxDisabledPercent: "Percentuale di utenti che possono sparire in una sincronizzazione",
+  maxFailedBinds: "Bind falliti consentiti per account (0: nessun limite)",
+  lockoutWindowSeconds: "Secondi dopo i quali la directory dimentica i bind falliti (0: mai)",
   lastSuccess: "Ultima sincronizzazione riuscita",
   removal: "Gli account e la loro posta restano, ma le password della directory smettono di funzionare.",
 };
