@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use postino_config::AuthConfig;
 use postino_proto::account::v1::Proof;
-use postino_proto::store::v1::{Credential, LoginProtocol};
+use postino_proto::store::v1::{Account, Credential, LoginProtocol};
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tokio::time::timeout;
 
@@ -24,7 +24,7 @@ use super::checker::{CheckError, Checker, Hashing, Verdict};
 use super::imported::needs_rehash;
 use super::make::{CredentialError, Params};
 use super::password::prepare;
-use super::throttle::{Claim, Throttle};
+use super::throttle::{Browser, Claim, Throttle};
 use super::verified::{CacheCounts, Verified};
 use crate::Backend;
 
@@ -50,6 +50,7 @@ pub struct Authenticated {
     pub address: EmailAddress,
     /// The hash of what the credential keeps of the password.
     password: blake3::Hash,
+    is_app_password: bool,
 }
 
 impl Authenticated {
@@ -61,6 +62,7 @@ impl Authenticated {
             shard,
             address,
             password: blake3::Hash::from_bytes([0; 32]),
+            is_app_password: false,
         }
     }
 
@@ -79,6 +81,10 @@ impl Authenticated {
         let app_passwords = credential.app_passwords.iter().map(|known| &*known.mac);
         let mut kept = once(main_password(credential)).chain(app_passwords);
         kept.any(|kept| blake3::hash(kept) == *fingerprint)
+    }
+
+    fn owner(&self) -> Account {
+        Account::on(self.account, self.shard)
     }
 
     fn is_known_to(&self, credential: &Credential) -> bool {
@@ -140,6 +146,7 @@ pub struct Authenticator {
     scram: Option<scram_login::Decoys>,
     accepted: Arc<external::Accepted>,
     protocol: LoginProtocol,
+    browser: Browser,
     reports: Arc<reports::Reports>,
 }
 
@@ -166,8 +173,25 @@ impl Authenticator {
             scram: scram_login::Decoys::new(config)?,
             accepted: Arc::new(external::Accepted::new(config)),
             protocol: LoginProtocol::Unspecified,
+            browser: Browser::default(),
             reports: Arc::new(reports::Reports::new()),
         })
+    }
+
+    /// A clone for the passwords that this browser sends.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_browser(&self, browser: Browser) -> Self {
+        Self {
+            browser,
+            ..self.clone()
+        }
+    }
+
+    /// The hash under which the throttle knows a client's network.
+    #[doc(hidden)]
+    pub fn network(&self, client: IpAddr) -> u64 {
+        self.throttle.network(client)
     }
 
     /// How busy the hashing of passwords is.
@@ -318,6 +342,10 @@ impl Authenticator {
             match (&checked, taken) {
                 // The store reports a web login once it has checked the second factor.
                 (_, Taken::Rehash) | (Ok(_), Taken::FirstFactor) => {}
+                // A stolen app password must not help to guess the main one.
+                (Ok(user), Taken::All) if !user.is_app_password => {
+                    self.report_main_password(user, client);
+                }
                 (Ok(user), _) => self.report_success(user, client),
                 (Err(error), _) => self.report_failure(login, error, client),
             }
@@ -342,6 +370,11 @@ impl Authenticator {
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
         let mut found = self.find(login, claim).await?;
+        let claim = Claim {
+            owner: found.as_ref().map(|(user, _)| user.owner()),
+            browser: self.browser,
+            ..claim
+        };
         let is_hidden = |(_, credential): &mut (_, Credential)| credential.web.is_some();
         if taken == Taken::FirstFactor
             && let Some((user, _)) = found.take_if(is_hidden)
@@ -361,6 +394,7 @@ impl Authenticator {
         {
             return Ok(Authenticated {
                 password: blake3::hash(&known.mac),
+                is_app_password: true,
                 ..authenticated.clone()
             });
         }
@@ -456,6 +490,7 @@ impl Authenticator {
                 shard: user.shard,
                 address: user.address,
                 password: blake3::hash(main_password(&credential)),
+                is_app_password: false,
             };
             (authenticated, credential)
         }))

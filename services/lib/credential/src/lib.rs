@@ -29,4 +29,6 @@ pub use imported::{GivenPassword, HashError, ImportedHash};
 pub use make::{CredentialError, Params, make};
 pub use strength::{Weakness, check_strength};
 #[doc(hidden)]
+pub use throttle::Browser;
+#[doc(hidden)]
 pub use verified::CacheCounts;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use postino_cache::Cache;
 use postino_config::ThrottleConfig;
-use postino_proto::store::v1::{JudgeRequest, PasswordState};
+use postino_proto::store::v1::{Account, JudgeRequest, JudgeResponse, PasswordState};
 use postino_types::{EmailAddress, Secret, ShardId};
 use tokio::time::timeout;
 
@@ -20,9 +20,67 @@ pub(super) struct Claim {
     pub(super) account: u64,
     /// The upper half is that of the wider network. 0: one that never has to wait.
     pub(super) network: u64,
+    /// The account with that name, once it is found.
+    pub(super) owner: Option<Account>,
+    pub(super) browser: Browser,
+    pub(super) scram: bool,
+}
+
+/// The browser that sent a password. The default is no browser.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Browser {
+    id: u64,
+    session_of: Option<u64>,
+}
+
+impl Browser {
+    /// The browser with this cookie. `session_of` is the account of which it has a valid session.
+    pub fn new(cookie: &str, session_of: Option<u64>) -> Self {
+        Self {
+            id: hash(&[b"browser", cookie.as_bytes()]).max(1),
+            session_of,
+        }
+    }
+
+    /// As `JudgeRequest::browser`.
+    pub fn id(self) -> u64 {
+        self.id
+    }
 }
 
 impl Claim {
+    /// The request to the claim's `shard`, without the password's state.
+    pub(super) fn request(self, shard: ShardId) -> JudgeRequest {
+        let owner = self.owner.unwrap_or(Account {
+            account: self.nobody(),
+            shard: shard.get(),
+        });
+        JudgeRequest {
+            shard: shard.get(),
+            account: self.account,
+            network: self.network,
+            owner: Some(owner),
+            browser: self.browser.id,
+            session: self.browser.session_of == Some(owner.account),
+            scram: self.scram,
+            ..JudgeRequest::default()
+        }
+    }
+
+    /// The same claim under another login name.
+    pub(super) fn named(self, address: &EmailAddress) -> Self {
+        Self {
+            account: name_hash(&address.folded()),
+            ..self
+        }
+    }
+
+    /// As `JudgeRequest::hash`.
+    pub(super) fn password_hash(self, password: &Secret) -> u64 {
+        hash(&[&self.account.to_le_bytes(), password.expose().as_bytes()])
+    }
+
     fn wider_network(self) -> u64 {
         self.network >> 32
     }
@@ -69,16 +127,23 @@ impl Throttle {
             Ok(address) => address.folded(),
             Err(_) => login.to_lowercase(),
         };
+        Claim {
+            account: name_hash(&login),
+            network: self.network(client),
+            owner: None,
+            browser: Browser::default(),
+            scram: false,
+        }
+    }
+
+    /// As `Claim::network`.
+    pub(super) fn network(&self, client: IpAddr) -> u64 {
         let half = |network: String| hash(&[b"network", network.as_bytes()]) >> 32;
-        let network = self.config.network(client).map_or(0, |network| {
+        self.config.network(client).map_or(0, |network| {
             let wider = ThrottleConfig::wider(network);
             // A network whose hash is 0 has another one.
             (half(wider.to_string()) << 32 | half(network.to_string())).max(1)
-        });
-        Claim {
-            account: hash(&[b"account", login.as_bytes()]),
-            network,
-        }
+        })
     }
 
     /// Whether it is worth looking at a password.
@@ -99,8 +164,7 @@ impl Throttle {
     /// A password is wrong. An error if it would not have counted either had it been right: then the
     /// client must not learn which it is.
     pub(super) async fn wrong(&self, claim: Claim, password: &Secret) -> Result<(), AuthError> {
-        let account = claim.account.to_le_bytes();
-        let hash = hash(&[&account, password.expose().as_bytes()]);
+        let hash = claim.password_hash(password);
         self.judge(claim, PasswordState::Wrong, hash).await
     }
 
@@ -115,11 +179,9 @@ impl Throttle {
         }
         let judged = async {
             let request = JudgeRequest {
-                shard: claim.shard(&*self.backend).await?.get(),
-                account: claim.account,
-                network: claim.network,
                 password: password.into(),
                 hash,
+                ..claim.request(claim.shard(&*self.backend).await?)
             };
             self.backend.judge(request).await
         };
@@ -133,6 +195,11 @@ impl Throttle {
                 return Ok(());
             }
         };
+        self.enforce(claim, answer)
+    }
+
+    /// Notes the waits in the store's answer. An error if the login is refused.
+    pub(super) fn enforce(&self, claim: Claim, answer: JudgeResponse) -> Result<(), AuthError> {
         for (key, wait) in [
             (claim.account, answer.account_wait_ms),
             (claim.wider_network(), answer.network_wait_ms),
@@ -147,6 +214,10 @@ impl Throttle {
             false => Ok(()),
         }
     }
+}
+
+fn name_hash(login: &str) -> u64 {
+    hash(&[b"account", login.as_bytes()])
 }
 
 fn hash(parts: &[&[u8]]) -> u64 {

@@ -1,7 +1,12 @@
 //! `LastLogins`: when an account last logged in. It costs at most one commit per account and hour, on
 //! the account's shard.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use postino_cache::Cache;
 use postino_clock::now_ms;
+use postino_config::ThrottleConfig;
 use postino_proto::admin::v1::AppPasswordEntry;
 use postino_proto::console::v1::AccountLogins;
 use postino_proto::login::LAST_LOGIN_PRECISION_MS;
@@ -9,36 +14,89 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::last_logins_server::LastLogins;
 use postino_proto::store::v1::{
     Account, DocumentKind, DocumentWrite, GetCredentialRequest, LastLogin, LastLoginRequest,
-    WriteDocumentsCommand,
+    LoginRecord, WriteDocumentsCommand,
 };
-use postino_store_cluster::shards::{broken, internal};
+use postino_store_cluster::shards::{Shards, broken, internal};
 use postino_store_request::accounts::{self, read_account};
+use postino_store_request::required;
 use postino_store_state::model::documents;
 use prost::Message as _;
+use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
 use super::IdentityService;
+use super::known_sources::record::Retention;
 
 /// The id of the only document of its kind.
 const ID: &str = "last";
+/// A process reports a login's time and its network at once, in the background. An account's first time
+/// waits this long, so that both usually share a commit.
+const SOURCES_DELAY: Duration = Duration::from_millis(100);
 
 /// In both directions: a clock that was far ahead must not freeze the record.
-fn is_due(last: LastLogin, now_ms: u64) -> bool {
+pub(crate) fn is_due(last: LastLogin, now_ms: u64) -> bool {
     now_ms.abs_diff(last.at_ms) >= LAST_LOGIN_PRECISION_MS
 }
 
-impl IdentityService {
-    /// The stored time, and the version of its document.
-    async fn last_login(&self, account: Option<Account>) -> Result<(LastLogin, u64), Status> {
+/// The login documents of the accounts on this node. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct LoginRecords {
+    pub(crate) shards: Shards,
+    pub(crate) retention: Retention,
+    seen: Cache<u64, Arc<Mutex<LoginRecord>>>,
+}
+
+impl LoginRecords {
+    pub(crate) fn new(shards: Shards, config: &ThrottleConfig) -> Self {
+        let known = config.known.get();
+        let network_ms = u64::try_from(known.as_millis()).unwrap_or(u64::MAX);
+        Self {
+            shards,
+            retention: Retention { network_ms },
+            seen: Cache::builder(config.entries).time_to_idle(known).build(),
+        }
+    }
+
+    /// The sources of the account's logins that this node has seen. Writers of the document hold the lock.
+    pub(crate) fn seen(&self, account: Account) -> Arc<Mutex<LoginRecord>> {
+        self.seen.get_with(&account.account, Arc::default)
+    }
+
+    /// The stored record, and the version of its document.
+    pub(crate) async fn read(
+        &self,
+        account: Option<Account>,
+    ) -> Result<(LoginRecord, u64), Status> {
         let (group, account) = accounts::readable(&self.shards, account)?;
         let read = read_account(&self.shards, &group, account, move |snapshot, space| {
             documents::find(snapshot, space, account, DocumentKind::Login, ID).map_err(broken)
         });
         let document = read.await?.unwrap_or_default();
-        let last = LastLogin::decode(document.value).map_err(internal)?;
+        let last = LoginRecord::decode(document.value).map_err(internal)?;
         Ok((last, document.version))
     }
 
+    pub(crate) async fn write(
+        &self,
+        account: Account,
+        record: &LoginRecord,
+        if_version: Option<u64>,
+    ) -> Result<(), Status> {
+        let (group, account) = accounts::of(&self.shards, Some(account))?;
+        let writes = vec![DocumentWrite {
+            kind: DocumentKind::Login.into(),
+            id: ID.to_owned(),
+            value: record.encode_to_vec().into(),
+            if_version,
+            ..DocumentWrite::default()
+        }];
+        let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
+        self.shards.propose(&group, command, None).await?;
+        Ok(())
+    }
+}
+
+impl IdentityService {
     /// Records a web login or the use of a token, in the background.
     pub(crate) fn report_login(&self, account: u64, shard: u32) {
         let (store, account) = (self.everywhere.clone(), Some(Account { account, shard }));
@@ -73,25 +131,29 @@ impl IdentityService {
 }
 
 #[tonic::async_trait]
-impl LastLogins for IdentityService {
+impl LastLogins for LoginRecords {
     async fn record_login(
         &self,
         request: Request<LastLoginRequest>,
     ) -> Result<Response<LastLogin>, Status> {
-        let named = request.into_inner().account;
-        let (group, account) = accounts::of(&self.shards, named)?;
-        let (mut last, version) = self.last_login(named).await?;
+        let account = required(request.into_inner().account, "the account")?;
+        self.shards.mail(account.shard)?;
+        let seen = self.seen(account);
+        if seen.lock().await.networks.is_empty() {
+            tokio::time::sleep(SOURCES_DELAY).await;
+        }
+        let seen = seen.lock().await;
+        let (mut stored, version) = self.read(Some(account)).await?;
+        let mut last = LastLogin {
+            at_ms: stored.at_ms,
+        };
         if is_due(last, now_ms()) {
             last.at_ms = now_ms();
-            let writes = vec![DocumentWrite {
-                kind: DocumentKind::Login.into(),
-                id: ID.to_owned(),
-                value: last.encode_to_vec().into(),
-                if_version: Some(version),
-                ..DocumentWrite::default()
-            }];
-            let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
-            self.shards.propose(&group, command, None).await?;
+            stored.at_ms = last.at_ms;
+            if self.stores_sources(account.shard) {
+                self.retention.merge(&mut stored, &seen, last.at_ms);
+            }
+            self.write(account, &stored, Some(version)).await?;
         }
         Ok(Response::new(last))
     }
@@ -100,8 +162,8 @@ impl LastLogins for IdentityService {
         &self,
         request: Request<LastLoginRequest>,
     ) -> Result<Response<LastLogin>, Status> {
-        let (last, _) = self.last_login(request.into_inner().account).await?;
-        Ok(Response::new(last))
+        let (LoginRecord { at_ms, .. }, _) = self.read(request.into_inner().account).await?;
+        Ok(Response::new(LastLogin { at_ms }))
     }
 }
 

@@ -8,6 +8,7 @@ pub mod administrators;
 mod api_keys;
 pub mod app_passwords;
 mod imported;
+mod known_sources;
 mod last_login;
 mod logins;
 mod providers;
@@ -21,6 +22,8 @@ use std::sync::{Arc, OnceLock};
 use postino_client::{RoutingClient, StoreClient};
 use postino_config::ThrottleConfig;
 use postino_proto::account::v1::sign_on_server::SignOnServer;
+use postino_proto::store::v1::binds_server::BindsServer;
+use postino_proto::store::v1::known_sources_server::KnownSourcesServer;
 use postino_proto::store::v1::last_logins_server::LastLoginsServer;
 use postino_proto::store::v1::login_state_server::LoginStateServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
@@ -64,10 +67,12 @@ impl IdentityService {
         self.routing.get().ok_or_else(missing)
     }
 
-    /// Adds `LoginState`, `LastLogins`, `SignOn` and `Logins`. The admin services add `Administrators`, behind the
-    /// audit log.
+    /// Adds `LoginState`, `LastLogins`, `KnownSources`, `SignOn`, `Logins` and `Binds`. The admin services
+    /// add `Administrators`, behind the audit log.
     pub fn add_routes(&self, router: &mut Router, throttle: &ThrottleConfig) {
-        add_routes!(router, *self => LoginStateServer, LastLoginsServer, SignOnServer);
-        add_routes!(router, Throttle::new(self.shards.clone(), throttle) => LoginsServer);
+        add_routes!(router, *self => LoginStateServer, SignOnServer);
+        let throttle = Throttle::new(self, throttle);
+        add_routes!(router, throttle.records => LastLoginsServer, KnownSourcesServer);
+        add_routes!(router, throttle => LoginsServer, BindsServer);
     }
 }

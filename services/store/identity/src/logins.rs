@@ -2,27 +2,40 @@
 //! [`super::throttle`]. The leader of the account's shard decides; what it has to know of the network it
 //! asks of the one that leads the network's.
 
+mod bind_limit;
+mod bind_record;
+mod binds;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use postino_cache::Cache;
+use postino_client::{DIRECTORY_MEMORY, StoreClient};
 use postino_clock::now_ms;
 use postino_config::ThrottleConfig;
 use postino_proto::store::v1::logins_client::LoginsClient;
 use postino_proto::store::v1::logins_server::Logins;
 use postino_proto::store::v1::{
     ForgiveRequest, ForgiveResponse, GetLoginEventsRequest, JudgeNetworkRequest,
-    JudgeNetworkResponse, JudgeRequest, JudgeResponse, LoginEvents, PasswordState,
-    ReportLoginRequest, ReportLoginResponse,
+    JudgeNetworkResponse, JudgeRequest, JudgeResponse, LastLoginRequest, LoginEvents, LoginRecord,
+    PasswordState, ReportLoginRequest, ReportLoginResponse,
 };
 use postino_store_cluster::shards::Shards;
 use postino_store_request::{accounts, required};
 use tonic::{Request, Response, Status};
 
+use super::IdentityService;
+use super::known_sources::record::{self, Login};
+use super::last_login::LoginRecords;
 use super::recent_logins::Histories;
-use super::throttle::{self, Password, wider};
+use super::throttle::{self, Attempt, Password, wider};
 
 /// How long the leader of the network's shard may take. A log-in waits for it.
 const PATIENCE: Duration = Duration::from_millis(500);
+/// The same for an account's stored sources. Both must fit into the second that a login waits by default.
+const RECORD_TIMEOUT: Duration = Duration::from_millis(300);
+/// Accounts whose stored sources are cached.
+const RECORDS: u64 = 10_000;
 
 /// The `Logins` service. Clones share its counts.
 #[derive(Clone)]
@@ -30,27 +43,38 @@ pub(crate) struct Throttle {
     shards: Shards,
     logins: Arc<throttle::Logins>,
     recent: Histories,
+    pub(crate) records: LoginRecords,
+    /// The records of accounts on any shard, by id.
+    fetched: Cache<u64, Arc<LoginRecord>>,
+    everywhere: StoreClient,
+    binds: binds::Accounts,
 }
 
 impl Throttle {
-    pub(crate) fn new(shards: Shards, config: &ThrottleConfig) -> Self {
+    pub(crate) fn new(identity: &IdentityService, config: &ThrottleConfig) -> Self {
+        let (shards, everywhere) = (identity.shards.clone(), identity.everywhere.clone());
         let logins = Arc::new(throttle::Logins::new(config));
         Self {
+            records: LoginRecords::new(shards.clone(), config),
+            fetched: Cache::builder(RECORDS)
+                .time_to_live(DIRECTORY_MEMORY)
+                .build(),
+            everywhere,
             shards,
             logins,
             recent: Histories::new(),
+            binds: binds::Accounts::new(identity.clone(), config.entries),
         }
     }
 
     /// How a network stands; as if nothing had ever come from there, if nobody knows.
-    async fn ask_network(&self, network: u64, wrong: bool) -> JudgeNetworkResponse {
+    async fn ask_network(&self, question: JudgeNetworkRequest) -> JudgeNetworkResponse {
         let asked = async {
             // Who counts a wider network counts all that are part of it.
-            let shard = self.shards.shard_of_hash(wider(network))?;
+            let shard = self.shards.shard_of_hash(wider(question.network))?;
             let request = JudgeNetworkRequest {
                 shard: shard.get(),
-                network,
-                wrong,
+                ..question
             };
             let group = self.shards.group(shard)?;
             if group.is_leader() {
@@ -76,12 +100,98 @@ impl Throttle {
     }
 
     fn count_network(&self, request: &JudgeNetworkRequest) -> JudgeNetworkResponse {
-        let JudgeNetworkRequest { network, wrong, .. } = *request;
-        let (before, now) = self.logins.network(network, wrong, Instant::now());
+        let (before, now) = self.logins.networks.judge(request, Instant::now());
         JudgeNetworkResponse {
             refused: !before.is_zero(),
             wait_ms: millis(now),
         }
+    }
+
+    /// The login record of the request's account, at most 1 s old; `None` if it cannot be read.
+    async fn fetch_record(&self, request: &JudgeRequest) -> Option<Arc<LoginRecord>> {
+        let (id, account) = (request.owner?.account, request.owner);
+        let cached = self.fetched.get(&id);
+        if cached.is_some() || !self.records.stores_sources(request.shard) {
+            return cached;
+        }
+        let read = self
+            .everywhere
+            .get_login_record(LastLoginRequest { account });
+        let stored = match tokio::time::timeout(RECORD_TIMEOUT, read).await.ok()? {
+            Ok(stored) => Arc::new(stored),
+            Err(error) if error.is_not_found() => Arc::default(),
+            Err(error) => {
+                tracing::debug!(%error, "an account's known networks were not read");
+                return None;
+            }
+        };
+        self.fetched.insert(id, Arc::clone(&stored));
+        Some(stored)
+    }
+
+    /// The request's attempt, with what is stored about its network and browser.
+    async fn stored_attempt(&self, request: &JudgeRequest) -> Attempt {
+        let mut attempt = attempt_of(request);
+        if let Some(stored) = self.fetch_record(request).await {
+            let (retention, now_ms) = (self.records.retention, now_ms());
+            attempt.is_network_stored = retention.has_network(&stored, request.network, now_ms);
+            attempt.is_browser_stored |= record::has_browser(&stored, request.browser, now_ms);
+            if let Some(age_ms) = record::since_forgotten_ms(&stored, now_ms) {
+                let age = Duration::from_millis(age_ms);
+                self.logins.expire(request.account, age, Instant::now());
+            }
+        }
+        attempt
+    }
+
+    /// Whether the account knows the request's network or browser. It may read from the account's shard.
+    pub(crate) async fn is_known(&self, request: &JudgeRequest) -> bool {
+        let attempt = self.stored_attempt(request).await;
+        let standing = self
+            .logins
+            .standing(&attempt, Password::Unseen, Instant::now());
+        standing.known
+    }
+
+    /// Counts an attempt, and decides whether it stands. Only a failure or a throttle reads stored sources.
+    async fn decide(&self, request: &JudgeRequest) -> Result<JudgeResponse, Status> {
+        let password = match request.password() {
+            PasswordState::Unseen => Password::Unseen,
+            PasswordState::Right => Password::Right,
+            PasswordState::Wrong => Password::Wrong {
+                tag: self.logins.tag(request.hash),
+            },
+            PasswordState::Unspecified => {
+                return Err(Status::invalid_argument("the login result is missing"));
+            }
+        };
+        let mut attempt = attempt_of(request);
+        let mut standing = self.logins.standing(&attempt, password, Instant::now());
+        let reads_first = standing.counts || !standing.wait.is_zero();
+        if reads_first {
+            attempt = self.stored_attempt(request).await;
+            standing = self.logins.standing(&attempt, password, Instant::now());
+        }
+        let judged = match attempt.question(password, standing) {
+            Some(question) => self.ask_network(question).await,
+            None => JudgeNetworkResponse::default(),
+        };
+        let refused =
+            standing.is_refused(judged.refused) && (reads_first || !self.is_known(request).await);
+        let is_recorded = match password {
+            Password::Wrong { .. } => standing.counts && !refused,
+            Password::Right => !refused,
+            Password::Unseen => false,
+        };
+        let account_wait = match is_recorded {
+            true => self.logins.record(&attempt, password, Instant::now()),
+            false => standing.wait,
+        };
+        Ok(JudgeResponse {
+            refused,
+            account_wait_ms: millis(account_wait),
+            network_wait_ms: judged.wait_ms,
+        })
     }
 }
 
@@ -93,38 +203,7 @@ impl Logins for Throttle {
     ) -> Result<Response<JudgeResponse>, Status> {
         let request = request.into_inner();
         self.shards.mail(request.shard)?;
-        let password = match request.password() {
-            PasswordState::Unseen => Password::Unseen,
-            PasswordState::Right => Password::Right,
-            PasswordState::Wrong => Password::Wrong {
-                tag: self.logins.tag(request.hash),
-            },
-            PasswordState::Unspecified => {
-                return Err(Status::invalid_argument("the login result is missing"));
-            }
-        };
-        let (account, network, now) = (request.account, request.network, Instant::now());
-        let standing = self.logins.standing(account, network, password, now);
-        // A network that the account knows need not wait, but wrong passwords count there, too.
-        let judged = match network != 0 && (!standing.known || standing.counts) {
-            true => self.ask_network(network, standing.counts).await,
-            false => JudgeNetworkResponse::default(),
-        };
-        let refused = standing.is_refused(judged.refused);
-        let is_recorded = match password {
-            Password::Wrong { .. } => standing.counts && !refused,
-            Password::Right => !refused,
-            Password::Unseen => false,
-        };
-        let account_wait = match is_recorded {
-            true => self.logins.record(account, network, password, now),
-            false => standing.wait,
-        };
-        Ok(Response::new(JudgeResponse {
-            refused,
-            account_wait_ms: millis(account_wait),
-            network_wait_ms: judged.wait_ms,
-        }))
+        self.decide(&request).await.map(Response::new)
     }
 
     async fn judge_network(
@@ -144,6 +223,7 @@ impl Logins for Throttle {
         self.shards.mail(request.shard)?;
         self.logins
             .forgive(request.account, &request.networks, Instant::now());
+        self.binds.forgive(request.shard, request.account).await?;
         Ok(Response::new(ForgiveResponse {}))
     }
 
@@ -155,6 +235,11 @@ impl Logins for Throttle {
         let (_, account) = accounts::of(&self.shards, request.account)?;
         let event = required(request.event, "the event")?;
         self.recent.add(account, &event, now_ms())?;
+        if let Some((account, network)) = request.account.zip(request.network) {
+            let browser = request.browser;
+            let login = Login { network, browser };
+            self.records.add_sources(account, login).await?;
+        }
         Ok(Response::new(ReportLoginResponse {}))
     }
 
@@ -165,6 +250,18 @@ impl Logins for Throttle {
         let (_, account) = accounts::of(&self.shards, request.into_inner().account)?;
         let events = self.recent.of(account);
         Ok(Response::new(LoginEvents { events }))
+    }
+}
+
+fn attempt_of(request: &JudgeRequest) -> Attempt {
+    Attempt {
+        account: request.account,
+        owner: request.owner.map(|owner| owner.account),
+        network: request.network,
+        browser: request.browser,
+        scram: request.scram,
+        is_network_stored: false,
+        is_browser_stored: request.session,
     }
 }
 

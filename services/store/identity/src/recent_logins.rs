@@ -19,6 +19,7 @@ use postino_proto::store::v1::{
 use tonic::Status;
 
 use super::IdentityService;
+use super::known_sources::record::Login;
 use super::web_login::code_wait_ms;
 
 /// Accounts for which a node keeps logins. Full lists take about 2 KiB each.
@@ -107,13 +108,14 @@ fn client_address(text: &str) -> Result<IpAddr, Status> {
 }
 
 impl IdentityService {
-    /// Reports a login that the store decides itself, in the background.
+    /// Reports a login that the store decides itself, in the background. `sources` become known.
     pub(crate) fn report_web_login(
         &self,
         account: Account,
         protocol: LoginProtocol,
         outcome: LoginOutcome,
         client: &str,
+        sources: Option<Login>,
     ) {
         let report = ReportLoginRequest {
             account: Some(account),
@@ -123,6 +125,8 @@ impl IdentityService {
                 client: client.to_owned(),
                 ..LoginEvent::default()
             }),
+            network: sources.map(|it| it.network),
+            browser: sources.map_or(0, |it| it.browser),
         };
         let store = self.everywhere.clone();
         postino_task::spawn(async move {
@@ -134,7 +138,13 @@ impl IdentityService {
 
     /// The same for a single sign-on.
     pub(crate) fn report_sign_on(&self, account: Account, client: &str) {
-        self.report_web_login(account, LoginProtocol::Sso, LoginOutcome::Accepted, client);
+        self.report_web_login(
+            account,
+            LoginProtocol::Sso,
+            LoginOutcome::Accepted,
+            client,
+            None,
+        );
     }
 
     /// An account's recent logins, each with the time that its client must wait; on any node.
@@ -143,30 +153,42 @@ impl IdentityService {
     pub async fn recent_logins(&self, account: Account) -> Result<LoginReport, Status> {
         let (store, account) = (&self.everywhere, Some(account));
         let found = store.get_login_events(GetLoginEventsRequest { account });
+        let stored = store.get_stored_credential(GetCredentialRequest { account });
+        let credential = stored.await?.credential.unwrap_or_default();
         let mut report = LoginReport::default();
         for event in found.await?.events {
             let mut wait_ms = 0;
-            if event.outcome() != LoginOutcome::Accepted {
+            let has_failed = event.outcome() != LoginOutcome::Accepted;
+            // Passwords and SCRAM wait separately, and the event does not say which it was.
+            for scram in [false, true].into_iter().filter(|_| has_failed) {
                 // An unseen password counts nowhere.
                 let question = JudgeRequest {
                     shard: store.shard_of_hash(event.name_hash).await?.get(),
                     account: event.name_hash,
                     network: event.network,
                     password: PasswordState::Unseen.into(),
-                    hash: 0,
+                    owner: account,
+                    scram,
+                    ..JudgeRequest::default()
                 };
+                if credential.is_external() && !scram {
+                    let waits = self.bind_waits(question).await?;
+                    report.account_wait_ms = report.account_wait_ms.max(waits.account_wait_ms);
+                    wait_ms = waits.network_wait_ms;
+                }
                 let answer = store.judge(question).await?;
                 report.account_wait_ms = report.account_wait_ms.max(answer.account_wait_ms);
                 if answer.refused {
-                    wait_ms = answer.account_wait_ms.max(answer.network_wait_ms);
+                    wait_ms = wait_ms
+                        .max(answer.account_wait_ms)
+                        .max(answer.network_wait_ms);
+                    break;
                 }
             }
             let event = Some(event);
             report.logins.push(RecentLogin { event, wait_ms });
         }
-        let stored = store.get_stored_credential(GetCredentialRequest { account });
-        let web = stored.await?.credential.and_then(|it| it.web);
-        let totp = web.and_then(|logins| logins.totp);
+        let totp = credential.web.and_then(|logins| logins.totp);
         report.code_wait_ms = totp.map_or(0, |totp| code_wait_ms(&totp, now_ms()));
         Ok(report)
     }

@@ -15,6 +15,11 @@
 //!
 //! Whoever has an IPv6 /48 has 65,536 networks. So wider ones are counted, too, and let ten times as
 //! much pass, since many customers can share one.
+//!
+//! A known browser is exempt like a known network. `networks` has the rules for shared networks.
+
+mod networks;
+mod sources;
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -23,13 +28,17 @@ use std::time::{Duration, Instant};
 
 use postino_cache::Cache;
 use postino_config::ThrottleConfig;
+use postino_proto::store::v1::JudgeNetworkRequest;
 
-/// Networks that an account knows at most; the one of the longest ago goes.
-const KNOWN: usize = 16;
+use networks::Networks;
+use sources::{Source, Sources};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Wrong passwords of an account that are told from new ones.
 const REPEATED: usize = 16;
-/// So many times as many failures are free in a wider network, and forgotten in the same time.
-const WIDER: u32 = 10;
+/// A known network has this many allowances for SCRAM, where each repeat of an old password counts. They
+/// end when the account is throttled, so the account's own limit still holds.
+const PROOFS: u32 = 5;
 
 /// The wider network that one is part of.
 pub(crate) const fn wider(network: u64) -> u64 {
@@ -48,6 +57,47 @@ pub(crate) enum Password {
     },
 }
 
+/// A login attempt. The hashes are those of `JudgeRequest`.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Attempt {
+    pub(crate) account: u64,
+    /// The account's id. Earlier releases send none.
+    pub(crate) owner: Option<u64>,
+    pub(crate) network: u64,
+    pub(crate) browser: u64,
+    pub(crate) scram: bool,
+    pub(crate) is_network_stored: bool,
+    /// A browser is also stored by its session.
+    pub(crate) is_browser_stored: bool,
+}
+
+impl Attempt {
+    fn sources(&self) -> impl Iterator<Item = Source> {
+        let browser = (self.browser != 0).then_some(Source::Browser(self.browser));
+        browser.into_iter().chain([Source::Network(self.network)])
+    }
+
+    /// The question to the network's leader, without its shard; `None` if there is nothing to ask or tell.
+    pub(crate) fn question(
+        &self,
+        password: Password,
+        standing: Standing,
+    ) -> Option<JudgeNetworkRequest> {
+        let right = password == Password::Right && !standing.is_refused(false);
+        // A known network need not wait, but its wrong passwords and its users count.
+        let is_needed = !standing.known || standing.counts || (right && !standing.is_reported);
+        (self.network != 0 && is_needed).then_some(JudgeNetworkRequest {
+            shard: 0,
+            network: self.network,
+            wrong: standing.counts,
+            account: self.account,
+            scram: self.scram,
+            known: standing.known,
+            right,
+        })
+    }
+}
+
 /// How an account takes a password, before the network is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Standing {
@@ -57,6 +107,8 @@ pub(crate) struct Standing {
     pub(crate) wait: Duration,
     /// It is wrong, and counts, unless it is refused for the network.
     pub(crate) counts: bool,
+    /// The network's leader has lately heard of a good login to the account from there.
+    is_reported: bool,
 }
 
 impl Standing {
@@ -75,6 +127,15 @@ struct Rule {
     memory: Duration,
     first_wait: Duration,
     longest_wait: Duration,
+}
+
+impl Rule {
+    fn times(self, allowances: u32) -> Self {
+        Self {
+            free: self.free.saturating_mul(allowances),
+            ..self
+        }
+    }
 }
 
 /// The failures of one network, or of one account.
@@ -126,30 +187,20 @@ impl Failures {
     }
 }
 
-/// A network from which somebody has logged in.
-#[derive(Debug)]
-struct Known {
-    network: u64,
-    last: Instant,
-    /// Of this account, from there, since.
-    failures: Failures,
-}
-
 #[derive(Debug)]
 struct Account {
     failures: Failures,
     /// Tags of the last wrong passwords.
     wrong: VecDeque<u16>,
-    known: Vec<Known>,
+    sources: Sources,
 }
 
 /// The counts of this node.
 pub(crate) struct Logins {
     accounts: Cache<u64, Arc<Mutex<Account>>>,
-    networks: Cache<u64, Arc<Mutex<Failures>>>,
+    pub(crate) networks: Networks,
     account_rule: Rule,
     network_rule: Rule,
-    wider_rule: Rule,
     known: Duration,
     /// Of the tags of wrong passwords. It dies with the counts.
     key: RandomState,
@@ -168,10 +219,9 @@ impl Logins {
         let (failures, memory) = (config.network_failures, config.network_memory.get());
         Self {
             accounts: bounded(config.entries, known),
-            networks: bounded(config.entries, known),
+            networks: Networks::new(config, rule(failures, memory)),
             account_rule: rule(config.account_failures, config.account_memory.get()),
             network_rule: rule(failures, memory),
-            wider_rule: rule(failures.saturating_mul(WIDER), memory / WIDER),
             known,
             key: RandomState::new(),
         }
@@ -185,68 +235,58 @@ impl Logins {
         u16::from_le_bytes([first, second])
     }
 
-    /// How an account takes a password from a network.
-    pub(crate) fn standing(
-        &self,
-        account: u64,
-        network: u64,
-        password: Password,
-        now: Instant,
-    ) -> Standing {
-        let Some(account) = self.accounts.get(&account) else {
-            return Standing {
-                known: false,
-                wait: Duration::ZERO,
-                counts: matches!(password, Password::Wrong { .. }),
-            };
-        };
-        let account = lock(&account);
-        let fresh = |known: &&Known| now.saturating_duration_since(known.last) < self.known;
-        let mut fresh = account.known.iter().filter(fresh);
-        let known = fresh.any(|known| known.network == network);
+    /// How an account takes a password.
+    pub(crate) fn standing(&self, attempt: &Attempt, password: Password, now: Instant) -> Standing {
+        let account = self.accounts.get(&attempt.account);
+        let account = account.unwrap_or_else(|| Account::shared(now));
+        let mut account = lock(&account);
+        account.sources.expire(self.known, now);
+        let sources = &account.sources;
+        let known = attempt.sources().any(|it| sources.exempts(it, attempt));
         let wait = account.failures.wait(now);
         let is_new = match password {
-            Password::Wrong { tag } => !account.wrong.contains(&tag),
+            Password::Wrong { tag } => attempt.scram || !account.wrong.contains(&tag),
             Password::Unseen | Password::Right => false,
         };
         Standing {
             known,
             wait,
             counts: is_new && (known || wait.is_zero()),
+            is_reported: sources.is_reported(Source::Network(attempt.network), now),
         }
     }
 
     /// Takes down what became of a password that counted. Gives the time that networks have to wait
     /// which the account does not know.
-    pub(crate) fn record(
-        &self,
-        account: u64,
-        network: u64,
-        password: Password,
-        now: Instant,
-    ) -> Duration {
-        let account = self.accounts.get_with(&account, || {
-            Arc::new(Mutex::new(Account {
-                failures: Failures::none(now),
-                wrong: VecDeque::new(),
-                known: Vec::new(),
-            }))
-        });
+    pub(crate) fn record(&self, attempt: &Attempt, password: Password, now: Instant) -> Duration {
+        let account = self
+            .accounts
+            .get_with(&attempt.account, || Account::shared(now));
         let mut account = lock(&account);
         match password {
             Password::Unseen => {}
-            Password::Right => account.know(network, now),
+            Password::Right => {
+                for source in attempt.sources() {
+                    account.sources.accept(source, attempt, now);
+                }
+            }
             Password::Wrong { tag } => {
                 account.failures.add(&self.account_rule, now);
-                account.wrong.truncate(REPEATED - 1);
-                account.wrong.push_front(tag);
-                let rule = &self.network_rule;
-                account.known.retain_mut(|known| {
-                    if known.network == network {
-                        known.failures.add(rule, now);
+                // Proofs never repeat, and would displace the old passwords of other devices.
+                if !attempt.scram {
+                    account.wrong.truncate(REPEATED - 1);
+                    account.wrong.push_front(tag);
+                }
+                let passwords = (!attempt.scram).then_some(&self.network_rule);
+                let proofs = match account.failures.is_over(&self.account_rule) {
+                    true => self.network_rule,
+                    false => self.network_rule.times(PROOFS),
+                };
+                for source in attempt.sources() {
+                    if account.sources.exempts(source, attempt) {
+                        account.sources.strike(source, passwords, &proofs, now);
                     }
-                    !known.failures.is_over(rule)
-                });
+                }
             }
         }
         account.failures.wait(now)
@@ -254,60 +294,29 @@ impl Logins {
 
     /// Forgets an account's wrong passwords, and lets it know these networks as a login would.
     pub(crate) fn forgive(&self, account: u64, networks: &[u64], now: Instant) {
+        let account = self.accounts.get_with(&account, || Account::shared(now));
+        let mut account = lock(&account);
+        account.failures = Failures::none(now);
         for network in networks {
-            self.record(account, *network, Password::Right, now);
+            account.sources.forgive(Source::Network(*network), now);
         }
+    }
+
+    /// Forgets an account's networks and browsers without a login in the last `age`.
+    pub(crate) fn expire(&self, account: u64, age: Duration, now: Instant) {
         if let Some(account) = self.accounts.get(&account) {
-            lock(&account).failures = Failures::none(now);
+            lock(&account).sources.expire(age, now);
         }
-    }
-
-    /// How long a network had to wait, and how long it has to now that one more wrong password came
-    /// from there, if one did. It waits with the wider one, too.
-    pub(crate) fn network(&self, network: u64, wrong: bool, now: Instant) -> (Duration, Duration) {
-        // What is refused counts nowhere: it may be the same old password each time.
-        let (closed, _) = self.count(wider(network), &self.wider_rule, false, now);
-        let own = self.count(network, &self.network_rule, wrong && closed.is_zero(), now);
-        // A network that has to wait makes no others wait.
-        let wrong = wrong && own.0.is_zero();
-        let all = self.count(wider(network), &self.wider_rule, wrong, now);
-        (own.0.max(all.0), own.1.max(all.1))
-    }
-
-    fn count(&self, network: u64, rule: &Rule, wrong: bool, now: Instant) -> (Duration, Duration) {
-        let failures = match (self.networks.get(&network), wrong) {
-            (Some(failures), _) => failures,
-            (None, false) => return Default::default(),
-            (None, true) => {
-                (self.networks).get_with(&network, || Arc::new(Mutex::new(Failures::none(now))))
-            }
-        };
-        let mut failures = lock(&failures);
-        let before = failures.wait(now);
-        if wrong && before.is_zero() {
-            failures.add(rule, now);
-        }
-        (before, failures.wait(now))
     }
 }
 
 impl Account {
-    fn know(&mut self, network: u64, now: Instant) {
-        if let Some(known) = self.known.iter_mut().find(|known| known.network == network) {
-            known.last = now;
-            return;
-        }
-        if self.known.len() >= KNOWN {
-            let oldest = self.known.iter().enumerate();
-            if let Some((oldest, _)) = oldest.min_by_key(|(_, known)| known.last) {
-                self.known.swap_remove(oldest);
-            }
-        }
-        self.known.push(Known {
-            network,
-            last: now,
+    fn shared(now: Instant) -> Arc<Mutex<Self>> {
+        Arc::new(Mutex::new(Self {
             failures: Failures::none(now),
-        });
+            wrong: VecDeque::new(),
+            sources: Sources::default(),
+        }))
     }
 }
 

@@ -8,6 +8,7 @@ mod totp;
 
 use postino_client::credential::AuthError;
 use postino_clock::now_ms;
+use postino_credential::Browser;
 use postino_proto::Reason;
 use postino_proto::account::v1::web_login_server::WebLogin;
 use postino_proto::account::v1::*;
@@ -23,6 +24,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::account::{OwnAccounts, check_differs, check_has_password, refusal};
 use super::app_passwords;
+use super::known_sources::record::Login;
 pub use sign_on::allowance;
 pub(crate) use sign_on::provider_failure;
 use stored::NewPassword;
@@ -64,7 +66,14 @@ impl WebLogin for OwnAccounts {
         let request = request.into_inner();
         let proof = required(request.proof, "the proof")?;
         let client = proof.client_address.as_str();
-        let user = self.first_factor(&proof.address, &proof.password, client);
+        let (ip, cookie) = (
+            session::client_of(client)?,
+            token::browser_cookie(&request.browser)?,
+        );
+        let browser = Browser::new(&cookie, None);
+        let in_session = self.browser_in_session(&request.session, &proof.address);
+        let sender = in_session.await.unwrap_or(browser);
+        let user = self.first_factor(&proof.address, &proof.password, ip, sender);
         let user = user.await?;
         let account = user.account.get();
         let new = NewToken::session(account, &request.user_agent, now_ms())?.issued_to(client);
@@ -102,7 +111,11 @@ impl WebLogin for OwnAccounts {
         let issued = issued.await;
         if let Some(outcome) = outcome(&issued) {
             let account = Account::on(user.account, user.shard);
-            context.report_web_login(account, LoginProtocol::Web, outcome, client);
+            let sources = issued.is_ok().then(|| Login {
+                network: self.authenticator.network(ip),
+                browser: browser.id(),
+            });
+            context.report_web_login(account, LoginProtocol::Web, outcome, client, sources);
         }
         if password.is_some() && issued.is_ok() {
             tracing::info!(account, "a user has changed the password");
@@ -120,7 +133,10 @@ impl WebLogin for OwnAccounts {
         if issued.is_ok() {
             self.context.report_login(account, user.shard.get());
         }
-        issued.map(Response::new)
+        Ok(Response::new(IssuedToken {
+            browser: cookie,
+            ..issued?
+        }))
     }
 
     async fn check_token(&self, request: Request<CheckTokenRequest>) -> Answer<TokenHolder> {

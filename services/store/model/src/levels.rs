@@ -200,6 +200,12 @@ pub const ARRIVAL_ORDER: u32 = 12;
 /// The level at which recipient states, delivery histories and filter reports have outcome records.
 #[doc(hidden)]
 pub const OUTCOME_RECORDS: u32 = 12;
+/// The level at which failed LDAP binds are stored.
+#[doc(hidden)]
+pub const FAILED_BINDS: u32 = 12;
+/// The level at which an account's login document has its known networks and browsers.
+#[doc(hidden)]
+pub const KNOWN_SOURCES: u32 = 12;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -449,6 +455,9 @@ pub fn needed(kind: &Kind) -> u32 {
         }
         Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Secured => {
             SECURING
+        }
+        Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Binds => {
+            FAILED_BINDS
         }
         Kind::PutRecord(_) => RECORDS,
         Kind::AddSamples(add) if has_newer_samples(add) => SPAM_REPORTS,

@@ -1,9 +1,12 @@
-//! The session cookie, and that of a single sign-on in progress.
+//! The cookies of a session, of a known browser, and of a single sign-on in progress.
 
 use axum::http::{HeaderMap, header};
 use postino_types::Secret;
 
 use crate::Origin;
+
+/// The store knows a browser for a year after its last login.
+const BROWSER_SECONDS: u64 = 365 * 24 * 3600;
 
 /// With `__Host-`, a browser takes the cookie only from this host over HTTPS.
 fn name(origin: &Origin) -> &'static str {
@@ -35,6 +38,19 @@ pub(crate) fn write(origin: &Origin, token: &str, lifetime_seconds: u64) -> Stri
 
 fn secure(origin: &Origin) -> &'static str {
     if origin.is_https() { "; Secure" } else { "" }
+}
+
+/// The value by which the login throttle knows a browser. It opens nothing, and stays after a logout.
+pub(crate) fn read_browser(headers: &HeaderMap, origin: &Origin) -> Option<Secret> {
+    find(headers, &format!("{}-browser", name(origin)))
+}
+
+/// Its Set-Cookie.
+pub(crate) fn write_browser(origin: &Origin, value: &str) -> String {
+    let (name, secure) = (name(origin), secure(origin));
+    format!(
+        "{name}-browser={value}; Path=/; Max-Age={BROWSER_SECONDS}; HttpOnly; SameSite=Strict{secure}"
+    )
 }
 
 /// The state of a single sign-on in progress.

@@ -1,7 +1,7 @@
 """Logs in over IMAP, POP3 and submission, and prints one line for each protocol.
 
-Usage: sasl_client.py MECHANISM USER PASSWORD IMAP_PORT POP3_PORT SUBMISSION_PORT [SOURCE]
-SOURCE is the client address for a PROXY header.
+Usage: sasl_client.py MECHANISM USER PASSWORD IMAP POP3 SUBMISSION [SOURCE]
+The servers are HOST:PORT. SOURCE is the client address for a PROXY header.
 A line has "ok" or "no", and for SCRAM-SHA-256 the salt and the iteration count.
 """
 
@@ -44,11 +44,12 @@ def scram(user, password, shown):
     yield ""
 
 
-def attempt(port, ask, last, command, challenge, success):
+def attempt(server, ask, last, command, challenge, success):
     mechanism, user, password = sys.argv[1:4]
+    host, port = server.rsplit(":", 1)
     shown = []
     client = {"LOGIN": login, "SCRAM-SHA-256": scram}[mechanism](user, password, shown)
-    with socket.create_connection(("127.0.0.1", int(port)), timeout=30) as connection:
+    with socket.create_connection((host, int(port)), timeout=30) as connection:
         lines = connection.makefile()
 
         def say(line):

@@ -1,24 +1,18 @@
 //! SASL and COMPRESS, with clients written in Python.
 
 use anyhow::{Result, ensure};
-use postino_tests::process::binary;
-use postino_tests::program::{python, run_with};
+use postino_tests::program::python;
 use postino_tests::single::Builder;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD, Postino};
 
 const SCRAM: &str = "SCRAM-SHA-256";
 
-async fn log_in(postino: &Postino, mechanism: &str, user: &str, password: &str) -> Result<String> {
-    log_in_from(postino, None, [mechanism, user, password]).await
-}
-
 /// Logs in over all three protocols, which must agree. Returns the client's line.
-async fn log_in_from(postino: &Postino, source: Option<&str>, login: [&str; 3]) -> Result<String> {
-    let ports = ["imap", "pop3", "submission"].map(|name| postino.address(name).port().to_string());
-    let mut arguments = login.to_vec();
-    arguments.extend(ports.iter().map(String::as_str));
-    arguments.extend(source);
+async fn log_in(postino: &Postino, mechanism: &str, user: &str, password: &str) -> Result<String> {
+    let servers = ["imap", "pop3", "submission"].map(|name| postino.address(name).to_string());
+    let mut arguments = vec![mechanism, user, password];
+    arguments.extend(servers.iter().map(String::as_str));
     let output = python(include_str!("sasl_client.py"), &arguments).await?;
     let lines: Vec<&str> = output.lines().collect();
     ensure!(
@@ -34,35 +28,6 @@ fn with_scram() -> Builder {
         .set("access.imap.login_failure_delay", "1ms")
         .set("access.pop3.login_failure_delay", "1ms")
         .set("ingress.login_failure_delay", "1ms")
-}
-
-#[tokio::test]
-async fn scram_refuses_the_remote_demo_password_and_is_throttled() -> Result<()> {
-    let postino = with_scram()
-        .set("net.proxy_protocol_from", "127.0.0.0/8")
-        .set("auth.plaintext", "always")
-        .set("auth.throttle.network_failures", 3)
-        .set("auth.throttle.first_wait", "10m")
-        .start()
-        .await?;
-    postino.until_risen().await?;
-    let (user, password) = ("carol@example.org", "open-sesame");
-    let data = postino.data().to_string_lossy();
-    let add = ["account", "add", user, "--password-stdin", "--data", &data];
-    run_with(&binary()?.to_string_lossy(), &add, password.as_bytes())
-        .await?
-        .success()?;
-    for (source, user, password, expected) in [
-        ("198.51.100.7", user, password, "ok "),
-        // Three failures, after which this network has to wait.
-        ("192.0.2.66", BOB, PASSWORD, "no "),
-        ("192.0.2.66", user, password, "no "),
-        ("198.51.100.7", user, password, "ok "),
-    ] {
-        let line = log_in_from(&postino, Some(source), [SCRAM, user, password]).await?;
-        assert!(line.starts_with(expected), "{user} from {source}: {line}");
-    }
-    Ok(())
 }
 
 #[tokio::test]

@@ -22,9 +22,12 @@ const REMEMBERED: u64 = 100_000;
 const IN_PROGRESS: usize = 256;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The hash is that of the main password, if the login used it.
+type Success = (AccountId, LoginProtocol, IpAddr, Option<blake3::Hash>);
+
 /// What the clones of an authenticator share about their reports.
 pub(super) struct Reports {
-    successes: Cache<(AccountId, LoginProtocol, IpAddr), ()>,
+    successes: Cache<Success, ()>,
     in_progress: Arc<Semaphore>,
 }
 
@@ -71,15 +74,26 @@ impl Authenticator {
     }
 
     pub(super) fn report_success(&self, user: &Authenticated, client: IpAddr) {
-        let key = (user.account, self.protocol, client);
+        self.report_accepted(user, client, None);
+    }
+
+    /// The same for a login with the main password, which makes its network known to the account.
+    pub(super) fn report_main_password(&self, user: &Authenticated, client: IpAddr) {
+        self.report_accepted(user, client, Some(user.password));
+    }
+
+    fn report_accepted(&self, user: &Authenticated, client: IpAddr, main: Option<blake3::Hash>) {
+        let key = (user.account, self.protocol, client, main);
         if self.protocol == LoginProtocol::Unspecified || self.reports.successes.contains_key(&key)
         {
             return;
         }
         self.reports.successes.insert(key, ());
         let report = ReportLoginRequest {
-            account: Some(Account::on(user.account, user.shard)),
+            account: Some(user.owner()),
             event: Some(self.event(LoginOutcome::Accepted, client)),
+            network: main.map(|_| self.network(client)),
+            ..ReportLoginRequest::default()
         };
         let backend = Arc::clone(&self.backend);
         self.reports
@@ -116,6 +130,7 @@ impl Authenticator {
             let report = ReportLoginRequest {
                 account: Some(Account::on(user.account, user.shard)),
                 event: Some(event),
+                ..ReportLoginRequest::default()
             };
             backend.report_login(report).await
         });

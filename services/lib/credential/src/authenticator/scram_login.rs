@@ -14,6 +14,7 @@ use super::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD};
 use crate::Backend;
 use crate::make::{CredentialError, SALT};
 use crate::scram;
+use crate::throttle::Claim;
 
 /// Salts for names without SCRAM keys. A client must not be able to tell them from real ones, so
 /// they are unpredictable, and the same from every process and after a restart.
@@ -92,7 +93,7 @@ impl Authenticator {
             tracing::info!(client.address = %client, %error, "log-in refused");
         }
         match &checked {
-            Ok((user, _)) => self.report_success(user, client),
+            Ok((user, _)) => self.report_main_password(user, client),
             Err(error) => self.report_failure(login, error, client),
         }
         checked
@@ -109,6 +110,11 @@ impl Authenticator {
         let claim = self.throttle.claim(login, client);
         // Read again: the password may have changed since the salt was sent.
         let found = self.find(login, claim).await?;
+        let claim = Claim {
+            owner: found.as_ref().map(|(user, _)| user.owner()),
+            scram: true,
+            ..claim
+        };
         let (user, credential) = found.filter(|(_, found)| found.has_scram).unzip();
         let credential = credential.unwrap_or_default();
         self.throttle.admit(claim).await?;

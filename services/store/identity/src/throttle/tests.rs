@@ -1,8 +1,24 @@
+use super::sources::KNOWN;
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOME: u64 = 1;
 const ALICE: u64 = 7;
+
+fn from(account: u64, network: u64) -> Attempt {
+    Attempt {
+        account,
+        network,
+        ..Attempt::default()
+    }
+}
+
+fn by_scram(account: u64, network: u64) -> Attempt {
+    Attempt {
+        scram: true,
+        ..from(account, network)
+    }
+}
 
 /// Log-ins on a clock of their own.
 struct Bench {
@@ -29,23 +45,30 @@ impl Bench {
     }
 
     /// Whether a password counts: what the service asks, one after the other.
-    fn counts(&self, account: u64, network: u64, password: Password) -> bool {
-        let standing = self.logins.standing(account, network, password, self.now);
-        let (before, _) = self.logins.network(network, standing.counts, self.now);
-        let refused = standing.is_refused(!before.is_zero());
+    fn counts(&self, attempt: Attempt, password: Password) -> bool {
+        let standing = self.logins.standing(&attempt, password, self.now);
+        let question = attempt.question(password, standing);
+        let waits = question.map(|it| self.logins.networks.judge(&it, self.now));
+        let refused = standing.is_refused(waits.is_some_and(|(before, _)| !before.is_zero()));
         let wrong = matches!(password, Password::Wrong { .. });
         if !refused && (!wrong || standing.counts) {
-            self.logins.record(account, network, password, self.now);
+            self.logins.record(&attempt, password, self.now);
         }
         !refused
     }
 
+    /// How many of these wrong passwords are not refused.
+    fn guesses(&self, attempt: Attempt, tags: std::ops::Range<u16>) -> usize {
+        tags.filter(|&tag| self.counts(attempt, Password::Wrong { tag }))
+            .count()
+    }
+
     fn right(&self, account: u64, network: u64) -> bool {
-        self.counts(account, network, Password::Right)
+        self.counts(from(account, network), Password::Right)
     }
 
     fn wrong(&self, account: u64, network: u64, tag: u16) -> bool {
-        self.counts(account, network, Password::Wrong { tag })
+        self.counts(from(account, network), Password::Wrong { tag })
     }
 }
 
@@ -65,7 +88,7 @@ fn a_network_that_guesses_waits_longer_and_longer_and_others_do_not() {
             wait += SECOND;
         }
         waits.push(wait.as_secs());
-        assert!(bench.wrong(100, 66, guess));
+        assert!(bench.wrong(100 + u64::from(guess), 66, guess));
         assert!(!bench.wrong(100, 66, 999));
         assert!(bench.right(ALICE, HOME));
         // That log-in let the network in for good; the guesser shall not have it.
@@ -85,7 +108,7 @@ fn whoever_shares_a_network_with_a_guesser_gets_in_where_he_is_known() {
     let bench = Bench::new(3, 100);
     assert!(bench.right(ALICE, 66));
     for guess in 0..9 {
-        bench.wrong(100, 66, guess);
+        bench.wrong(100 + u64::from(guess), 66, guess);
     }
     assert!(!bench.right(8, 66), "somebody who was never there");
     assert!(bench.right(ALICE, 66));
@@ -121,7 +144,7 @@ fn one_network_alone_never_closes_an_account_to_others() {
         assert!(
             bench
                 .logins
-                .standing(ALICE, 5, Password::Unseen, bench.now)
+                .standing(&from(ALICE, 5), Password::Unseen, bench.now)
                 .wait
                 .is_zero()
         );
@@ -153,8 +176,8 @@ fn passwords_cannot_be_chosen_so_that_they_count_as_one() {
         let tag = bench.logins.tag(guess << 16);
         assert_eq!(tag, bench.logins.tag(guess << 16));
         let wrong = Password::Wrong { tag };
-        let standing = bench.logins.standing(ALICE, 66, wrong, bench.now);
-        bench.logins.record(ALICE, 66, wrong, bench.now);
+        let standing = bench.logins.standing(&from(ALICE, 66), wrong, bench.now);
+        bench.logins.record(&from(ALICE, 66), wrong, bench.now);
         standing.counts
     });
     // One in 4096 is taken for one that came before, and nobody can say which.
@@ -214,10 +237,101 @@ fn an_account_knows_so_many_networks_and_the_latest() {
     let known = |network| {
         bench
             .logins
-            .standing(ALICE, network, Password::Unseen, bench.now)
+            .standing(&from(ALICE, network), Password::Unseen, bench.now)
     };
     assert!(!known(1).known && known(2).known);
     let later = bench.now + bench.logins.known;
-    let standing = bench.logins.standing(ALICE, 2, Password::Unseen, later);
+    let standing = bench
+        .logins
+        .standing(&from(ALICE, 2), Password::Unseen, later);
     assert!(!standing.known);
+}
+
+#[test]
+fn one_account_closes_a_network_only_for_itself() {
+    let mut bench = Bench::new(10, 100);
+    assert_eq!(bench.guesses(by_scram(ALICE, 66), 0..40), 10);
+    assert!(!bench.counts(by_scram(ALICE, 66), Password::Right));
+    assert_eq!(bench.guesses(from(ALICE, 66), 0..40), 3);
+    for minute in 100..3000 {
+        bench.pass(SECOND * 60);
+        bench.guesses(by_scram(ALICE, 66), 0..1);
+        bench.wrong(ALICE, 66, minute);
+        assert!(bench.counts(from(8, 66), Password::Unseen), "{minute}");
+    }
+    assert!(bench.wrong(8, 66, 1) && bench.right(8, 66), "a typo");
+}
+
+#[test]
+fn changing_accounts_gains_a_guesser_only_first_failures() {
+    for (each, expected) in [(1, 10), (3, 10), (100, 17)] {
+        let bench = Bench::new(10, 100);
+        let guesses = (100..200).map(|account| bench.guesses(from(account, 66), 0..each));
+        assert_eq!(guesses.sum::<usize>(), expected, "{each}");
+    }
+}
+
+#[test]
+fn the_owner_logs_in_beside_an_old_phone_that_uses_scram() {
+    let bench = Bench::new(10, 100);
+    let scram = by_scram(ALICE, HOME);
+    assert!(bench.right(ALICE, HOME));
+    assert_eq!(bench.guesses(scram, 0..40), 40);
+    assert!(bench.counts(scram, Password::Right));
+    assert_eq!(bench.guesses(scram, 0..40), 10);
+    assert!(bench.right(ALICE, HOME) && bench.right(8, HOME) && bench.right(ALICE, 5));
+    assert_eq!(
+        bench.guesses(scram, 0..40),
+        0,
+        "a login gives no new guesses"
+    );
+}
+
+#[test]
+fn a_network_with_many_users_has_a_larger_allowance() {
+    for (users, expected) in [(1, 10), (2, 10), (3, 20), (12, 50), (500, 50)] {
+        let bench = Bench::new(10, 100);
+        assert!((0..1000).all(|login| bench.right(1000 + login % users, 66)));
+        let failures = (100..200).filter(|&account| bench.wrong(account, 66, 1));
+        assert_eq!(failures.count(), expected, "{users}");
+    }
+}
+
+#[test]
+fn old_passwords_of_known_users_close_no_network_after_a_restart() {
+    let bench = Bench::new(10, 100);
+    for account in 100..300 {
+        let mut device = from(account, 66);
+        device.is_network_stored = true;
+        assert_eq!(bench.guesses(device, 0..1), 1);
+    }
+    assert!(bench.right(ALICE, 66));
+}
+
+#[test]
+fn a_stored_source_has_one_allowance_while_the_account_is_throttled() {
+    let bench = Bench::new(10, 1);
+    bench.wrong(ALICE, 66, 0);
+    for mut attempt in [from(ALICE, 1), by_scram(ALICE, 2)] {
+        attempt.is_network_stored = true;
+        assert_eq!(bench.guesses(attempt, 1..100), 10);
+        assert!(!bench.counts(attempt, Password::Right));
+    }
+    let guesses = (100..200).filter(|&tag| {
+        let mut stolen = from(ALICE, tag.into());
+        (stolen.browser, stolen.is_browser_stored) = (9, true);
+        bench.counts(stolen, Password::Wrong { tag })
+    });
+    assert_eq!(guesses.count(), 10);
+}
+
+#[test]
+fn the_next_holder_of_an_address_inherits_no_network() {
+    let bench = Bench::new(10, 1);
+    let of = |owner| Attempt {
+        owner: Some(owner),
+        ..from(ALICE, HOME)
+    };
+    assert!(bench.counts(of(1), Password::Right) && bench.wrong(ALICE, 66, 0));
+    assert!(bench.counts(of(1), Password::Right) && !bench.counts(of(2), Password::Right));
 }

@@ -1,7 +1,10 @@
 //! The proof that a call comes from an account's owner.
 
+use std::net::IpAddr;
+
 use postino_client::credential::{AuthError, Authenticated};
 use postino_clock::now_ms;
+use postino_credential::Browser;
 use postino_proto::account::v1::SessionProof;
 use postino_proto::login::{NEW_PASSWORD_REQUIRED, SIGN_ON_REQUIRED};
 use postino_proto::store::v1::WebLogins;
@@ -52,7 +55,19 @@ impl Session {
     }
 }
 
+pub(super) fn client_of(address: &str) -> Result<IpAddr, Status> {
+    let invalid = |_| Status::invalid_argument("the client address is not valid");
+    address.parse().map_err(invalid)
+}
+
 impl OwnAccounts {
+    /// The browser with this session token, if it is a valid session of the account `login`.
+    pub(super) async fn browser_in_session(&self, text: &str, login: &str) -> Option<Browser> {
+        let (stored, row) = self.context.holder(text).await.ok()?;
+        let is_own = token::is_session(&row) && stored.entry.address.eq_ignore_ascii_case(login);
+        is_own.then(|| Browser::new(text, Some(stored.entry.account)))
+    }
+
     /// Checks the session's token. API tokens cannot change an account.
     pub(super) async fn session(&self, proof: &SessionProof) -> Result<Session, Status> {
         let (stored, row) = self.context.holder(&proof.token).await?;
@@ -90,7 +105,9 @@ impl OwnAccounts {
         proof: &SessionProof,
     ) -> Result<(), Status> {
         let address = &session.stored.entry.address;
-        let checked = self.first_factor(address, &proof.password, &proof.client_address);
+        let client = client_of(&proof.client_address)?;
+        let browser = Browser::new(&proof.token, Some(session.account()));
+        let checked = self.first_factor(address, &proof.password, client, browser);
         match checked.await?.account.get() == session.account() {
             true => Ok(()),
             false => Err(refusal(&AuthError::Rejected)),
@@ -102,15 +119,12 @@ impl OwnAccounts {
         &self,
         login: &str,
         password: &str,
-        client_address: &str,
+        client: IpAddr,
+        browser: Browser,
     ) -> Result<Authenticated, Status> {
-        let client = client_address
-            .parse()
-            .map_err(|_| Status::invalid_argument("the client address is not valid"))?;
         let password = Secret::new(password);
-        let checked = self
-            .authenticator
-            .authenticate_first_factor(login, &password, client);
+        let authenticator = self.authenticator.for_browser(browser);
+        let checked = authenticator.authenticate_first_factor(login, &password, client);
         checked.await.map_err(|error| refusal(&error))
     }
 

@@ -113,6 +113,7 @@ impl NewToken {
             id: self.row.id,
             token: self.text.clone(),
             expires_ms: self.row.expires_ms,
+            browser: String::new(),
         })
     }
 }
@@ -122,6 +123,14 @@ pub(super) fn random_hex() -> Result<String, Status> {
     let mut random = [0; 32];
     getrandom::fill(&mut random).map_err(internal)?;
     Ok(blake3::Hash::from_bytes(random).to_string())
+}
+
+/// The cookie that a browser sent, or a new one. All accounts that use the browser share it.
+pub(super) fn browser_cookie(sent: &str) -> Result<String, Status> {
+    match blake3::Hash::from_hex(sent) {
+        Ok(_) => Ok(sent.to_owned()),
+        Err(_) => random_hex(),
+    }
 }
 
 /// What is stored of a token or a recovery code. Neither can be guessed, so a fast hash is enough.

@@ -3,7 +3,7 @@
 use axum::extract::{FromRequest as _, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use postino_proto::account::v1::{
     LogInRequest, Proof, RevokeTokensRequest, SessionProof, TokenHolder,
 };
@@ -67,6 +67,9 @@ pub(super) async fn log_in(
     cross_site::require_same_origin(&parts.headers, &origin)?;
     let user_agent = parts.headers.get(header::USER_AGENT);
     let user_agent = user_agent.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+    let text = |cookie: Option<Secret>| cookie.map(|it| it.expose().to_owned()).unwrap_or_default();
+    let browser = text(cookie::read_browser(&parts.headers, &origin));
+    let session = text(cookie::read(&parts.headers, &origin));
     let Json(login) = Json::<Login>::from_request(Request::from_parts(parts, body), &()).await?;
     if is_exposed_demo(&Secret::new(login.password.as_str()), &origin) {
         return Err(wrong_password(StatusCode::UNAUTHORIZED));
@@ -79,6 +82,8 @@ pub(super) async fn log_in(
         }),
         code: login.code.unwrap_or_default(),
         user_agent: user_agent.unwrap_or_default(),
+        browser,
+        session,
         new_password: login.new_password.unwrap_or_default(),
     };
     let issued = logins.store().log_in(request).await;
@@ -86,9 +91,14 @@ pub(super) async fn log_in(
     let token = Secret::new(issued.token);
     let holder = logins.holder(&token).await?.ok_or_else(unauthenticated)?;
     let lifetime = issued.expires_ms.saturating_sub(postino_clock::now_ms()) / 1000;
-    let cookie = cookie::write(&origin, token.expose(), lifetime);
+    // Scripts take the first cookie for the session's. A store of an earlier release names no browser.
+    let mut cookies = vec![cookie::write(&origin, token.expose(), lifetime)];
+    if !issued.browser.is_empty() {
+        cookies.push(cookie::write_browser(&origin, &issued.browser));
+    }
+    let cookies = cookies.into_iter().map(|it| (header::SET_COOKIE, it));
     let me = describe(&logins, &holder.address, "session", Some(&*holder));
-    Ok(([(header::SET_COOKIE, cookie)], Json(me)).into_response())
+    Ok((AppendHeaders(cookies), Json(me)).into_response())
 }
 
 pub(super) async fn show(

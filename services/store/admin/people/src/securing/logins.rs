@@ -77,7 +77,8 @@ impl Securing<'_> {
         let shard = ShardId::new(self.entry.shard);
         admin.shards.propose_anywhere(shard, change).await?;
         Administrators::reset_totp(&admin.identity, local(ResetTotpRequest { address })).await?;
-        Ok(())
+        // The intruder has logged in, so the throttle would exempt their network and browser.
+        admin.identity.forget_known_sources(self.account()).await
     }
 
     fn note_logins(&mut self, credential: &Credential) {

@@ -1,0 +1,92 @@
+//! `KnownSources`: the networks and browsers from which an account has logged in.
+//!
+//! They are part of the account's login document, so moves, removal and backups include them. The leader of
+//! the account's shard commits a new source at once, within an allowance. All else waits in its memory for
+//! the hourly commit of the last login.
+
+pub(crate) mod record;
+
+use postino_clock::now_ms;
+use postino_proto::store::v1::known_sources_server::KnownSources;
+use postino_proto::store::v1::{Account, LastLogin, LastLoginRequest, LoginRecord};
+use postino_store_request::required;
+use postino_store_state::levels;
+use postino_types::ShardId;
+use tonic::{Request, Response, Status};
+
+use super::IdentityService;
+use super::last_login::{LoginRecords, is_due};
+use record::Login;
+
+impl IdentityService {
+    /// Makes all networks and browsers unknown to an account; on any node.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn forget_known_sources(&self, account: Account) -> Result<(), Status> {
+        if self.shards.level(ShardId::CONTROL) >= levels::KNOWN_SOURCES {
+            let account = Some(account);
+            let request = LastLoginRequest { account };
+            self.everywhere.forget_sources(request).await?;
+        }
+        Ok(())
+    }
+}
+
+impl LoginRecords {
+    pub(crate) fn stores_sources(&self, shard: u32) -> bool {
+        self.shards.level(ShardId::new(shard)) >= levels::KNOWN_SOURCES
+    }
+
+    /// Notes the sources of a good login, and stores them if they are new.
+    pub(crate) async fn add_sources(&self, account: Account, login: Login) -> Result<(), Status> {
+        let seen = self.seen(account);
+        let mut seen = seen.lock().await;
+        let (mut noted, now_ms) = (seen.clone(), now_ms());
+        if record::note(&mut noted, login, now_ms) && self.stores_sources(account.shard) {
+            let (mut stored, version) = self.read(Some(account)).await?;
+            if self.retention.take_commit(&mut stored, login, now_ms) {
+                let at_ms = stored.at_ms;
+                if is_due(LastLogin { at_ms }, now_ms) {
+                    stored.at_ms = now_ms;
+                }
+                self.retention.merge(&mut stored, &noted, now_ms);
+                self.write(account, &stored, Some(version)).await?;
+            }
+        }
+        // After an error, the next report tries again.
+        *seen = noted;
+        Ok(())
+    }
+}
+
+#[tonic::async_trait]
+impl KnownSources for LoginRecords {
+    async fn get_login_record(
+        &self,
+        request: Request<LastLoginRequest>,
+    ) -> Result<Response<LoginRecord>, Status> {
+        let (stored, _) = self.read(request.into_inner().account).await?;
+        Ok(Response::new(stored))
+    }
+
+    async fn forget_sources(
+        &self,
+        request: Request<LastLoginRequest>,
+    ) -> Result<Response<LoginRecord>, Status> {
+        let account = required(request.into_inner().account, "the account")?;
+        self.shards.mail(account.shard)?;
+        let seen = self.seen(account);
+        let mut seen = seen.lock().await;
+        *seen = LoginRecord::default();
+        let (mut stored, _) = self.read(Some(account)).await?;
+        if self.stores_sources(account.shard) {
+            stored = LoginRecord {
+                at_ms: stored.at_ms,
+                forgotten_ms: now_ms(),
+                ..LoginRecord::default()
+            };
+            self.write(account, &stored, None).await?;
+        }
+        Ok(Response::new(stored))
+    }
+}
