@@ -607,6 +607,40 @@ async fn a_limit_on_one_sender_or_recipient_does_not_stop_the_site() {
     queue.stop().await;
 }
 
+#[tokio::test]
+async fn a_pause_shows_no_sender_the_addresses_of_another() {
+    let rate = "450 4.7.1 <secret@remote.example>: Recipient address rejected: rate limit exceeded for your IP address";
+    let recipients: [&str; 24] = std::array::from_fn(|it| &*format!("r{it}@remote.example").leak());
+    let at_rcpt = Manners {
+        recipients: HashMap::from(recipients.map(|to| (to, vec![rate]))),
+        ..Manners::default()
+    };
+    let at_mail = Manners {
+        mail: Some("421 4.7.0 <secret@a.example>: too many connections"),
+        ..Manners::default()
+    };
+    for manners in [at_mail, at_rcpt] {
+        let server = MailServer::start(manners).await;
+        let (store, queue) = start_remote(patient(), &[server.address]);
+        let reply = |id| store.letter_of(id).recipients.remove(0).last_reply;
+        let send = |(from, to): (&&str, &str)| store.spool(from, &[to], LETTER);
+        let senders = ["secret@a.example", "secret@b.example", "secret@c.example"];
+        let ids = Vec::from_iter(senders.iter().cycle().zip(recipients).map(send));
+        until("all are deferred", || {
+            ids.iter().all(|id| !reply(*id).is_empty())
+        })
+        .await;
+        let other = store.spool("a@other.example", &["x@remote.example"], LETTER);
+        until("the other waits", || !reply(other).is_empty()).await;
+        let reason = reply(other);
+        assert!(
+            reason.contains("is paused after: 4") && !reason.contains("secret"),
+            "{reason}"
+        );
+        queue.stop().await;
+    }
+}
+
 /// A crash while the next host was asked repeated what the first one had taken.
 #[tokio::test]
 async fn what_a_host_has_taken_is_settled_before_the_next_one_is_asked() {

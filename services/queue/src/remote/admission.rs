@@ -158,7 +158,10 @@ impl Remote {
         let mut entering = pin!(entering);
         let slot = loop {
             if let Ok(entered) = timeout(RECHECK, &mut entering).await {
-                break entered?;
+                break match lane.destination.is_some_and(|it| it.spans_sites()) {
+                    true => entered.map_err(Postponed::without_hosts)?,
+                    false => entered?,
+                };
             }
             if !self.is_unchanged(parcel).await {
                 return Err(self.soon());

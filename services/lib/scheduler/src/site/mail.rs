@@ -117,6 +117,16 @@ impl Postponed {
         Self::after(wait, None, "failures reported by another process")
     }
 
+    /// For a pause that several sites share. The failed host's name may show whom another sender writes to.
+    #[must_use]
+    pub fn without_hosts(self) -> Self {
+        let reason = self.reason.map(|it| {
+            let text = super::pause::without_names(&it.lines().join(" "), &[]);
+            Reply::from_lines(it.code(), it.status(), vec![text])
+        });
+        Self { reason, ..self }
+    }
+
     pub(super) fn after(wait: Duration, scope: Option<Scope>, reply: &str) -> Self {
         let whom = match scope {
             Some(Scope::Sender) => " for this sender",

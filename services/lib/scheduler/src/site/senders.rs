@@ -101,7 +101,7 @@ impl Senders {
             .refused
             .entry(who)
             .or_insert_with(|| Pause::new(self.limits));
-        known.cause = Some(Cause::new(refusal, Scope::Sender, now));
+        known.note(refusal, Scope::Sender, now);
         Some(&mut known.health)
     }
 

@@ -128,12 +128,12 @@ impl<W> Source<W> {
 
     /// No host of the site took part in a delivery.
     fn failed(&mut self, &Refused { refusal, now, .. }: &Refused<'_>) {
-        let cause = Cause::new(refusal, self.widest(), now);
-        if ReplyClass::of(&cause.reply) != ReplyClass::TooManyConnections {
+        if ReplyClass::of(&refusal.reply.to_string()) != ReplyClass::TooManyConnections {
             // The site may be down rather than full, which takes long to find out over one connection.
             self.ceiling = None;
         }
-        (self.pause.cause, self.pause.is_outage) = (Some(cause), true);
+        self.pause.note(refusal, self.widest(), now);
+        self.pause.is_outage = true;
         self.pause.health.learn(Signal::Failed, 1, now);
         self.is_failing = true;
     }
@@ -292,7 +292,7 @@ impl<W> Source<W> {
             self.pause_sender(refused);
         }
         if is_lasting && (is_general || self.senders.blame_site()) {
-            self.pause.cause = Some(Cause::new(refusal, self.widest(), now));
+            self.pause.note(refusal, self.widest(), now);
             self.pause.health.halt(now);
             self.rate.forget();
             return (Retry::Defer, self.widest());
