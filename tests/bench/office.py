@@ -47,6 +47,11 @@ ROWS = SIX | {"fresh": Mail(3 * MIB, connections=4, messages=12, recipients=50),
 SYNC_US = 2000
 # Above this many bytes on disk, the next round gets new servers.
 DISK_LIMIT = 5 << 30
+# With --guards, for both clusters. The load is counted, and reaches no limit if the disk has 20 GiB free.
+NOT_EXEMPT = ["ingress.rates.exempt=[]", "auth.throttle.exempt=[]"]
+NOT_EXEMPT += [f"ingress.rates.network_{what}=1000000" for what in ("connections", "letters")]
+# A baseline may not know these.
+HIGH_LIMITS = ["inbound.limits=on", *(f"inbound.{of}_messages_per_hour=10000000" for of in ("network", "mailbox"))]
 
 
 @contextlib.contextmanager
@@ -74,11 +79,12 @@ class Bench(contextlib.ExitStack):
     def start(self, sync_us: int, *, compared: bool) -> None:
         self.close()
         self.lab, self.sync_us = self.enter_context(Lab(self.options.programs)), sync_us
-        shards = [f"store.shards={self.options.shards}"] if self.options.shards else []
-        self.postino = Postino(self.lab, sync_us, shards + self.options.set, self.options.delay)
+        common = [f"store.shards={self.options.shards}"] if self.options.shards else []
+        common += NOT_EXEMPT if self.options.guards else []
+        self.postino = Postino(self.lab, sync_us, common + self.options.set, self.options.delay)
         self.sides: dict[str, Side] = {"Postino": self.postino}
         if compared and self.options.baseline:
-            baseline = Postino(self.enter_context(Lab(self.options.baseline)), sync_us, shards, None)
+            baseline = Postino(self.enter_context(Lab(self.options.baseline)), sync_us, common, None)
             baseline.load = self.postino.load
             self.sides["baseline"] = baseline
         if compared and not self.options.no_peer:
@@ -162,6 +168,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--shards", type=int, help="mail shards, instead of the default")
     parser.add_argument("--delay", type=float, metavar="MS", help="round-trip time between stores; 0: only the proxy")
     parser.add_argument("--plain-disk", action="store_true", help="no row has slower syncs")
+    parser.add_argument("--guards", action="store_true", help="rate limits and the login throttle count the load")
     parser.add_argument("--no-peer", action="store_true", help="leave out Postfix and Dovecot")
     parser.add_argument("--baseline", type=Path, metavar="DIR", help="has another postino; --set does not apply to it")
     parser.add_argument("--profile", metavar="PREFIX", help="record one more round of Postino in PREFIX-ROW.perf")
@@ -176,6 +183,7 @@ def parse() -> argparse.Namespace:
         parser.error("--shards must be positive, and --delay must not be negative")
     if options.baseline and options.delay is not None:
         parser.error("--delay works with only one cluster, so not with --baseline")
+    options.set = (HIGH_LIMITS if options.guards else []) + options.set
     options.programs = options.programs.resolve()
     options.baseline = options.baseline and options.baseline.resolve()
     return options

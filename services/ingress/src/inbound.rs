@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use postino_client::{CallError, StoreClient};
-use postino_config::SettingError;
+use postino_config::{ByteSize, SettingError};
 use postino_net::is_within;
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
@@ -19,8 +19,9 @@ const LEVEL: u32 = 10;
 /// The same for the limits on unauthenticated clients.
 const LIMITS_LEVEL: u32 = 12;
 
-/// Section `[inbound]`: trusted servers, and forgeries. See deploy/docs/gateways.md.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Section `[inbound]`: trusted servers, forgeries, and limits. See deploy/docs/gateways.md and
+/// deploy/docs/configure.md.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct InboundConfig {
@@ -39,9 +40,48 @@ pub struct InboundConfig {
     /// Whether a message that a milter or rspamd quarantines goes to the quarantine instead of Junk:
     /// "on", "off", or "auto", which is on unless the cluster was created before 0.3.0.
     pub filter_quarantine: InboundSwitch,
-    /// Whether unauthenticated mail to SRS addresses is rate-limited: "on", "off", or "auto", which is
+    /// Whether the limits below, and that of SRS addresses, apply: "on", "off", or "auto", which is
     /// on unless the cluster was created before 0.5.0.
     pub limits: InboundSwitch,
+    /// Whether forged senders get no DSN, junk stays with the accounts and groups that have it, and forwarding
+    /// writes and obeys `Delivered-To`: "on", "off", or "auto", which is on unless the cluster was created before
+    /// 0.5.0.
+    pub strict_forwarding: InboundSwitch,
+    /// Unauthenticated messages from one network, counted once for each recipient. A day allows ten times
+    /// as many. A client without confirmed reverse DNS gets a tenth. 0: no limit.
+    pub network_messages_per_hour: u32,
+    /// The same from one network to one mailbox.
+    pub mailbox_messages_per_hour: u32,
+    /// Unknown recipients after which a network is deferred. Without confirmed reverse DNS, a tenth.
+    pub unknown_recipients_per_hour: u32,
+    /// Size of the unauthenticated mail from one network. Unless raised, it shrinks with free space.
+    /// 0: no limit.
+    pub network_size_per_day: ByteSize,
+    /// The same from one network to one mailbox.
+    pub mailbox_size_per_day: ByteSize,
+    /// Whether the spam filter judges the sender's domain and display name, and lets a DMARC pass excuse
+    /// reverse DNS and HELO: "on", "off", or "auto", which is on unless the cluster was created before 0.5.0.
+    pub sender_checks: InboundSwitch,
+}
+
+impl Default for InboundConfig {
+    fn default() -> Self {
+        Self {
+            gateways: Vec::new(),
+            gateway_authserv_ids: Vec::new(),
+            internal_servers: Vec::new(),
+            junk_forgeries: InboundSwitch::Auto,
+            filter_quarantine: InboundSwitch::Auto,
+            limits: InboundSwitch::Auto,
+            strict_forwarding: InboundSwitch::Auto,
+            network_messages_per_hour: 100_000,
+            mailbox_messages_per_hour: 2_000,
+            unknown_recipients_per_hour: 1_000,
+            network_size_per_day: ByteSize::gib(100),
+            mailbox_size_per_day: ByteSize::gib(3),
+            sender_checks: InboundSwitch::Auto,
+        }
+    }
 }
 
 /// A behaviour that an upgraded cluster must ask for.
@@ -135,8 +175,7 @@ impl Inbound {
 
     pub(crate) async fn junks_forgeries(&self) -> Result<bool, CallError> {
         match self.config.junk_forgeries {
-            // Results are only recorded behind a relay, where SPF fails for every sender.
-            InboundSwitch::Auto if self.dmarc == DmarcMode::Record => Ok(false),
+            InboundSwitch::Auto if !self.believes_spf() => Ok(false),
             InboundSwitch::Auto => self.cluster_age.was_created_at(LEVEL).await,
             switch => Ok(switch == InboundSwitch::On),
         }
@@ -144,10 +183,29 @@ impl Inbound {
 
     /// Whether `inbound.limits` is on in this cluster.
     pub(crate) async fn has_limits(&self) -> Result<bool, CallError> {
-        match self.config.limits {
-            InboundSwitch::Auto => self.cluster_age.was_created_at(LIMITS_LEVEL).await,
+        self.has_guard(self.config.limits).await
+    }
+
+    /// Whether `inbound.sender_checks` is on in this cluster.
+    pub(crate) async fn checks_senders(&self) -> Result<bool, CallError> {
+        self.has_guard(self.config.sender_checks).await
+    }
+
+    /// Whether `inbound.strict_forwarding` is on in this cluster.
+    pub(crate) async fn forwards_strictly(&self) -> Result<bool, CallError> {
+        self.has_guard(self.config.strict_forwarding).await
+    }
+
+    async fn has_guard(&self, switch: InboundSwitch) -> Result<bool, CallError> {
+        match switch {
+            InboundSwitch::Auto => self.cluster_age.was_created_by(LIMITS_LEVEL).await,
             switch => Ok(switch == InboundSwitch::On),
         }
+    }
+
+    /// Results are only recorded behind a relay, where SPF fails for every sender.
+    pub(crate) fn believes_spf(&self) -> bool {
+        self.dmarc != DmarcMode::Record
     }
 
     /// Whether a filter's quarantine is the cluster's quarantine.

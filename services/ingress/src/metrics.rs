@@ -103,7 +103,8 @@ impl Metrics {
         self.letters.count_permanent();
     }
 
-    /// A letter is one too many of its "network", "user" or "srs" address, or for the "memory".
+    /// A letter is one too many of its "network", "user" or "srs" address, for the "memory", or for
+    /// a limit in `[inbound]`.
     pub(crate) fn letter_limited(&self, of: &'static str) {
         self.letters_limited.get_or_create(&[("of", of)]).inc();
     }

@@ -1,7 +1,9 @@
-//! How much one network, and one user, may bring per minute. Each process applies the limits to its
+//! How much one network, and one user, may bring. Each process applies the limits to its
 //! own count, and to an estimate for all processes.
 
+mod reverse_dns;
 mod shared;
+mod strangers;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -10,11 +12,16 @@ use std::time::Instant;
 
 use ipnet::IpNet;
 use postino_client::StoreClient;
-use postino_net::{NetworkRate, Rate, customer, is_within};
+use postino_net::{NetworkLimit, NetworkRate, Rate, customer, is_within};
 use postino_types::{AccountId, EmailAddress, ReversePath};
 
 use crate::config::RatesConfig;
+use crate::inbound::InboundConfig;
+use reverse_dns::ReverseDns;
+pub(crate) use shared::Reservation;
 use shared::{Counts, Limit};
+pub(crate) use strangers::Demand;
+use strangers::Tariff;
 
 /// Messages with the null sender per minute, from one network to one SRS address. All bounces of a post to a
 /// group go to one address. A server that retries hourly for five days can deliver 12,000.
@@ -31,6 +38,7 @@ pub(crate) struct Rates {
     user_letters: UserRate,
     srs_bounces: Limit,
     srs_messages: Limit,
+    pub(crate) reverse_dns: ReverseDns,
     exempt: Vec<IpNet>,
     counts: Counts,
 }
@@ -63,6 +71,7 @@ impl Rates {
             user_letters: of_user("user messages", config.user_letters),
             srs_bounces: counts.limit("SRS bounces", SRS_BOUNCES),
             srs_messages: counts.limit("SRS messages", SRS_MESSAGES),
+            reverse_dns: ReverseDns::default(),
             exempt: config.exempt.clone(),
             counts,
         }
@@ -84,6 +93,33 @@ impl Rates {
             Some(user) => is_within(&self.exempt, client) || self.user_letters.takes(&user),
             None => self.network_letters.takes(client),
         }
+    }
+
+    /// Reserves what an unauthenticated client asks for, or returns the name of the limit that it exceeds.
+    pub(crate) fn reserve(
+        &self,
+        config: &InboundConfig,
+        client: IpAddr,
+        demand: Demand<'_>,
+        now: Instant,
+    ) -> Result<Reservation, &'static str> {
+        let tariff = Tariff {
+            config,
+            client,
+            is_confirmed: self.reverse_dns.is_confirmed(client, now) == Some(true),
+            free_space: self.counts.free_space(),
+        };
+        self.counts.reserve(tariff.charges(demand), now)
+    }
+
+    /// The bytes of which the size limits are a share.
+    pub(crate) fn free_space(&self) -> Option<u64> {
+        self.counts.free_space()
+    }
+
+    /// True once a minute for each network and limit.
+    pub(crate) fn takes_log_line(&self, client: IpAddr, limit: &'static str) -> bool {
+        self.counts.limit(limit, 1).takes(customer(client))
     }
 
     /// Counts a message to an SRS address. False if it is over the limit.

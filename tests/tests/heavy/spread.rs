@@ -221,7 +221,7 @@ async fn rate_limits_hold_across_ingress_processes_and_without_stores() -> Resul
         .set("ingress.rates.exempt", "[]")
         .set("ingress.rates.network_letters", 2)
         .set("ingress.rates.network_connections", 4);
-    let cluster = start(builder, 3).await?;
+    let cluster = start(builder.stores(1), 1).await?;
     let first = cluster.address("ingress-1", "smtp")?;
     let second = cluster.address("ingress-2", "smtp")?;
     // Trying counts, so each attempt is a new client.
@@ -244,9 +244,7 @@ async fn rate_limits_hold_across_ingress_processes_and_without_stores() -> Resul
     until("the second process refuses", seconds(60), shared).await?;
     assert_eq!(begun(second, [127, 0, 3, 1], 3).await?, 2);
 
-    for store in ["store-1", "store-2", "store-3"] {
-        cluster.kill(store).await?;
-    }
+    cluster.kill("store-1").await?;
     for ingress in [first, second] {
         assert_eq!(greeted(ingress, [127, 0, 4, 1], 6).await?, 4);
     }

@@ -20,8 +20,12 @@ use super::separator::Separator;
 use super::{Session, unavailable};
 use crate::checks::SessionChecks;
 use crate::config::SyntaxMode;
+use crate::rates::Reservation;
 use crate::received::{Client, Login};
 use crate::server::Port;
+
+/// A message in transfer is checked against `inbound.limits` each time it has grown by this many bytes.
+const RESERVATION_STEP: u64 = 1 << 20;
 
 /// A letter that comes in.
 pub(super) struct Letter {
@@ -35,6 +39,8 @@ pub(super) struct Letter {
     /// Bytes that have gone to the store. None do while the message is small enough to replay.
     pub(super) sent: u64,
     pub(super) memory: LetterShare,
+    /// Keeps parallel transfers within `inbound.limits`.
+    reservation: Reservation,
     pub(super) origin: Origin,
     /// The trace field, once the id is known.
     pub(super) trace: Trace,
@@ -157,6 +163,7 @@ impl Session {
             received: 0,
             sent: 0,
             memory: self.server.memory.share(self.peer.ip()),
+            reservation: Reservation::default(),
             origin,
             trace,
         })
@@ -173,7 +180,24 @@ impl Session {
         }
     }
 
+    /// Renews the message's reservation if `more` bytes take it over a step.
+    async fn grow_reservation(&mut self, more: u64) -> Result<(), Reply> {
+        let (Some(letter), Some(transaction)) = (&mut self.letter, &self.transaction) else {
+            return Ok(());
+        };
+        let size = letter.received + more;
+        if size / RESERVATION_STEP > letter.received / RESERVATION_STEP {
+            letter.reservation = Reservation::default();
+            let reservation = Box::pin(self.reserve_message(&transaction.targets, size)).await?;
+            if let Some(letter) = &mut self.letter {
+                letter.reservation = reservation;
+            }
+        }
+        Ok(())
+    }
+
     async fn take_chunk(&mut self, chunk: Bytes) -> Result<(), Reply> {
+        self.grow_reservation(chunk.len() as u64).await?;
         let (Some(letter), Some(checks)) = (&mut self.letter, &mut self.checks) else {
             return Ok(());
         };
@@ -213,10 +237,32 @@ impl Session {
         }
     }
 
-    fn note_refusal(&mut self, reply: &Reply) {
+    pub(super) fn note_refusal(&mut self, reply: &Reply) {
         if let Some(transaction) = &mut self.transaction {
             transaction.refusal = Some(reply.clone());
         }
+    }
+
+    /// Only an accepted message counts, so retries during an outage cost the client nothing.
+    async fn hand_over_within_limits(
+        &mut self,
+        mut letter: Letter,
+        transaction: Transaction,
+        summary: DataSummary,
+    ) -> HandOver {
+        letter.reservation = Reservation::default();
+        let reservation = match self
+            .reserve_message(&transaction.targets, summary.size)
+            .await
+        {
+            Ok(reservation) => reservation,
+            Err(reply) => return HandOver::Refused(reply),
+        };
+        let outcome = self.hand_over(letter, transaction, summary).await;
+        if matches!(outcome, HandOver::Accepted(_)) {
+            reservation.spend(Clock::now());
+        }
+        outcome
     }
 
     pub(super) async fn body_end(&mut self, summary: DataSummary) {
@@ -228,7 +274,7 @@ impl Session {
                     size: letter.received,
                     ..summary
                 };
-                let handing = self.hand_over(letter, transaction, summary);
+                let handing = self.hand_over_within_limits(letter, transaction, summary);
                 handing.instrument(span.clone()).await
             }
             _ => HandOver::Refused(unavailable()),

@@ -15,7 +15,6 @@ use tracing::Instrument;
 use super::mail::Transaction;
 use super::private::not_hosted;
 use super::{Session, probe, unavailable};
-use crate::inbound::Peer;
 use crate::server::Port;
 
 /// What routing said of a recipient.
@@ -29,6 +28,9 @@ pub(super) struct Resolved {
 impl Session {
     /// Asks routing, and does not wait: recipients that came together are asked for together.
     pub(super) fn check_recipient(&mut self, ticket: Ticket, rcpt: &RcptCommand) {
+        if let Some(reply) = self.network_deferral() {
+            return self.answer_recipient(ticket, Err(reply));
+        }
         let routing = self.server.clients.routing.clone();
         let durations = self.server.metrics.rcpt.clone();
         let recipient = rcpt.recipient.to_string();
@@ -70,7 +72,8 @@ impl Session {
         }
         let limit = self.server.config.max_targets;
         let has_forwarding = answer.as_ref().is_ok_and(|answer| answer.has_forwarding);
-        let mut targets = verdict(answer).and_then(|it| probe::confine(self.is_probe(), it));
+        let targets = verdict(answer).and_then(|it| probe::confine(self.is_probe(), it));
+        let mut targets = self.limit_recipient(targets).await;
         if let Ok(accepted) = &targets
             && self.exceeds_srs_rate(&recipient, accepted)
             && self.server.inbound.has_limits().await.unwrap_or(true)
@@ -97,11 +100,15 @@ impl Session {
             }
             Err(reply) => Err(reply),
         };
+        self.answer_recipient(ticket, refusal);
+    }
+
+    fn answer_recipient(&mut self, ticket: Ticket, refusal: Result<(), Reply>) {
         self.server.metrics.recipient(refusal.as_ref().err());
         let verdict = match refusal {
             Ok(()) => Verdict::Accept,
             Err(reply) => {
-                transaction.refusal = Some(reply.clone());
+                self.note_refusal(&reply);
                 Verdict::Refuse(reply)
             }
         };
@@ -115,13 +122,10 @@ impl Session {
             return false;
         };
         let (client, sender) = (self.peer.ip(), &transaction.reverse_path);
-        let is_trusted = self.relaying_account() != 0
-            || self.port == Port::Lmtp
-            || self.server.inbound.peer(client, self.port) != Peer::Other;
         // The SRS addresses of a relay domain or an old server are not ours.
         let is_ours = !targets.iter().all(Target::is_relayed);
         let rates = &self.server.rates;
-        is_ours && !is_trusted && !rates.takes_srs(client, sender, &address, Instant::now())
+        is_ours && self.is_stranger() && !rates.takes_srs(client, sender, &address, Instant::now())
     }
 }
 
@@ -221,6 +225,7 @@ mod tests {
     use std::collections::HashSet;
 
     use postino_proto::mail::v1::LocalTarget;
+    use postino_proto::passage::Verdict::Spam;
     use postino_types::ReversePath;
 
     use super::*;
@@ -299,7 +304,7 @@ mod tests {
             for targets in recipients {
                 transaction.add("alias".into(), targets, 9).expect("room");
             }
-            let dropped = transaction.drop_forwarding("is classed as spam");
+            let dropped = transaction.drop_forwarding(Spam, "is classed as spam");
             dropped.map(|()| transaction.targets)
         };
         assert_eq!(with(vec![vec![far(), bob()]]), Ok(vec![bob()]));
@@ -318,7 +323,10 @@ mod tests {
         let mut transaction = transaction();
         let added = transaction.add(address.into(), vec![relayed.clone()], 9);
         added.expect("room");
-        assert_eq!(transaction.drop_forwarding("is classed as spam"), Ok(()));
+        assert_eq!(
+            transaction.drop_forwarding(Spam, "is classed as spam"),
+            Ok(())
+        );
         assert_eq!(transaction.targets, [relayed]);
     }
 

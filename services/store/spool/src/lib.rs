@@ -109,7 +109,8 @@ impl SpoolService {
         add_routes!(router, *self => SpoolServer, DispatchServer, OutboxServer, SuspensionsServer);
         add_routes!(router, *self => MarksServer, ShardQuarantineServer);
         add_routes!(router, self.history => TrackingLogServer, ShardEventsServer);
-        add_routes!(router, SharedRates::new(self.shards.clone()) => ClientRatesServer);
+        let reserve = self.config.database.reserve.get();
+        add_routes!(router, SharedRates::new(self.shards.clone(), reserve) => ClientRatesServer);
         add_routes!(router, SendingLimits::new(self.shards.clone()) => SendingServer);
         add_routes!(router, Greylisting::new(self.shards.clone()) => GreylistServer);
         add_routes!(router, Applications::new(self.clone()) => ApplicationMailServer);

@@ -11,13 +11,17 @@
 //! The zone of `example.org` holds only what `postino domain dns` prints.
 
 mod certificate;
+mod forgeries;
 mod forwarding;
+mod key_types;
+mod known_logins;
 mod message;
 mod names;
 pub(crate) mod network;
 mod receiving;
 mod remote;
 mod sending;
+mod strangers;
 mod transport;
 mod world;
 
@@ -42,6 +46,7 @@ async fn exchange_mail(world: &World) -> Result<()> {
     receiving::signed_mail_passes_dmarc(world).await?;
     receiving::forgeries_are_refused(world).await?;
     forwarding::forwarded_mail_passes_spf_and_dmarc(world).await?;
+    forwarding::a_loop_through_postfix_bounces_after_one_round(world).await?;
     forwarding::spam_goes_to_junk_and_is_not_forwarded(world).await?;
     forwarding::forwarding_does_not_authenticate_a_forgery(world).await?;
     transport::dane_and_mta_sts_deliver_or_defer(world).await
