@@ -115,6 +115,7 @@ impl MemoryStore {
             };
             let (address, original) = (address.to_owned(), address.to_owned());
             Recipient {
+                via: Vec::new(),
                 address,
                 original,
                 local,

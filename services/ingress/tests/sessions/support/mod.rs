@@ -123,7 +123,6 @@ impl Node {
         LookupResponse {
             organisation: String::new(),
             split: None,
-            via: Vec::new(),
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),
