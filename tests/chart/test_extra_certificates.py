@@ -4,10 +4,9 @@ import tomllib
 import unittest
 from typing import Any
 
-import kubernetes_validate
-
 import binary
 import chart
+import kubernetes_validate
 
 ONE = {"tls": {"selfSigned": False, "certManager": {"enabled": True, "issuerRef": {"name": "ca"}}}}
 MORE = {"tls": {"extraSecrets": ["other"], "certManager": {"rsa": True}}, "config": {"tls_extra": {"acme_rsa": False}}}
