@@ -41,9 +41,7 @@ impl Session {
 
     pub(super) async fn close_if_revoked(&mut self) {
         if let Err(reply) = self.check_login().await {
-            if let Some(transaction) = &mut self.transaction {
-                transaction.refusal = Some(reply.clone());
-            }
+            self.note_refusal(&reply);
             self.machine.close(reply);
         }
     }

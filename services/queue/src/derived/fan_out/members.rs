@@ -190,22 +190,10 @@ impl Members {
                 next = Some(page.next).filter(|next| !next.is_empty());
             }
         }
-        // The built-in filter may be wrong, and nobody else would have the message.
         if !tally.is_reached {
-            for target in without_junk {
-                (tally.is_reached, tally.skipped) = (true, tally.skipped - 1);
-                self.insert(index, as_member(target, named));
-            }
-        }
-        // The account keeps a redirect that only loops.
-        if let Some(script) = envelope
-            .script
-            .as_ref()
-            .filter(|_| tally.has_looped && !tally.is_reached)
-        {
-            for own in own_mailbox(routing, envelope, script).await? {
+            for target in last_resort(routing, envelope, without_junk, &mut tally).await? {
                 tally.is_reached = true;
-                self.insert(index, as_member(own, named));
+                self.insert(index, as_member(target, named));
             }
         }
         self.tallies.insert(index, tally);
@@ -260,6 +248,22 @@ impl Members {
 
     pub(super) fn tally(&self, index: u32) -> Tally {
         self.tallies.get(&index).copied().unwrap_or_default()
+    }
+}
+
+/// Who gets a message that has reached no member. `without_junk` are those that only the built-in filter, which
+/// may be wrong, has stopped.
+async fn last_resort(
+    routing: &dyn Routing,
+    envelope: &Envelope,
+    without_junk: Vec<Recipient>,
+    tally: &mut Tally,
+) -> Result<Vec<Recipient>, CallError> {
+    tally.skipped -= u32::try_from(without_junk.len()).unwrap_or(0);
+    match &envelope.script {
+        // The account keeps a redirect that only loops. Junk is never redirected.
+        Some(script) if tally.has_looped => own_mailbox(routing, envelope, script).await,
+        _ => Ok(without_junk),
     }
 }
 
