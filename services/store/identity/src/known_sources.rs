@@ -52,6 +52,7 @@ impl LoginRecords {
                 self.retention.merge(&mut stored, &noted, now_ms);
                 self.write(account, &stored, Some(version)).await?;
             }
+            noted.at_ms = stored.at_ms;
         }
         // After an error, the next report tries again.
         *seen = noted;

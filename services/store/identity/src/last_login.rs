@@ -57,7 +57,8 @@ impl LoginRecords {
         }
     }
 
-    /// The sources of the account's logins that this node has seen. Writers of the document hold the lock.
+    /// The sources of the account's logins that this node has seen, and a time that is known to be stored.
+    /// Writers of the document hold the lock.
     pub(crate) fn seen(&self, account: Account) -> Arc<Mutex<LoginRecord>> {
         self.seen.get_with(&account.account, Arc::default)
     }
@@ -143,6 +144,10 @@ impl LastLogins for LoginRecords {
             tokio::time::sleep(SOURCES_DELAY).await;
         }
         let seen = seen.lock().await;
+        let known = LastLogin { at_ms: seen.at_ms };
+        if !is_due(known, now_ms()) {
+            return Ok(Response::new(known));
+        }
         let (mut stored, version) = self.read(Some(account)).await?;
         let mut last = LastLogin {
             at_ms: stored.at_ms,
