@@ -32,12 +32,15 @@ fn find(headers: &HeaderMap, name: &str) -> Option<Secret> {
 
 /// The value of Set-Cookie. A lifetime of 0 deletes the cookie.
 pub(crate) fn write(origin: &Origin, token: &str, lifetime_seconds: u64) -> String {
-    let (name, secure) = (name(origin), secure(origin));
-    format!("{name}={token}; Path=/; Max-Age={lifetime_seconds}; HttpOnly; SameSite=Strict{secure}")
+    set_cookie(origin, "", token, lifetime_seconds, "Strict")
 }
 
-fn secure(origin: &Origin) -> &'static str {
-    if origin.is_https() { "; Secure" } else { "" }
+fn set_cookie(origin: &Origin, suffix: &str, value: &str, seconds: u64, same_site: &str) -> String {
+    let name = name(origin);
+    let secure = if origin.is_https() { "; Secure" } else { "" };
+    format!(
+        "{name}{suffix}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite={same_site}{secure}"
+    )
 }
 
 /// The value by which the login throttle knows a browser. It opens nothing, and stays after a logout.
@@ -47,10 +50,7 @@ pub(crate) fn read_browser(headers: &HeaderMap, origin: &Origin) -> Option<Secre
 
 /// Its Set-Cookie.
 pub(crate) fn write_browser(origin: &Origin, value: &str) -> String {
-    let (name, secure) = (name(origin), secure(origin));
-    format!(
-        "{name}-browser={value}; Path=/; Max-Age={BROWSER_SECONDS}; HttpOnly; SameSite=Strict{secure}"
-    )
+    set_cookie(origin, "-browser", value, BROWSER_SECONDS, "Strict")
 }
 
 /// The state of a single sign-on in progress.
@@ -60,6 +60,5 @@ pub(crate) fn read_flow(headers: &HeaderMap, origin: &Origin) -> Option<Secret> 
 
 /// Its Set-Cookie. It is `Lax`, because the provider's redirect is a cross-site request.
 pub(crate) fn write_flow(origin: &Origin, flow: &str, lifetime_seconds: u64) -> String {
-    let (name, secure) = (name(origin), secure(origin));
-    format!("{name}-sso={flow}; Path=/; Max-Age={lifetime_seconds}; HttpOnly; SameSite=Lax{secure}")
+    set_cookie(origin, "-sso", flow, lifetime_seconds, "Lax")
 }

@@ -1,6 +1,8 @@
 //! What the results mean for the spam filter and for personal sender lists.
 
-use postino_proto::routing::v1::{AuthResult, FromProblem, SenderDomain, VerifyResponse};
+use postino_proto::routing::v1::{
+    AuthResult, DmarcVerification, FromProblem, SenderDomain, VerifyResponse,
+};
 use postino_types::Domain;
 
 use crate::spam::reasons::{Reason, Reasons};
@@ -12,9 +14,7 @@ pub(super) fn confirmed_domain(
     results: &VerifyResponse,
     sender: Option<&Domain>,
 ) -> Option<Domain> {
-    let ([author], FromProblem::None) = (&results.dmarc[..], results.from_problem()) else {
-        return None;
-    };
+    let author = only_author(results)?;
     let confirms = |result, domain: &str| {
         result == AuthResult::Pass && domain.eq_ignore_ascii_case(&author.domain)
     };
@@ -29,10 +29,15 @@ pub(super) fn confirmed_domain(
 
 /// Whether From has one domain, which passes DMARC.
 pub(super) fn passes_dmarc(results: &VerifyResponse) -> bool {
-    let ([author], FromProblem::None) = (&results.dmarc[..], results.from_problem()) else {
-        return false;
-    };
-    author.result() == AuthResult::Pass
+    only_author(results).is_some_and(|it| it.result() == AuthResult::Pass)
+}
+
+/// The DMARC result of a valid From field with one domain.
+fn only_author(results: &VerifyResponse) -> Option<&DmarcVerification> {
+    match (&results.dmarc[..], results.from_problem()) {
+        ([author], FromProblem::None) => Some(author),
+        _ => None,
+    }
 }
 
 /// The methods that failed, and what is wrong with the domain of the reverse-path.
@@ -65,7 +70,7 @@ pub(super) fn failures(results: &VerifyResponse) -> Reasons {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::routing::v1::{DkimVerification, DmarcVerification};
+    use postino_proto::routing::v1::DkimVerification;
 
     use super::*;
 
