@@ -4,13 +4,12 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use postino_client::{CallError, StoreClient};
+use postino_client::{CallError, ClusterAge, StoreClient};
 use postino_config::{ByteSize, SettingError};
 use postino_net::is_within;
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster_age::ClusterAge;
 use crate::config::DmarcMode;
 use crate::server::Port;
 

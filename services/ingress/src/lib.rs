@@ -6,7 +6,6 @@
 //! a crash could lose.
 
 mod checks;
-mod cluster_age;
 mod config;
 mod extensions;
 mod inbound;

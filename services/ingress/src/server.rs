@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use postino_client::Tracker;
+use postino_client::{ClusterAge, Tracker};
 use postino_learning::LiveModel;
 use postino_net::{
     Acceptor, Connection, LetterMemory, Shutdown, TlsAcceptor, plaintext_allowed,
@@ -13,7 +13,6 @@ use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
 
 use crate::checks::{Checks, DmarcCounts, protection};
-use crate::cluster_age::ClusterAge;
 use crate::extensions::Offer;
 use crate::inbound::{Inbound, InboundConfig};
 use crate::metrics::Metrics;

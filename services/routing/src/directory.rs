@@ -7,8 +7,8 @@ use std::time::Duration;
 use postino_client::{CallError, DirectoryCache};
 use postino_proto::mail::v1::LocalTarget;
 use postino_proto::store::v1::{
-    Account, CheckRoomRequest, LookUpSenderRequest, LookupResponse, ReadMembersRequest,
-    ReadMembersResponse,
+    Account, CheckRoomRequest, LookUpSenderRequest, LookUpSenderResponse, LookupResponse,
+    ReadMembersRequest, ReadMembersResponse,
 };
 use postino_types::EmailAddress;
 use tokio::time::timeout;
@@ -92,10 +92,22 @@ pub trait Directory: Send + Sync + 'static {
         std::future::ready(Some(false))
     }
 
-    /// Whether an account's allow list or its correspondents have an authenticated author.
+    /// What an account's lists say about an author; `None` if its shard does not answer. Only a block
+    /// applies to an author who is not authenticated.
     #[doc(hidden)]
-    fn allows(&self, _mailbox: LocalTarget, _author: &str) -> impl Future<Output = bool> + Send {
-        std::future::ready(false)
+    fn listing(
+        &self,
+        mailbox: LocalTarget,
+        author: &str,
+        _is_authenticated: bool,
+    ) -> impl Future<Output = Option<LookUpSenderResponse>> + Send {
+        let blocked = self.has_blocked(mailbox, author);
+        async move {
+            Some(LookUpSenderResponse {
+                blocked: blocked.await?,
+                known: false,
+            })
+        }
     }
 
     /// Whether a mailbox's own shard confirms that it exists. Asked after a stale answer.
@@ -163,16 +175,26 @@ impl Directory for DirectoryCache {
     }
 
     async fn has_blocked(&self, mailbox: LocalTarget, author: &str) -> Option<bool> {
-        let request = sender_request(mailbox, author);
-        let asked = timeout(PATIENCE, self.store().look_up_sender(request)).await;
-        Some(asked.ok()?.ok()?.blocked)
+        Some(
+            Directory::listing(self, mailbox, author, false)
+                .await?
+                .blocked,
+        )
     }
 
-    async fn allows(&self, mailbox: LocalTarget, author: &str) -> bool {
-        let mut request = sender_request(mailbox, author);
-        request.authenticated = true;
+    async fn listing(
+        &self,
+        LocalTarget { account, shard }: LocalTarget,
+        author: &str,
+        is_authenticated: bool,
+    ) -> Option<LookUpSenderResponse> {
+        let request = LookUpSenderRequest {
+            account: Some(Account { account, shard }),
+            address: author.to_owned(),
+            authenticated: is_authenticated,
+        };
         let asked = timeout(PATIENCE, self.store().look_up_sender(request)).await;
-        matches!(asked, Ok(Ok(found)) if found.known)
+        asked.ok()?.ok()
     }
 
     async fn confirms(&self, LocalTarget { account, shard }: LocalTarget) -> bool {
@@ -198,16 +220,5 @@ impl Directory for DirectoryCache {
                 true
             }
         }
-    }
-}
-
-fn sender_request(
-    LocalTarget { account, shard }: LocalTarget,
-    author: &str,
-) -> LookUpSenderRequest {
-    LookUpSenderRequest {
-        account: Some(Account { account, shard }),
-        address: author.to_owned(),
-        authenticated: false,
     }
 }

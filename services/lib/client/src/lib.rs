@@ -9,6 +9,7 @@
 mod admin;
 mod channel;
 mod cluster;
+mod cluster_age;
 pub mod credential;
 mod dial;
 mod directory;
@@ -36,6 +37,8 @@ mod within;
 pub use admin::{AdminClient, NAMED_LETTERS};
 pub use channel::{Channel, Channels, EndpointError, Line};
 pub use cluster::{CLUSTER, Marks};
+#[doc(hidden)]
+pub use cluster_age::ClusterAge;
 pub use directory::{ABSENCE_MEMORY, DIRECTORY_MEMORY, DirectoryCache};
 pub use error::CallError;
 pub use ingress::{IngressClient, IngressClientConfig, Submitter};

@@ -38,12 +38,12 @@ impl Blocks {
             account: entry.account,
             shard: entry.shard,
         };
-        match Box::pin(directory.has_blocked(mailbox, author)).await {
-            Some(true) => (entry.forward, self.is_author_blocked) = (None, true),
-            Some(false) => {
-                expansion.allows_author = expansion.passage.author_confirmed
-                    && Box::pin(directory.allows(mailbox, author)).await;
+        let is_authenticated = expansion.passage.author_confirmed;
+        match Box::pin(directory.listing(mailbox, author, is_authenticated)).await {
+            Some(listing) if listing.blocked => {
+                (entry.forward, self.is_author_blocked) = (None, true);
             }
+            Some(listing) => expansion.allows_author = listing.known,
             None => {
                 tracing::info!(account = mailbox.account, "a block list cannot be read");
                 self.has_failed = true;

@@ -1,8 +1,7 @@
 //! The cluster's two certificates, and whether it has the second.
 
-use postino_client::StoreClient;
-use postino_proto::store::v1::RecordKind;
-use postino_proto::{ACME_CERTIFICATE, ACME_RSA_CERTIFICATE, CREATED_AT_LEVEL, CREATED_BY_LEVEL};
+use postino_client::{ClusterAge, StoreClient};
+use postino_proto::{ACME_CERTIFICATE, ACME_RSA_CERTIFICATE};
 use rcgen::{CertificateParams, CertificateSigningRequest, DistinguishedName, KeyPair};
 
 use super::AcmeError;
@@ -49,13 +48,6 @@ pub(super) async fn uses_rsa(
     if let Some(setting) = setting {
         return Ok(setting);
     }
-    for key in [CREATED_AT_LEVEL, CREATED_BY_LEVEL] {
-        let created = store.cached_record(RecordKind::Cluster, key).await?;
-        let level: Option<u32> =
-            created.and_then(|it| String::from_utf8_lossy(&it.value).parse().ok());
-        if level >= Some(RSA_LEVEL) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    let age = ClusterAge::new(store.clone());
+    Ok(age.was_created_by(RSA_LEVEL).await?)
 }

@@ -1,10 +1,9 @@
 //! Whether DMARC policies are enforced or only recorded.
 
-use postino_client::{CallError, StoreClient};
+use postino_client::{CallError, ClusterAge, StoreClient};
 
 use super::decision::Action;
 use crate::checks::DmarcFailure;
-use crate::cluster_age::ClusterAge;
 use crate::config::DmarcMode;
 
 /// The setting, and what `auto` means in this cluster.

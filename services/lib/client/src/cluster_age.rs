@@ -4,9 +4,10 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use postino_client::{CallError, StoreClient};
 use postino_proto::store::v1::RecordKind;
 use postino_proto::{CREATED_AT_LEVEL, CREATED_BY_LEVEL};
+
+use crate::{CallError, StoreClient};
 
 /// How long the store's answer is cached. It can change while a cluster is created or restored.
 const CACHE_TTL: Duration = Duration::from_secs(60);
@@ -15,14 +16,16 @@ const CACHE_TTL: Duration = Duration::from_secs(60);
 type Cache = Mutex<Option<(u32, Instant)>>;
 
 /// Asks the store, and caches the answer.
-pub(crate) struct ClusterAge {
+#[doc(hidden)]
+pub struct ClusterAge {
     store: StoreClient,
     created_at: Cache,
     created_by: Cache,
 }
 
 impl ClusterAge {
-    pub(crate) fn new(store: StoreClient) -> Self {
+    /// Nothing is read until the first question.
+    pub fn new(store: StoreClient) -> Self {
         Self {
             store,
             created_at: Cache::default(),
@@ -31,17 +34,17 @@ impl ClusterAge {
     }
 
     /// Whether the cluster was created at level 8 or later.
-    pub(crate) async fn is_new(&self) -> Result<bool, CallError> {
+    pub async fn is_new(&self) -> Result<bool, CallError> {
         self.was_created_at(8).await
     }
 
     /// Whether the cluster was created at this level or later.
-    pub(crate) async fn was_created_at(&self, level: u32) -> Result<bool, CallError> {
+    pub async fn was_created_at(&self, level: u32) -> Result<bool, CallError> {
         Ok(self.level(CREATED_AT_LEVEL, &self.created_at).await? >= level)
     }
 
     /// Whether a build with this level created the cluster. `upgrade.hold_level` may still keep it lower.
-    pub(crate) async fn was_created_by(&self, level: u32) -> Result<bool, CallError> {
+    pub async fn was_created_by(&self, level: u32) -> Result<bool, CallError> {
         Ok(self.was_created_at(level).await?
             || self.level(CREATED_BY_LEVEL, &self.created_by).await? >= level)
     }
