@@ -176,6 +176,9 @@ cluster:
   # same upgrade as the new image, and in each later one. 0: no hold. See deploy/docs/upgrade.md.
   holdLevel: 0
 
+# A hook checks the settings with the new image before an install or upgrade changes anything.
+checkSettings: true
+
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
 # addresses, endpoints, hostname, TLS, shards and drain itself. It does not trust loopback by default: auth.plaintext is
 # "never", and auth.throttle.exempt, ingress.rates.exempt, ingress.authentication.exempt, ingress.spam.allow_networks

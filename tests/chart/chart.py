@@ -105,7 +105,12 @@ def tiers(found):
 
 def settings(found, role):
     """The text of the file that the pods of a role read."""
-    return named(found, "ConfigMap", "-config")["data"][f"{role}.toml"]
+    return named(found, "ConfigMap", settings_name(found, role))["data"][f"{role}.toml"]
+
+
+def settings_name(found, role):
+    """The name of the ConfigMap with that file."""
+    return next(one["configMap"]["name"] for one in dict(tiers(found))[role]["volumes"] if one["name"] == "config")
 
 
 def named(found, kind, end):

@@ -1,20 +1,16 @@
-"""Further certificates reach ingress and access by variables, which 0.4.0 pods never see."""
+"""Further certificates reach ingress and access only."""
 
 import tomllib
 import unittest
-from typing import Any
 
 import binary
 import chart
 import kubernetes_validate
+from test_settings import check, refusing
 
 ONE = {"tls": {"selfSigned": False, "certManager": {"enabled": True, "issuerRef": {"name": "ca"}}}}
 MORE = {"tls": {"extraSecrets": ["other"], "certManager": {"rsa": True}}, "config": {"tls_extra": {"acme_rsa": False}}}
 DIRECTORY = "/etc/postino/tls-extra"
-
-
-def variables(pod: dict[str, Any]) -> dict[str, str]:
-    return {it["name"]: it["value"] for it in pod["containers"][0]["env"] if "TLS_EXTRA" in it["name"]}
 
 
 class ExtraCertificates(unittest.TestCase):
@@ -24,7 +20,8 @@ class ExtraCertificates(unittest.TestCase):
 
     def test_rsa_has_the_same_names_and_only_the_listeners_change(self) -> None:
         before = chart.rendered(ONE)
-        changed = [it for it in self.objects if it not in before]
+        changed = [it for it in self.objects if it not in before and it["kind"] != "ConfigMap"]
+        self.assertIn(chart.named(self.objects, "ConfigMap", "-config"), before)
         ends = sorted(it["metadata"]["name"].rsplit("-", 1)[-1] for it in changed)
         self.assertEqual(ends, ["access", "ingress", "rsa"])
         ecdsa, rsa = (chart.named(self.objects, "Certificate", end)["spec"] for end in ("-postino", "-rsa"))
@@ -33,18 +30,18 @@ class ExtraCertificates(unittest.TestCase):
         kubernetes_validate.validate(chart.named(changed, "Deployment", "-ingress"), "1.34", strict=True)
 
     def test_the_settings_name_the_mounted_files(self) -> None:
-        for pod in (self.pods["ingress"], self.pods["access"]):
+        for role in ("ingress", "access"):
+            pod, extra = self.pods[role], tomllib.loads(chart.settings(self.objects, role))["tls_extra"]
             (mount,) = (it for it in pod["containers"][0]["volumeMounts"] if it["mountPath"] == DIRECTORY)
             (volume,) = (it for it in pod["volumes"] if it["name"] == mount["name"])
             secrets = [it["secret"] for it in volume["projected"]["sources"]]
             files = {f"{DIRECTORY}/{item['path']}": (it["name"], item["key"]) for it in secrets for item in it["items"]}
-            pairs = tomllib.loads("all = " + variables(pod)["POSTINO__TLS_EXTRA__CERTIFICATES"])["all"]
             self.assertEqual(
-                [(files[it["certificate"]], files[it["key"]]) for it in pairs],
+                [(files[it["certificate"]], files[it["key"]]) for it in extra["certificates"]],
                 [((name, "tls.crt"), (name, "tls.key")) for name in ("mail-postino-tls-rsa", "other")],
             )
-            self.assertEqual(variables(pod)["POSTINO__TLS_EXTRA__ACME_RSA"], "false")
+            self.assertIs(extra["acme_rsa"], False)
 
     @unittest.skipUnless(binary.PATH, binary.MISSING)
-    def test_the_binary_accepts_the_variables(self) -> None:
-        binary.run("config", "check", environment=variables(self.pods["ingress"]))
+    def test_the_binary_accepts_the_settings(self) -> None:
+        self.assertEqual(refusing(check(self.objects)), [])

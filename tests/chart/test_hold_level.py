@@ -1,30 +1,16 @@
-"""Settings that 0.4.0 refuses reach only the stores, and change together with their image."""
+"""The hold reaches the stores, and never a pod of 0.4.0, which refuses it."""
 
+import tomllib
 import unittest
-from typing import Any
 
-import binary
 import chart
-
-VALUES = {"cluster": {"holdLevel": 11}, "config": {"store_bodies": {"erase_within": "7d", "rewrite_rate": "64 MiB"}}}
-VARIABLES = {
-    "POSTINO__UPGRADE__HOLD_LEVEL": "11",
-    "POSTINO__STORE_BODIES__ERASE_WITHIN": "7d",
-    "POSTINO__STORE_BODIES__REWRITE_RATE": "64 MiB",
-}
 
 
 class HoldLevel(unittest.TestCase):
-    def test_only_the_environment_of_the_stores_changes(self) -> None:
-        clusters: list[dict[str, Any]] = [{}, {"archive": {"existingClaim": "archive", "standby": True}}]
-        for cluster in clusters:
+    def test_only_new_stores_get_it(self):
+        for cluster in [{}, {"archive": {"existingClaim": "archive", "standby": True}}]:
             with self.subTest(cluster):
-                objects = chart.rendered(cluster | VALUES)
-                (store,) = dict(chart.tiers(objects))["store"]["containers"]
-                for name, value in VARIABLES.items():
-                    store["env"].remove({"name": name, "value": value})
-                self.assertEqual(objects, chart.rendered(cluster))
-
-    @unittest.skipUnless(binary.PATH, binary.MISSING)
-    def test_the_binary_accepts_the_variables(self) -> None:
-        binary.run("config", "check", environment=VARIABLES)
+                free, held = chart.rendered(cluster), chart.rendered(cluster | {"cluster": {"holdLevel": 11}})
+                self.assertEqual(tomllib.loads(chart.settings(held, "store"))["upgrade"], {"hold_level": 11})
+                self.assertEqual([role for role, pod in chart.tiers(held) if pod != dict(chart.tiers(free))[role]], ["store"])
+                self.assertEqual(*(chart.named(one, "ConfigMap", "-config") for one in (free, held)))

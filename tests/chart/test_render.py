@@ -116,6 +116,9 @@ class Render(unittest.TestCase):
         """The root file system is read-only, and bash puts long here-strings into /tmp."""
         for _, objects in self.each():
             for name, pod in chart.pods(objects):
+                if name.endswith("-check-settings"):
+                    self.assertNotIn("<<", chart.named(objects, "ConfigMap", name)["data"]["check-settings.sh"])
+                    continue
                 container, = pod["containers"]
                 if container.get("command", [""])[0] != "bash":
                     continue
@@ -392,6 +395,9 @@ class Render(unittest.TestCase):
             secrets = {"minimal": "mail-postino-grpc", "full": "mail-postino-grpc", "buckets": "mail-postino-grpc", "pem": "mail-grpc"}.get(values)
             for name, pod in chart.pods(objects):
                 if name.endswith(("-jaeger", "-rspamd", "-valkey")):
+                    continue
+                if name.endswith("-check-settings"):
+                    self.assertEqual([one["name"] for one in pod["volumes"]], ["settings"])
                     continue
                 role = next(role for role in (*chart.ROLES, "cluster-init", "check", "guard", "backup-claim", "backup") if f"-{role}" in name)
                 wanted = set()

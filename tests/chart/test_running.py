@@ -36,7 +36,7 @@ class Running(unittest.TestCase):
         # Its users have no TLS, and are on this machine.
         config = {"auth": {"plaintext": "loopback"}}
         objects = chart.rendered({"cluster": {"shards": 4}, "drainSeconds": 5, "config": config})
-        these = processes.Processes(chart.named(objects, "ConfigMap", "-config")["data"], stores, settings)
+        these = processes.Processes({f"{role}.toml": chart.settings(objects, role) for role in chart.ROLES}, stores, settings)
         self.addCleanup(these.close)
         return these
 

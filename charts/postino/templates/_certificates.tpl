@@ -84,20 +84,14 @@ Which certificates a pod has: (list $ "ingress"), as JSON, the folder below /etc
 {{- ternary (uniq $secrets) list (has (index . 1) (list "ingress" "access")) | toJson -}}
 {{- end -}}
 
-{{/* Section [tls_extra], as variables. An old pod that restarts reads the new ConfigMap, but lacks the new volume. */}}
-{{- define "postino.extraTlsEnv" -}}
+{{/* Their files, as JSON for tls_extra.certificates. */}}
+{{- define "postino.extraCertificates" -}}
 {{- $pairs := list -}}
 {{- range include "postino.extraTlsSecrets" . | fromJsonArray -}}
-{{- $pairs = append $pairs (printf "{certificate='/etc/postino/tls-extra/%s.crt',key='/etc/postino/tls-extra/%s.key'}" . .) -}}
+{{- $file := print "/etc/postino/tls-extra/" . -}}
+{{- $pairs = append $pairs (dict "certificate" (print $file ".crt") "key" (print $file ".key")) -}}
 {{- end -}}
-{{- with $pairs }}
-- name: POSTINO__TLS_EXTRA__CERTIFICATES
-  value: {{ printf "[%s]" (join "," .) | quote }}
-{{- end }}
-{{- range $key, $value := (index . 0).Values.config.tls_extra }}
-- name: POSTINO__TLS_EXTRA__{{ upper $key }}
-  value: {{ quote $value }}
-{{- end }}
+{{- toJson $pairs -}}
 {{- end -}}
 
 {{/* By which the commands of an operator find his certificate. */}}

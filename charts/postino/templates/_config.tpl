@@ -96,14 +96,13 @@ values files by now, and that name is the later addition.
 {{- end -}}
 
 {{/*
-The settings of a role: (list $ "ingress" "all"). All that were chosen, of all roles, because every
-process checks how they fit together. With "own" instead only the sections that the role reads: when
-these are others than before, its pods must start anew.
+Writes the settings of a role into a dict: (list $ "ingress" DICT). They include those of the other roles, because
+every process checks how they fit together.
 */}}
 {{- define "postino.config" -}}
 {{- $ := index . 0 -}}
 {{- $role := index . 1 -}}
-{{- $which := index . 2 -}}
+{{- $into := index . 2 -}}
 {{- $any := ternary "[::]" "0.0.0.0" (or (eq $.Values.network.ipFamily "IPv6") $.Values.network.dualStack) -}}
 {{- $full := include "postino.fullname" $ -}}
 {{- $listen := dict "http" (printf "%s:2080" $any) -}}
@@ -129,28 +128,23 @@ these are others than before, its pods must start anew.
       "net" $net
       "telemetry" $telemetry
       "store_client" (dict "endpoints" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
-{{- $sections := list "store_client" "directory" "net" "grpc" "telemetry" -}}
 {{- if eq $role "store" -}}
-{{- $sections = concat $sections (list "store" "store_reads" "archive" "balancer" "quota" "recovery") -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
+{{- with $.Values.cluster.holdLevel }}{{- $own = set $own "upgrade" (dict "hold_level" (int .)) }}{{- end -}}
 {{- $own = merge $own (include "postino.storage.settings" $ | fromJson) -}}
 {{- else if eq $role "routing" -}}
-{{- $sections = append $sections "routing" -}}
 {{- with $.Values.postmaster }}{{- $own = set $own "routing" (dict "postmaster" .) }}{{- end -}}
 {{- else -}}
-{{- $sections = concat $sections (list $role) -}}
 {{- if ne $role "queue" -}}
 {{- $own = set $own "tls" (ternary
       (dict "names" (include "postino.hosts" $ | fromJsonArray | rest))
       (dict "certificate" "/etc/postino/tls/tls.crt" "key" "/etc/postino/tls/tls.key")
       (or $.Values.tls.selfSigned $.Values.tls.acme)) -}}
 {{- if $.Values.tls.acme -}}
-{{- $sections = append $sections "acme" -}}
 {{- $own = set $own "acme" (dict "enabled" true) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (eq $role "access") $.Values.services.web.enabled -}}
-{{- $sections = concat $sections (list "web" "web_egress" "jmap") -}}
 {{- if $.Values.console.enabled }}{{- $listen = set $listen "console" (printf "%s:2481" $any) }}{{- end -}}
 {{- $own = set $own "web" (include "postino.web.settings" $ | fromJson) -}}
 {{- $own = set $own "ingress_client" (dict "endpoints" (list (printf "http://%s-submit.%s:2090" $full (include "postino.domain" $)))) -}}
@@ -158,12 +152,7 @@ these are others than before, its pods must start anew.
 {{- end -}}
 {{- /* Stores and access pods call routing for directories and single sign-on. */ -}}
 {{- if ne $role "routing" -}}
-{{- $sections = append $sections "routing_client" -}}
 {{- $own = set $own "routing_client" (dict "endpoints" (list (printf "http://%s-routing.%s:2090" $full (include "postino.domain" $)))) -}}
-{{- end -}}
-{{- /* Who hashes passwords: also the store, when users change theirs. */ -}}
-{{- if has $role (list "store" "ingress" "access") -}}
-{{- $sections = append $sections "auth" -}}
 {{- end -}}
 {{- /* The binary trusts loopback. In a pod nobody is a neighbour there: the sidecar of a mesh brings all clients from it. */ -}}
 {{- $all := mergeOverwrite (dict
@@ -171,13 +160,9 @@ these are others than before, its pods must start anew.
       "ingress" (dict "rates" (dict "exempt" list) "authentication" (dict "exempt" list) "spam" (dict "allow_networks" list))
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- include "postino.config.resolveAliases" (list $ $all) -}}
-{{- /* Pods get these sections from "postino.env". */ -}}
-{{- $all = omit $all "store_bodies" "tls_extra" -}}
+{{- with include "postino.extraCertificates" (list $ $role) | fromJsonArray }}{{- $own = set $own "tls_extra" (dict "certificates" .) }}{{- end -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- with include "postino.sourcePools" $ | fromJson }}{{- $all = mergeOverwrite $all (dict "queue" (dict "remote" (dict "source_pools" .))) }}{{- end -}}
-{{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
-{{- if eq $role "ingress" }}{{- $sections = append $sections "inbound" }}{{- end -}}
-{{- if has $role (list "ingress" "queue") }}{{- $sections = append $sections "reports" }}{{- end -}}
 {{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") -}}
 {{- $listen = set $listen $name (printf "%s:%d" $any (int $number)) -}}
 {{- $limits := dict "networks" (index $.Values $name).networks -}}
@@ -189,22 +174,5 @@ these are others than before, its pods must start anew.
 {{- /* The operator's settings win over the budgets, except a concurrency of 0. */ -}}
 {{- $own = merge $own (pick $budgets "auth") -}}
 {{- $all = mergeOverwrite (omit $budgets "auth") $all -}}
-{{- $chosen := $all -}}
-{{- if eq $which "own" -}}
-{{- $chosen = dict -}}
-{{- range $section, $settings := $all -}}
-{{- if has $section $sections }}{{- $chosen = set $chosen $section $settings }}{{- end -}}
-{{- end -}}
-{{- /* Single settings that a role reads from another role's section. */ -}}
-{{- if eq $role "queue" -}}
-{{- $chosen = set $chosen "store" (pick ($all.store | default dict) "recipients_limit") -}}
-{{- else if eq $role "store" -}}
-{{- with pick $all.ingress.rates "recipient_limits" "user_recipients_per_hour" "user_recipients_per_day" -}}
-{{- $chosen = set $chosen "ingress" . -}}
-{{- end -}}
-{{- else if has "web" $sections -}}
-{{- $chosen = set $chosen "ingress" (pick $all.ingress "max_size") -}}
-{{- end -}}
-{{- end -}}
-{{- include "postino.toml" (dict "path" "" "table" (mergeOverwrite (deepCopy $chosen) $own)) -}}
+{{- range $key, $value := mergeOverwrite $all $own }}{{- $_ := set $into $key $value }}{{- end -}}
 {{- end -}}

@@ -1,3 +1,33 @@
+{{- $full := include "postino.fullname" . -}}
+{{- $mounted := include "postino.settings.mounted" . | fromJsonArray -}}
+{{- $older := dict -}}
+{{- range $role := list "store" "routing" "queue" "ingress" "access" -}}
+{{- $settings := dict -}}
+{{- include "postino.config" (list $ $role $settings) -}}
+{{- $key := print $role ".toml" -}}
+{{- $text := include "postino.settings.older" (list $ $settings) -}}
+{{- $older = set $older $key $text -}}
+{{- if not (include "postino.olderImage" $) }}{{- $text = include "postino.toml" (dict "path" "" "table" $settings) }}{{- end -}}
+{{- $text = include "postino.settings.patched" (list $ $role) | default $text -}}
+{{- $name := include "postino.settingsName" (list $ $role $settings) -}}
+{{- $_ := set $.SettingsNames $role $name }}
+{{ include "postino.settings.configMap" (dict "at" $ "name" $name "data" (dict $key $text) "keep" true) }}
+---
+{{- end }}
+{{- /*
+Earlier settings stay in the release: Helm 3 cannot roll back to an object that exists outside it. Those that no pod
+uses are no longer kept, so the next upgrade deletes them.
+*/ -}}
+{{- range (lookup "v1" "ConfigMap" .Release.Namespace "" | default dict).items -}}
+{{- $name := .metadata.name -}}
+{{- $labels := .metadata.labels | default dict -}}
+{{- $isEarlier := and (regexMatch (printf "^%s-[a-z]+-[0-9a-f]{10}$" $full) $name) (not (has $name (values $.SettingsNames)))
+      (eq (get $labels "app.kubernetes.io/component") "settings") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) -}}
+{{- if and $isEarlier (or (has $name $mounted) (dig "annotations" "helm.sh/resource-policy" "" .metadata)) }}
+{{ include "postino.settings.configMap" (dict "at" $ "name" $name "data" .data "keep" (has $name $mounted)) }}
+---
+{{- end }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,11 +45,12 @@ metadata:
     {{- with include "postino.bucket" (list . "objectStorage") | fromJson }}
     postino/object-storage: {{ trimAll "/" .url | quote }}
     {{- end }}
+# For pods from the chart of 0.4.0. While Helm sees one, these stay as they are.
 data:
-  {{- range $role := list "store" "routing" "queue" "ingress" "access" }}
-  {{ $role }}.toml: |
-    {{- include "postino.config" (list $ $role "all") | nindent 4 }}
+  {{- if has (print $full "-config") $mounted }}
+  {{- $older = (lookup "v1" "ConfigMap" .Release.Namespace (print $full "-config")).data | default $older }}
   {{- end }}
+  {{- toYaml $older | nindent 2 }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -41,8 +41,13 @@
 {{- if and .Values.cluster.restore (not (or .Values.backup.enabled .Values.backup.persistence.existingClaim (include "postino.bucket" (list . "backup.bucket") | fromJson))) -}}
 {{- fail (printf "\n\ncluster.restore needs the volume or the bucket that holds the backup %s:\n  helm … --set backup.persistence.existingClaim=NAME\n  helm … --set backup.bucket.url=s3://BUCKET/PREFIX" .Values.cluster.restore) -}}
 {{- end -}}
-{{- if and (or .Values.cluster.holdLevel .Values.config.store_bodies (include "postino.extraTlsEnv" (list . "ingress"))) (regexMatch ":0[.][1-4][.]0$" (include "postino.image" .)) -}}
-{{- fail (printf "\n\ncluster.holdLevel, tls.extraSecrets, tls.certManager.rsa, config.tls_extra and config.store_bodies need Postino 0.5.0 or later, but image.tag is %s. Set them together with the new image. To return to the old one, use helm rollback" .Values.image.tag) -}}
+{{- if include "postino.olderImage" . -}}
+{{- $config := deepCopy .Values.config -}}
+{{- include "postino.config.resolveAliases" (list . $config) -}}
+{{- $isNewer := ne (include "postino.settings.older" (list . $config)) (include "postino.toml" (dict "path" "" "table" $config)) -}}
+{{- if or $isNewer .Values.cluster.holdLevel (include "postino.extraTlsSecrets" (list . "ingress") | fromJsonArray) -}}
+{{- fail (printf "\n\ncluster.holdLevel, tls.extraSecrets, tls.certManager.rsa and the keys of config that files/settings-0.4.0.txt lacks need Postino 0.5.0 or later, but image.tag is %s. Set them together with the new image. To return to the old one, use helm rollback" .Values.image.tag) -}}
+{{- end -}}
 {{- end -}}
 {{- include "postino.guards.archive" . -}}
 {{- include "postino.guards.buckets" . -}}

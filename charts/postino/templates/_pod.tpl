@@ -96,15 +96,6 @@ by which the others know it again when it comes back without its disk.
     fieldRef:
       fieldPath: metadata.labels['topology.kubernetes.io/zone']
 {{- end }}
-{{- /* 0.4.0 refuses these settings. Old pods read the new ConfigMap when they restart, but variables change with the image. */}}
-{{- with $.Values.cluster.holdLevel }}
-- name: POSTINO__UPGRADE__HOLD_LEVEL
-  value: {{ int . | quote }}
-{{- end }}
-{{- range $key, $value := $.Values.config.store_bodies }}
-- name: POSTINO__STORE_BODIES__{{ upper $key }}
-  value: {{ quote $value }}
-{{- end }}
 {{- with include "postino.adminEnv" $ }}
 {{ . }}
 {{- end }}
@@ -128,6 +119,7 @@ by which the others know it again when it comes back without its disk.
 {{- $name := index . 1 -}}
 {{- $tier := include "postino.tier" . | fromJson -}}
 {{- $full := include "postino.fullname" $ -}}
+{{- $settings := get $.SettingsNames $name -}}
 {{- $front := or (eq $name "ingress") (eq $name "access") -}}
 {{- $grpc := or (not $front) (and (eq $name "ingress") $.Values.services.web.enabled) -}}
 {{- $trains := and (eq $name "access") $.Values.rspamd.enabled $.Values.rspamd.training -}}
@@ -145,7 +137,7 @@ metadata:
   labels:
     {{- merge (include "postino.podLabels" . | fromYaml) $tier.podLabels | toYaml | nindent 4 }}
   annotations:
-    checksum/config: {{ include "postino.config" (list $ $name "own") | sha256sum }}
+    checksum/config: {{ sha256sum $settings }}
     {{- if and $front $.Values.tls.certificate }}
     checksum/tls: {{ printf "%s%s" $.Values.tls.certificate $.Values.tls.key | sha256sum }}
     {{- end }}
@@ -225,14 +217,10 @@ spec:
       workingDir: /var/lib/postino
       securityContext:
         {{- include "postino.containerSecurity" $ | nindent 8 }}
-      {{- $extraTls := ternary (include "postino.extraTlsEnv" . | trim) "" $front }}
-      {{- if or $grpc $extraTls $tier.extraEnv }}
+      {{- if or $grpc $tier.extraEnv }}
       env:
         {{- if $grpc }}
         {{- include "postino.env" . | nindent 8 }}
-        {{- end }}
-        {{- with $extraTls }}
-        {{- nindent 8 . }}
         {{- end }}
         {{- with $tier.extraEnv }}
         {{- toYaml . | nindent 8 }}
@@ -277,7 +265,21 @@ spec:
         {{- end }}
       # Ready is a store that knows leaders of all shards, and any other that has reached the store.
       readinessProbe:
+        {{- if eq $name "store" }}
+        exec:
+          command:
+            - bash
+            - -c
+            - |
+              {{- $.Files.Get "files/ready.sh" | trim | nindent 14 }}
+            - ready.sh
+            - "2080"
+            - /etc/postino/rollback/{{ $settings }}
+            - /var/lib/postino/postino-data/store/identity
+            - {{ $full }}-store-ready.{{ include "postino.domain" $ }}.
+        {{- else }}
         grpc: {port: 2080, service: ready}
+        {{- end }}
         periodSeconds: 5
         timeoutSeconds: 3
         failureThreshold: 2
@@ -311,6 +313,9 @@ spec:
           readOnly: true
         - name: data
           mountPath: /var/lib/postino/postino-data
+        {{- if eq $name "store" }}
+        - {name: postino-rollback, mountPath: /etc/postino/rollback, readOnly: true}
+        {{- end }}
         {{- if $tmp }}
         - {name: postino-tmp, mountPath: /tmp}
         {{- end }}
@@ -341,7 +346,7 @@ spec:
   volumes:
     - name: config
       configMap:
-        name: {{ $full }}-config
+        name: {{ $settings }}
         items:
           - {key: {{ $name }}.toml, path: postino.toml}
     {{- if ne $name "store" }}
@@ -349,6 +354,8 @@ spec:
     - name: data
       emptyDir:
         sizeLimit: 16Mi
+    {{- else }}
+    - {name: postino-rollback, configMap: {name: {{ $full }}-rollback, optional: true}}
     {{- end }}
     {{- if $tmp }}
     # No sizeLimit: exceeding it would evict the store.

@@ -5,7 +5,10 @@ patches of the values are applied to them (_patches.tpl).
 {{- include "postino.defaults" . -}}
 {{- include "postino.guards" . -}}
 {{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "private" "gateway" "web" "pdb"
-      "networkpolicy" "cluster-init" "provision" "backup" "salvage" "archive-verify" "monitoring" "jaeger" "rspamd" "check" "probe" "guard" "extra" -}}
+      "networkpolicy" "cluster-init" "provision" "backup" "salvage" "archive-verify" "monitoring" "jaeger" "rspamd" "check" "probe" "check-settings" "guard" "extra" -}}
+{{- /* For later files: the objects by KIND/NAME, and by role the name of its ConfigMap. */ -}}
+{{- $_ := set . "Rendered" dict -}}
+{{- $_ = set . "SettingsNames" dict -}}
 {{- $unused := .Values.patches -}}
 {{- range $file := $files -}}
 {{- $manifests := include (printf "%s/_%s.yaml" $.Template.BasePath $file) $ -}}
@@ -14,6 +17,7 @@ patches of the values are applied to them (_patches.tpl).
 {{- if $object }}
 ---
 # _{{ $file }}.yaml
+{{- $_ := set $.Rendered (printf "%s/%s" $object.kind ($object.metadata).name) $object -}}
 {{- $patches := list -}}
 {{- range $patch := $.Values.patches -}}
 {{- if and (eq (default $object.kind $patch.kind) $object.kind) (eq (default $object.metadata.name $patch.name) $object.metadata.name) -}}

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Fails if a role would not start with ROLE.toml, which is beside this script.
+# usage: check-settings.sh ROLE [PREFIX…]
+# Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
+set -uo pipefail
+role=$1
+if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
+    echo "ok: $role: $answer"
+    exit 0
+fi
+for prefix in "${@:2}"; do
+    if [ -z "$(compgen -e -- "$prefix")" ]; then
+        echo "warning: $role was not checked, because a Secret or ConfigMap of its variables is missing. Without it: $answer"
+        exit 0
+    fi
+done
+echo "REFUSED: $role would not start: $answer"
+echo "Nothing has changed. Correct the value under config in your values, and try again."
+exit 1

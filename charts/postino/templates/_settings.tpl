@@ -1,0 +1,89 @@
+{{/*
+Copies the settings at or below some dotted paths: (list FROM PATHS INTO ""). The last is the path of FROM, with its dot.
+*/}}
+{{- define "postino.settings.pick" -}}
+{{- $paths := index . 1 -}}
+{{- $into := index . 2 -}}
+{{- $prefix := index . 3 -}}
+{{- range $key, $value := index . 0 -}}
+{{- if has (print $prefix $key) $paths -}}
+{{- $_ := set $into $key $value -}}
+{{- else if kindIs "map" $value -}}
+{{- $inner := dict -}}
+{{- include "postino.settings.pick" (list $value $paths $inner (print $prefix $key ".")) -}}
+{{- with $inner }}{{- $_ := set $into $key . }}{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Those of the settings that 0.4.0 knows, as TOML: (list $ SETTINGS). */}}
+{{- define "postino.settings.older" -}}
+{{- $known := dict -}}
+{{- include "postino.settings.pick" (list (index . 1) ((index . 0).Files.Get "files/settings-0.4.0.txt" | replace "\r" "" | splitList "\n") $known "") -}}
+{{- include "postino.toml" (dict "path" "" "table" $known) -}}
+{{- end -}}
+
+{{/* The file with which `patches` replace a role's settings in NAME-config, if any: (list $ "ingress"). */}}
+{{- define "postino.settings.patched" -}}
+{{- $ := index . 0 -}}
+{{- $key := print (index . 1) ".toml" -}}
+{{- $name := print (include "postino.fullname" $) "-config" -}}
+{{- $text := "" -}}
+{{- range $.Values.patches -}}
+{{- if and (eq (.kind | default "ConfigMap") "ConfigMap") (eq (.name | default $name) $name) -}}
+{{- $text = get (.merge.data | default dict) $key | default $text -}}
+{{- end -}}
+{{- end -}}
+{{- $text -}}
+{{- end -}}
+
+{{/*
+The name of the ConfigMap with a role's settings: (list $ "ingress"), and the settings if the caller has them. It
+changes with what the role reads, which replaces its pods. The rest of the file changes in place. That is safe for the
+image and the variables that the hook has checked it with, so those are in the name too.
+*/}}
+{{- define "postino.settingsName" -}}
+{{- $ := index . 0 -}}
+{{- $role := index . 1 -}}
+{{- $settings := dict -}}
+{{- if gt (len .) 2 }}{{- $settings = index . 2 }}{{- else }}{{- include "postino.config" (list $ $role $settings) }}{{- end -}}
+{{- $read := dict -}}
+{{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
+{{- $inputs := list
+      (include "postino.settings.patched" . | default (include "postino.toml" (dict "path" "" "table" $read)))
+      (include "postino.image" $)
+      (pick $.Values.podDefaults "extraEnv" "extraEnvFrom") (pick (index $.Values $role) "extraEnv" "extraEnvFrom") -}}
+{{- printf "%s-%s-%s" (include "postino.fullname" $) $role (toJson $inputs | sha256sum | trunc 10) -}}
+{{- end -}}
+
+{{/* The names of the ConfigMaps from which the release's pods have their settings, as JSON. Empty without a cluster. */}}
+{{- define "postino.settings.mounted" -}}
+{{- $names := list -}}
+{{- $selector := include "postino.selector" . | fromYaml -}}
+{{- range (lookup "v1" "Pod" .Release.Namespace "" | default dict).items -}}
+{{- $labels := .metadata.labels | default dict -}}
+{{- $hasEnded := has (dig "status" "phase" "" .) (list "Succeeded" "Failed") -}}
+{{- if and (not $hasEnded) (deepEqual $selector (pick $labels "app.kubernetes.io/name" "app.kubernetes.io/instance")) -}}
+{{- range .spec.volumes -}}
+{{- if and (eq .name "config") .configMap }}{{- $names = append $names .configMap.name }}{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- uniq $names | toJson -}}
+{{- end -}}
+
+{{/* A ConfigMap of settings: (dict "at" $ "name" NAME "data" DATA "keep" true). A kept one outlives its revision. */}}
+{{- define "postino.settings.configMap" -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "postino.metadata" (list .at .name "settings") | nindent 2 }}
+  {{- if .keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+  {{- end }}
+data:
+  {{- toYaml .data | nindent 2 }}
+{{- end -}}
