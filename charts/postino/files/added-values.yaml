@@ -59,6 +59,7 @@ values:
       virtualHosted: false
     salvageClaims: []
     withObjects: false
+  checkSettings: true
   cluster:
     holdLevel: 0
     restoreAt: ''
@@ -127,7 +128,9 @@ values:
     accounts: []
     administrators: []
     aliases: []
+    dkimKeys: []
     domains: []
+    groups: []
   relay:
     enabled: false
     from: []
@@ -229,6 +232,7 @@ values:
     existingSecret: ''
     sources: []
     to: []
+  storageClassName: ''
   store:
     quorumWaitSeconds: 7200
   tls:
