@@ -64,6 +64,9 @@ impl Services {
         let everywhere = shards.client_with(&options.directory);
         let (reaper, placement) = (Arc::<Notify>::default(), Arc::<Placement>::default());
         placement.hold_at(options.upgrade.hold_level);
+        if let Some(settings) = &options.settings {
+            placement.report_settings(settings.clone());
+        }
         if let Some(balancer) = &options.balancer {
             placement.configure(balancer.clone());
         }
@@ -138,6 +141,7 @@ impl Services {
             spool: spool.clone(),
             identity: identity.clone(),
             filter: filter.clone(),
+            webhook_hosts: options.webhook_hosts.as_slice().into(),
         });
         Self {
             search: SearchService::new(shards.clone()),

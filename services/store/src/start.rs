@@ -4,6 +4,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use postino_bucket::BucketError;
 use postino_client::{DirectoryConfig, RoutingClient};
+use postino_proto::cluster::v1::SettingDigests;
 use postino_seal::Keyring;
 use postino_store_db::KeyError;
 
@@ -40,6 +41,12 @@ pub struct StartOptions {
     pub bodies: BodiesConfig,
     /// Whether the feature level is held.
     pub upgrade: UpgradeConfig,
+    /// What the store reports of its settings; `None`: they are not compared.
+    #[doc(hidden)]
+    pub settings: Option<SettingDigests>,
+    /// The hosts for which a webhook may have an `http` URL.
+    #[doc(hidden)]
+    pub webhook_hosts: Vec<postino_net::WebhookHost>,
 }
 
 // Earlier releases had these traits, which `routing` does not have.

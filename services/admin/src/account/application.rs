@@ -46,7 +46,7 @@ pub enum WebhookAction {
     Add {
         /// The account's address.
         address: String,
-        /// The https URL that receives the events.
+        /// The URL that receives the events: https, or one of web_egress.webhook_hosts.
         url: String,
     },
     /// List an account's webhooks.

@@ -11,18 +11,23 @@ pub struct HttpsUrl {
     /// In lower case, and without the brackets of an IPv6 address.
     host: String,
     port: u16,
+    default_port: u16,
     target: String,
 }
 
 impl HttpsUrl {
     /// `None` for any other text, and for more than 2048 bytes.
     pub fn parse(text: &str) -> Option<Self> {
+        Self::with_scheme(text, "https", 443)
+    }
+
+    pub(crate) fn with_scheme(text: &str, scheme: &str, default_port: u16) -> Option<Self> {
         let uri: Uri = text.parse().ok().filter(|_| text.len() <= MAX_LENGTH)?;
         let authority = uri
             .authority()
-            .filter(|_| uri.scheme_str() == Some("https"))?;
+            .filter(|_| uri.scheme_str() == Some(scheme))?;
         let port = match authority.as_str().strip_prefix(authority.host())? {
-            "" => 443,
+            "" => default_port,
             rest => rest.strip_prefix(':')?.parse().ok()?,
         };
         let host = authority
@@ -31,7 +36,12 @@ impl HttpsUrl {
             .to_ascii_lowercase();
         let query = uri.query().map(|query| format!("?{query}"));
         let target = format!("{}{}", uri.path(), query.unwrap_or_default());
-        (!host.is_empty()).then_some(Self { host, port, target })
+        (!host.is_empty()).then_some(Self {
+            host,
+            port,
+            default_port,
+            target,
+        })
     }
 
     /// The host name or IP address.
@@ -58,9 +68,9 @@ impl HttpsUrl {
             true => format!("[{}]", self.host),
             false => self.host.clone(),
         };
-        match self.port {
-            443 => host,
-            port => format!("{host}:{port}"),
+        match self.port == self.default_port {
+            true => host,
+            false => format!("{host}:{}", self.port),
         }
     }
 }

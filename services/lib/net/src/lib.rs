@@ -32,6 +32,7 @@ mod rates;
 mod server_key;
 mod shutdown;
 pub mod tls;
+mod webhook_host;
 mod wire;
 
 pub use accept::{Acceptor, Unserved, serve_observed_sessions, serve_sessions};
@@ -53,6 +54,8 @@ pub use memory::{LetterMemory, LetterShare, Reservation, Tenure};
 pub use rates::{NetworkLimit, NetworkRate, Rate};
 pub use shutdown::Shutdown;
 pub use tls::{TlsAcceptor, TlsError};
+#[doc(hidden)]
+pub use webhook_host::{InternalUrl, WebhookHost};
 pub use wire::Wire;
 
 use std::net::SocketAddr;

@@ -8,7 +8,7 @@ use http::header::{HOST, USER_AGENT};
 use http::{Request, StatusCode};
 use ipnet::IpNet;
 use postino_net::http_client::{self, Body};
-use postino_net::{ClientTls, ClientTlsError, Connection, Verification};
+use postino_net::{ClientTls, ClientTlsError, Connection, InternalUrl, Verification, WebhookHost};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
@@ -42,6 +42,7 @@ pub enum EgressError {
 #[derive(Clone)]
 pub struct Egress {
     allowed: Vec<IpNet>,
+    webhook_hosts: Vec<WebhookHost>,
     tls: ClientTls,
 }
 
@@ -53,6 +54,7 @@ impl Egress {
         }
         Ok(Some(Self {
             allowed: config.allowed_networks.clone(),
+            webhook_hosts: config.webhook_hosts.clone(),
             tls: ClientTls::with_extra_ca(config.ca_file.as_deref(), CONNECT)?,
         }))
     }
@@ -71,25 +73,37 @@ impl Egress {
         fields: &[(&'static str, String)],
         body: Bytes,
     ) -> Result<StatusCode, EgressError> {
-        let mut request = Request::post(url.target())
-            .header(HOST, url.authority())
-            .header(USER_AGENT, "Postino");
-        for (name, value) in fields {
-            request = request.header(*name, value);
+        let request = request(url, fields, body)?;
+        let connection = connect(self.resolve(url).await?).await?;
+        exchange(self.secure(connection, url).await?, request).await
+    }
+
+    /// The same for a webhook of the account with this address, which may also reach its listed hosts.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn post_webhook(
+        &self,
+        account: &str,
+        url: &str,
+        fields: &[(&'static str, String)],
+        body: Bytes,
+    ) -> Result<StatusCode, EgressError> {
+        let Some(listed) = InternalUrl::listed(&self.webhook_hosts, account, url) else {
+            let why = "web_egress.webhook_hosts does not list the host for this account";
+            let url = HttpsUrl::parse(url).ok_or_else(|| not_sent(why))?;
+            return self.post(&url, fields, body).await;
+        };
+        let url = listed.parts();
+        let request = request(url, fields, body)?;
+        let mut connection = connect(addresses(url).await?).await?;
+        if !listed.is_plain() {
+            connection = self.secure(connection, url).await?;
         }
-        let request = request.body(Body::full(body)).map_err(not_sent)?;
-        let connection = self.connect(url).await?;
-        let response = timeout(
-            RESPONSE,
-            http_client::send(connection, request, Some(MAX_HEADER)),
-        );
-        let response = response.await.map_err(unanswered)?;
-        Ok(response.map_err(unanswered)?.status())
+        exchange(connection, request).await
     }
 
     async fn resolve(&self, url: &HttpsUrl) -> Result<Vec<SocketAddr>, EgressError> {
-        let found = timeout(CONNECT, lookup_host((url.host(), url.port()))).await;
-        let found: Vec<_> = found.map_err(not_sent)?.map_err(not_sent)?.collect();
+        let found = addresses(url).await?;
         match found
             .iter()
             .all(|it| address::is_allowed(it.ip(), &self.allowed))
@@ -99,22 +113,51 @@ impl Egress {
         }
     }
 
-    /// Connects to the addresses that were checked, so a second DNS answer cannot replace them.
-    async fn connect(&self, url: &HttpsUrl) -> Result<Connection, EgressError> {
-        let mut failure = not_sent("the host has no address");
-        for address in self.resolve(url).await?.into_iter().take(ADDRESSES) {
-            match timeout(CONNECT, TcpStream::connect(address)).await {
-                Ok(Ok(stream)) => {
-                    let connection = Connection::plain(stream).map_err(not_sent)?;
-                    let name = Verification::Name(url.host().to_owned());
-                    return self.tls.connect(connection, &name).await.map_err(not_sent);
-                }
-                Ok(Err(error)) => failure = not_sent(error),
-                Err(error) => failure = not_sent(error),
-            }
-        }
-        Err(failure)
+    async fn secure(&self, plain: Connection, url: &HttpsUrl) -> Result<Connection, EgressError> {
+        let name = Verification::Name(url.host().to_owned());
+        self.tls.connect(plain, &name).await.map_err(not_sent)
     }
+}
+
+fn request(
+    url: &HttpsUrl,
+    fields: &[(&'static str, String)],
+    body: Bytes,
+) -> Result<Request<Body>, EgressError> {
+    let mut request = Request::post(url.target())
+        .header(HOST, url.authority())
+        .header(USER_AGENT, "Postino");
+    for (name, value) in fields {
+        request = request.header(*name, value);
+    }
+    request.body(Body::full(body)).map_err(not_sent)
+}
+
+async fn addresses(url: &HttpsUrl) -> Result<Vec<SocketAddr>, EgressError> {
+    let found = timeout(CONNECT, lookup_host((url.host(), url.port()))).await;
+    Ok(found.map_err(not_sent)?.map_err(not_sent)?.collect())
+}
+
+/// Connects to the addresses that were checked, so a second DNS answer cannot replace them.
+async fn connect(addresses: Vec<SocketAddr>) -> Result<Connection, EgressError> {
+    let mut failure = not_sent("the host has no address");
+    for address in addresses.into_iter().take(ADDRESSES) {
+        match timeout(CONNECT, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => return Connection::plain(stream).map_err(not_sent),
+            Ok(Err(error)) => failure = not_sent(error),
+            Err(error) => failure = not_sent(error),
+        }
+    }
+    Err(failure)
+}
+
+async fn exchange(
+    connection: Connection,
+    request: Request<Body>,
+) -> Result<StatusCode, EgressError> {
+    let response = http_client::send(connection, request, Some(MAX_HEADER));
+    let response = timeout(RESPONSE, response).await.map_err(unanswered)?;
+    Ok(response.map_err(unanswered)?.status())
 }
 
 fn not_sent(cause: impl std::fmt::Display) -> EgressError {
@@ -150,5 +193,38 @@ mod tests {
             );
         }
         assert!(listener.accept().is_err());
+    }
+
+    #[tokio::test]
+    async fn a_listed_host_gets_only_its_accounts_webhooks_and_cannot_redirect() {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let [plain, secure] = ["http", "https"].map(|it| format!("{it}://{address}/"));
+        let entry = |url| serde_json::json!({"url": url, "accounts": ["a.test"]});
+        let config = serde_json::json!({"webhook_hosts": [entry(&plain), entry(&secure)]});
+        let config: EgressConfig = serde_json::from_value(config).unwrap();
+        let egress = Egress::new(&config).unwrap().unwrap();
+        let redirect = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(stream.read_u8().await.unwrap());
+            }
+            let reply = format!("HTTP/1.1 307 Moved\r\nLocation: {plain}next\r\n\r\n");
+            stream.write_all(reply.as_bytes()).await.unwrap();
+        };
+        let own = egress.post_webhook("shop@a.test", &plain, &[], Bytes::new());
+        let (status, ()) = tokio::join!(own, redirect);
+        assert_eq!(status.unwrap(), StatusCode::TEMPORARY_REDIRECT);
+        for url in [&plain, &secure] {
+            let foreign = egress.post_webhook("shop@b.test", url, &[], Bytes::new());
+            foreign.await.unwrap_err();
+        }
+        let url = HttpsUrl::parse(&secure).unwrap();
+        let push = egress.post(&url, &[], Bytes::new()).await;
+        assert!(matches!(push, Err(EgressError::Forbidden)), "{push:?}");
+        assert!(listener.into_std().unwrap().accept().is_err());
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use ipnet::IpNet;
+use postino_net::WebhookHost;
 use serde::{Deserialize, Serialize};
 
 /// Section `[web_egress]`: the HTTPS requests that access processes make for users, to push services
@@ -16,6 +17,9 @@ pub struct EgressConfig {
     /// Private networks that these requests may reach, such as that of your own push service. Any user,
     /// and any sender of mail, can cause a request to them.
     pub allowed_networks: Vec<IpNet>,
+    /// Internal servers that only webhooks may reach. Each is a table with `url` (`http://HOST:PORT` or
+    /// `https://HOST:PORT`) and `accounts`, the addresses or domains that may use it.
+    pub webhook_hosts: Vec<WebhookHost>,
     /// PEM file with root certificates that are trusted beside the system's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
@@ -26,6 +30,7 @@ impl Default for EgressConfig {
         Self {
             enabled: true,
             allowed_networks: Vec::new(),
+            webhook_hosts: Vec::new(),
             ca_file: None,
         }
     }

@@ -19,7 +19,7 @@ use postino_proto::store::v1::{
     TakeSentEventsRequest,
 };
 use postino_types::EmailAddress;
-use postino_web_egress::{Egress, HttpsUrl};
+use postino_web_egress::Egress;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -142,7 +142,7 @@ impl Follower {
                 None => dropped.push(event.number),
             }
         }
-        let post = |payload: Payload| self.post(batch.account, webhook, payload);
+        let post = |payload: Payload| self.post(&owner, webhook, payload);
         let mut outcome = post_all(payloads, post).await;
         outcome.done.extend(dropped);
         Ok(outcome)
@@ -160,23 +160,35 @@ impl Follower {
     }
 
     /// Whether the endpoint has accepted the event.
-    async fn post(&self, account: u64, webhook: &AccountWebhook, payload: Payload) -> bool {
-        let error = match timeout(REQUEST, self.request(webhook, payload)).await {
+    async fn post(
+        &self,
+        owner: &PrincipalEntry,
+        webhook: &AccountWebhook,
+        payload: Payload,
+    ) -> bool {
+        let error = match timeout(REQUEST, self.request(&owner.address, webhook, payload)).await {
             Ok(Ok(())) => return true,
             Ok(Err(error)) => error,
             Err(_) => "timed out".to_owned(),
         };
         let webhook = format!("{:016x}", webhook.id);
-        tracing::info!(account, %webhook, %error, "an account's webhook has failed");
+        tracing::info!(account = owner.id, %webhook, %error, "an account's webhook has failed");
         false
     }
 
-    async fn request(&self, webhook: &AccountWebhook, payload: Payload) -> Result<(), String> {
+    async fn request(
+        &self,
+        owner: &str,
+        webhook: &AccountWebhook,
+        payload: Payload,
+    ) -> Result<(), String> {
         let egress = self.egress.as_ref().ok_or("web_egress.enabled is off")?;
-        let url = HttpsUrl::parse(&webhook.url).ok_or("the URL is not valid")?;
         let _permit = self.connections.acquire().await;
         let fields = payload.fields(&webhook.secret, postino_clock::now_ms() / 1000);
-        match egress.post(&url, &fields, payload.body).await {
+        match egress
+            .post_webhook(owner, &webhook.url, &fields, payload.body)
+            .await
+        {
             Ok(status) if status.is_success() => Ok(()),
             Ok(status) => Err(format!("HTTP status {status}")),
             Err(error) => Err(error.to_string()),

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use postino_client::Channel;
-use postino_net::HttpsUrl;
+use postino_net::{HttpsUrl, InternalUrl};
 use postino_proto::admin::v1::applications_client::ApplicationsClient;
 use postino_proto::admin::v1::applications_server::Applications;
 use postino_proto::admin::v1::{
@@ -197,9 +197,13 @@ impl Applications for PeopleAdmin {
         let (group, request) = control_or_forward!(self, request, applications_at.add_webhook);
         let account = self.sending_account(&group, &request.address).await?;
         lookup::login_owner(&self.shards, &group, &request.address).await?;
-        // The access role checks the host's addresses for each request.
-        if HttpsUrl::parse(&request.url).is_none() {
-            let why = "a webhook needs an https URL of at most 2048 bytes, without a user name";
+        let owner = lookup::find_account(&self.shards, &group, &request.address).await?;
+        // The access role checks the list and the host's addresses for each request.
+        if HttpsUrl::parse(&request.url).is_none()
+            && InternalUrl::listed(&self.webhook_hosts, &owner.address, &request.url).is_none()
+        {
+            let why = "a webhook needs an https URL of at most 2048 bytes, without a user name; \
+                for http, web_egress.webhook_hosts must list the host and this account";
             return Err(Status::invalid_argument(why));
         }
         let mut secret = [0_u8; 24];

@@ -17,6 +17,9 @@ mod securing;
 mod split;
 mod usage;
 
+use std::sync::Arc;
+
+use postino_net::WebhookHost;
 use postino_store_admin_base::directory::DirectoryAdmin;
 use postino_store_admin_sharing::SharingAdmin;
 
@@ -25,6 +28,7 @@ use postino_store_admin_sharing::SharingAdmin;
 pub struct PeopleAdmin {
     pub directory: DirectoryAdmin,
     pub sharing: SharingAdmin,
+    pub webhook_hosts: Arc<[WebhookHost]>,
 }
 
 impl std::ops::Deref for PeopleAdmin {
