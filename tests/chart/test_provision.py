@@ -83,6 +83,7 @@ class Provision(unittest.TestCase):
             declared,
             {
                 "domains": ["example.org"],
+                "generate_dkim_keys": True,
                 "accounts": [
                     {"address": "alice@example.org", "quota": "1GiB", "update_password": True},
                     {"address": "bob@example.org"},
@@ -93,6 +94,22 @@ class Provision(unittest.TestCase):
         )
         for key in passwords(self.objects):
             self.assertRegex(key, r"^[-._a-zA-Z0-9]+$")
+
+    def test_names_and_groups_stay_text_and_a_key_stays_in_its_secret(self) -> None:
+        name, key = 'Zoë "Z" <&> \\ 😀 {{ x }}', {"domain": "example.org", "selector": "mail"}
+        groups = [{"address": "a@example.org", "name": name, "members": []}, {"address": "b@example.org"}]
+        provision = {
+            "accounts": [{"address": "zoe@example.org", "name": name}],
+            "groups": groups,
+            "dkimKeys": [key | {"existingSecret": "dkim", "key": "mail.private"}],
+        }
+        objects = chart.rendered({"provision": provision})
+        files = mounted(objects, {"dkim": {"mail.private": "the key"}})
+        declared = tomllib.loads(files[environment(objects)["FILE"]])
+        self.assertEqual(files[declared["dkim_keys"][0].pop("key_file")], "the key")
+        self.assertEqual((declared["dkim_keys"], declared["groups"]), ([key], groups))
+        self.assertEqual(declared["accounts"][0]["name"], name)
+        self.assertEqual(environment(objects)["LEVEL"], "9")
 
     def test_an_upgrade_keeps_generated_passwords_and_starts_a_new_job(self):
         secret = chart.named(self.objects, "Secret", "-passwords")

@@ -1,20 +1,26 @@
 #!/usr/bin/env bash
-# Applies the declared domains, accounts, aliases and administrators once the cluster has leaders. Safe to repeat.
+# Applies the values under `provision` once the cluster has leaders. Safe to repeat.
 #
 # STORES   the stores' gRPC endpoints, separated by spaces
 # FILE     the input of `postino apply`
 # ADMINISTRATORS   one a line: the address, then the domains; without domains, a global administrator
+# LEVEL    the feature level that these need, up to 9; may be empty
 set -uo pipefail
+
+# await_level STORE: a new or upgraded cluster takes a moment to reach it.
+await_level() {
+    [ -n "${LEVEL:-}" ] || return 0
+    local lower="\"level\": (null|[0-$((LEVEL - 1))])[^0-9]"
+    while [[ $(postino cluster status --json --endpoint "$1") =~ $lower ]]; do
+        echo "provision: waiting for feature level $LEVEL" >&2
+        sleep 2
+    done
+}
 
 # grant STORE
 grant() {
     local words domain scope
     [ -n "${ADMINISTRATORS:-}" ] || return 0
-    # A new or upgraded cluster takes a moment to reach the level.
-    while [[ $(postino cluster status --json --endpoint "$1") =~ \"level\":\ (null|[0-7])[^0-9] ]]; do
-        echo "provision: waiting for feature level 8" >&2
-        sleep 2
-    done
     while read -ra words; do
         scope=()
         for domain in "${words[@]:1}"; do scope+=(--domain "$domain"); done
@@ -27,6 +33,7 @@ while :; do
     for store in ${STORES:?}; do
         answer=$(postino cluster status --json --endpoint "$store") || continue
         if [[ $answer == *'"mail_shards":'* && $answer != *'"leader": null'* ]]; then
+            await_level "$store"
             postino apply "${FILE:?}" --endpoint "$store" && grant "$store"
             exit
         fi

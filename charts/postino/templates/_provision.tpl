@@ -1,6 +1,11 @@
-{{/* "yes" if the values declare a domain, an account, an alias or an administrator. */}}
+{{/* "yes" if the values declare anything. */}}
 {{- define "postino.provision.enabled" -}}
-{{- with .Values.provision }}{{ if or .domains .accounts .aliases .administrators }}yes{{ end }}{{ end -}}
+{{- with .Values.provision }}{{ if or .domains .dkimKeys .accounts .groups .aliases .administrators }}yes{{ end }}{{ end -}}
+{{- end -}}
+
+{{/* Not empty if they declare a DKIM key, a group or a display name. */}}
+{{- define "postino.provision.extended" -}}
+{{- with .Values.provision }}{{ if or .dkimKeys .groups }}yes{{ end }}{{ range .accounts }}{{ if hasKey . "name" }}yes{{ end }}{{ end }}{{ end -}}
 {{- end -}}
 
 {{/* The addresses whose passwords the chart generates, as a JSON list. */}}
@@ -24,16 +29,36 @@
 {{/* The input of `postino apply`. JSON strings and lists of them are valid TOML. */}}
 {{- define "postino.provision.file" -}}
 domains = {{ .Values.provision.domains | default list | toJson }}
+{{- if not (include "postino.olderImage" .) }}
+generate_dkim_keys = true
+{{- end }}
+{{- range $number, $_ := .Values.provision.dkimKeys }}
+
+[[dkim_keys]]
+domain = {{ toJson .domain }}
+selector = {{ toJson .selector }}
+key_file = "/etc/postino/provision/dkim/{{ $number }}"
+{{- end }}
 {{- range .Values.provision.accounts }}
 
 [[accounts]]
 address = {{ toJson .address }}
 password_file = "/etc/postino/provision/passwords/{{ include "postino.provision.key" .address }}"
+{{- if hasKey . "name" }}
+name = {{ toJson .name }}
+{{- end }}
 {{- with .quota }}
 quota = {{ toJson . }}
 {{- end }}
 {{- if .updatePassword }}
 update_password = true
+{{- end }}
+{{- end }}
+{{- range .Values.provision.groups }}
+
+[[groups]]
+{{- range $key, $value := . }}
+{{ $key }} = {{ toJson $value }}
 {{- end }}
 {{- end }}
 {{- range .Values.provision.aliases }}
@@ -44,13 +69,16 @@ targets = {{ toJson .targets }}
 {{- end }}
 {{- end -}}
 
-{{/* The spec of the Job. One volume holds the file and every password. */}}
+{{/* The spec of the Job. One volume holds the file, the passwords and the DKIM keys. */}}
 {{- define "postino.provision.job" -}}
 {{- $sources := list (dict "configMap" (dict "name" (printf "%s-provision" (include "postino.fullname" .)))) -}}
 {{- range .Values.provision.accounts -}}
 {{- $key := include "postino.provision.key" .address -}}
 {{- $item := dict "key" (ternary $key (.passwordKey | default "password") (empty .existingSecret)) "path" (printf "passwords/%s" $key) -}}
 {{- $sources = append $sources (dict "secret" (dict "name" (.existingSecret | default (include "postino.provision.secret" $)) "items" (list $item))) -}}
+{{- end -}}
+{{- range $number, $_ := .Values.provision.dkimKeys -}}
+{{- $sources = append $sources (dict "secret" (dict "name" .existingSecret "items" (list (dict "key" .key "path" (printf "dkim/%d" $number))))) -}}
 {{- end -}}
 {{- $grants := list -}}
 {{- range .Values.provision.administrators }}{{- $grants = append $grants (prepend (.domains | default list) .address | join " ") }}{{- end -}}
@@ -63,10 +91,14 @@ template:
     {{- include "postino.command" (dict "at" . "name" "provision" "restart" "Never" "inline" true "sources" $sources "env" (dict
           "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")
           "ADMINISTRATORS" (join "\n" $grants)
+          "LEVEL" (ternary (ternary "" "8" (empty $grants)) "9" (empty (include "postino.provision.extended" .)))
           "FILE" "/etc/postino/provision/provision.toml")) | nindent 4 }}
 {{- end -}}
 
 {{- define "postino.guards.provision" -}}
+{{- if and (include "postino.provision.extended" .) (include "postino.olderImage" .) -}}
+{{- fail "\n\nprovision: dkimKeys, groups and an account's name need an image of 0.5.0 or later" -}}
+{{- end -}}
 {{- $seen := dict -}}
 {{- range .Values.provision.accounts -}}
 {{- if hasKey $seen (lower .address) }}{{- fail (printf "\n\nprovision.accounts: %s is declared twice" .address) }}{{- end -}}

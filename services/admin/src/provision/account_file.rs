@@ -23,7 +23,7 @@ pub(super) struct Plan {
     pub(super) generated: Vec<(String, Secret)>,
 }
 
-/// Accounts that cannot be added go into the report.
+/// Accounts that cannot be added go into the report. An existing one only gains a missing display name.
 pub(super) fn plan(
     accounts: Vec<Account>,
     inventory: &Inventory,
@@ -34,6 +34,13 @@ pub(super) fn plan(
         let (line, address) = (account.line, account.address.to_string());
         if let Some(reason) = conflict(&account, inventory) {
             report.skip(line, reason);
+            continue;
+        }
+        if let Some(old) = inventory.accounts.get(&account.address.folded()) {
+            match old.name.is_empty() && !account.name.is_empty() {
+                true => plan.steps.push(Step::name(line, address, account.name)),
+                false => report.skip(line, format!("{address} exists already and stays as it is")),
+            }
             continue;
         }
         if let Some(GivenPassword::Plain(plain)) = &account.password
@@ -87,9 +94,8 @@ fn conflict(account: &Account, inventory: &Inventory) -> Option<String> {
             "{address} exists already and is enabled, but the file marks it as disabled; \
              postino account disable {address} disables it"
         )),
-        Some(_) => Some(format!("{address} exists already and stays as it is")),
         None if inventory.aliases.contains_key(&key) => Some(format!("{address} is an alias")),
-        None => None,
+        _ => None,
     }
 }
 

@@ -1,5 +1,8 @@
 //! `postino apply`: makes the system match a file, and deletes nothing.
 
+mod groups;
+mod keys;
+
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
@@ -13,7 +16,7 @@ use toml::Spanned;
 use super::alias_plan::is_localhost;
 use super::change::{self, Change, Profile, Step};
 use super::inventory::{Inventory, key};
-use super::manifest::{Account, Alias, Manifest};
+use super::manifest::{Account, Alias, Manifest, display_name};
 use super::report::{Outcome, Report};
 use super::rules;
 use crate::AdminError;
@@ -24,7 +27,7 @@ use crate::target::Target;
 #[derive(Debug, Args)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub struct ApplyArgs {
-    /// A TOML file with domains, accounts, aliases and rules.
+    /// A TOML file with domains, DKIM keys, accounts, groups, aliases and rules; "-" reads standard input.
     file: PathBuf,
     /// Print the report and change nothing.
     #[arg(long)]
@@ -53,7 +56,11 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     let invalid = |why: String| AdminError::Input(format!("{}: {why}", file.display()));
     let manifest = Manifest::parse(&text).map_err(invalid)?;
     let admin = target.admin()?;
-    let inventory = Inventory::load(&admin).await?;
+    let mut inventory = Inventory::load(&admin).await?;
+    inventory.load_groups(&admin).await?;
+    inventory
+        .load_domains(&target, manifest.member_domains())
+        .await?;
     let mut planner = Planner {
         inventory: &inventory,
         directory: file.parent().unwrap_or(Path::new("")),
@@ -72,9 +79,14 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
             .await?;
         planned.push((line(domain), step));
     }
+    for entry in &manifest.dkim_keys {
+        let line = line(&entry.domain);
+        planned.push((line, planner.dkim_key(line, entry, &admin).await?));
+    }
     for account in &manifest.accounts {
         let line = line(&account.address);
         planned.push((line, planner.account(line, account)));
+        planned.extend(planner.name(line, account).map(|step| (line, Ok(step))));
         planned.extend(
             planner
                 .limits(line, account)
@@ -86,6 +98,20 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
         let line = line(&alias.address);
         planned.push((line, planner.alias(line, alias)));
     }
+    let mut stored_groups = Vec::new();
+    for group in &manifest.groups {
+        let (line, old) = (
+            line(&group.address),
+            planner.stored_group(group, &admin).await?,
+        );
+        planned.push((line, planner.group(line, group, &old)));
+        stored_groups.push((line, group, old));
+    }
+    let directory = groups::Directory::new(&planner, planned.iter().flat_map(|(_, step)| step));
+    for (line, group, old) in stored_groups {
+        let step = directory.membership(line, group, &old, &mut report);
+        planned.extend(step.transpose().map(|step| (line, step)));
+    }
     let (mut steps, mut errors) = (Vec::new(), String::new());
     for (line, step) in planned {
         match step {
@@ -93,7 +119,11 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
             Err(why) => errors += &format!("\nline {line}: {why}"),
         }
     }
+    if manifest.generate_dkim_keys {
+        steps.extend(keys::generated(&steps));
+    }
     let added = steps.iter().filter(|step| step.outcome == Outcome::Added);
+    let added = added.filter(|step| !matches!(step.change, Change::ImportKey(_)));
     let context = rules::Context {
         directory: planner.directory,
         declared: &planner.declared,
@@ -190,12 +220,13 @@ impl Planner<'_> {
             ));
         }
         let bytes = account.quota()?;
+        let shown = display_name(account.name.as_deref())?.unwrap_or_default();
         let Some(old) = self.inventory.accounts.get(&key(&name)) else {
             let quota = bytes.map(|bytes| Quota { bytes, messages: 0 });
             return Ok(Step::account(
                 line,
                 name,
-                Profile::user(account.password(self.directory)?),
+                Profile::user(account.password(self.directory)?, shown),
                 quota,
                 false,
             ));
@@ -219,6 +250,16 @@ impl Planner<'_> {
             outcome: Outcome::Unchanged,
             subject,
         })
+    }
+
+    /// `None` unless an existing account's name differs. The account's own step reports an invalid one.
+    fn name(&self, line: u64, account: &Account) -> Option<Step> {
+        let old = self
+            .inventory
+            .accounts
+            .get(&key(account.address.get_ref()))?;
+        let name = display_name(account.name.as_deref()).ok()??;
+        (name != old.name).then(|| Step::name(line, old.address.clone(), name))
     }
 
     /// `None` if the entry declares no limit.
@@ -325,12 +366,14 @@ impl Planner<'_> {
                 accounts,
                 aliases,
                 domain_aliases,
+                groups,
                 ..
             } = self.inventory;
             let exists = |key: String| {
                 self.declared.contains(&key)
                     || accounts.contains_key(&key)
                     || aliases.contains_key(&key)
+                    || groups.contains(&key)
             };
             let is_known = exists(target.folded())
                 || target.without_tag().is_some_and(|it| exists(it.folded()))

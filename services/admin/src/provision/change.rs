@@ -9,8 +9,10 @@ use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::SetSplitRequest;
 use postino_proto::admin::v1::{
     AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, ChangeAliasRequest,
-    SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
+    ChangeGroupRequest, ImportDkimKeyRequest, SetAccountNameRequest, SetDisabledRequest,
+    SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
+use postino_proto::groups::MAX_CHANGES;
 use postino_proto::store::v1::{Credential, SendingLimit};
 use postino_roster::Quota;
 use tokio::sync::Semaphore;
@@ -18,6 +20,7 @@ use tokio::sync::Semaphore;
 use super::inventory::{Inventory, key, same_targets};
 use super::report::{Outcome, Report};
 use crate::account::{limits, password};
+use crate::domain::dkim;
 use crate::progress::{Progress, Unit};
 use crate::{AdminError, is_new};
 pub(super) use profile::Profile;
@@ -33,6 +36,8 @@ pub(super) enum Change {
     Domain,
     /// Turns split delivery on.
     Split,
+    ImportKey(ImportDkimKeyRequest),
+    GenerateKey,
     DomainAlias {
         target: String,
     },
@@ -48,6 +53,14 @@ pub(super) enum Change {
     },
     /// Of an account.
     Limits(SendingLimit),
+    /// The display name of an existing account.
+    Name(String),
+    /// Adds an empty group, or sets the display name of an existing one.
+    Group {
+        name: Option<String>,
+    },
+    /// A group's members and senders.
+    Membership(ChangeGroupRequest),
     Alias {
         targets: Vec<String>,
     },
@@ -145,15 +158,31 @@ impl Step {
         }
     }
 
+    /// Gives an existing account another display name.
+    pub(super) fn name(line: u64, address: String, name: String) -> Self {
+        Self {
+            line,
+            subject: format!("name of {address} to \"{name}\""),
+            name: address,
+            change: Change::Name(name),
+            outcome: Outcome::Changed,
+        }
+    }
+
     /// Steps of a later stage depend on those of an earlier one.
     fn stage(&self) -> u8 {
         match self.change {
             Change::Domain => 0,
-            Change::Split => 1,
-            Change::Account { .. } | Change::Update { .. } | Change::DomainAlias { .. } => 2,
+            Change::Split | Change::ImportKey(_) | Change::GenerateKey => 1,
+            Change::Account { .. }
+            | Change::Update { .. }
+            | Change::DomainAlias { .. }
+            | Change::Name(_)
+            | Change::Group { .. } => 2,
             Change::Alias { .. }
             | Change::Members { .. }
             | Change::Forward { .. }
+            | Change::Membership(_)
             | Change::Limits(_) => 3,
         }
     }
@@ -225,8 +254,9 @@ impl Writer<'_> {
                     Ok(()) => report.record(step.line, step.outcome, step.subject.clone()),
                     Err(error) => {
                         report.skip(step.line, format!("{}: {error}", step.name));
-                        // Without split delivery, new accounts would take the old server's mail.
-                        if matches!(step.change, Change::Split)
+                        // Without split delivery, new accounts would take the old server's mail. Without
+                        // the declared key, they would send unsigned mail.
+                        if matches!(step.change, Change::Split | Change::ImportKey(_))
                             || matches!(error, AdminError::Call(CallError::Unavailable(_)))
                         {
                             return;
@@ -247,6 +277,34 @@ impl Writer<'_> {
                 let (domain, on) = (address, true);
                 admin.set_split(SetSplitRequest { domain, on }).await?;
             }
+            Change::ImportKey(request) => {
+                admin.import_dkim_key(request.clone()).await?;
+            }
+            Change::GenerateKey => {
+                // An RSA key takes a core of the store.
+                let _turn = self.hashing.acquire_many(HASHES_AT_ONCE as u32).await;
+                if dkim::provide(admin, &address).await.is_empty() {
+                    return Err(AdminError::Input("it has no DKIM key".to_owned()));
+                }
+            }
+            Change::Name(name) => {
+                let name = name.clone();
+                admin
+                    .set_account_name(SetAccountNameRequest { address, name })
+                    .await?;
+            }
+            Change::Group { name } => {
+                let request = ChangeGroupRequest {
+                    address,
+                    name: name.clone(),
+                    ..ChangeGroupRequest::default()
+                };
+                match step.outcome {
+                    Outcome::Added => admin.add_group(request).await?,
+                    _ => admin.change_group(request).await?,
+                };
+            }
+            Change::Membership(request) => self.change_group(request.clone()).await?,
             Change::DomainAlias { target } => {
                 let request = AddDomainAliasRequest {
                     domain: address,
@@ -315,6 +373,22 @@ impl Writer<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Many members take several calls.
+    async fn change_group(&self, mut request: ChangeGroupRequest) -> Result<(), CallError> {
+        loop {
+            let remove = request
+                .remove
+                .split_off(request.remove.len().min(MAX_CHANGES));
+            let space = MAX_CHANGES - request.remove.len();
+            let add = request.add.split_off(request.add.len().min(space));
+            self.admin.change_group(request.clone()).await?;
+            if add.is_empty() && remove.is_empty() {
+                return Ok(());
+            }
+            (request.add, request.remove) = (add, remove);
+        }
     }
 
     async fn set_quota(&self, address: &str, quota: Option<Quota>) -> Result<(), CallError> {

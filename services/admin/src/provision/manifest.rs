@@ -1,23 +1,27 @@
 //! The TOML file of `postino apply`.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use postino_client::credential::GivenPassword;
 use postino_config::ByteSize;
 use postino_textfile::decode_exact;
-use postino_types::Secret;
+use postino_types::{EmailAddress, Secret};
 use serde::Deserialize;
 use toml::Spanned;
 
 use crate::account::limits::Limit;
 
-/// The declared domains, accounts, aliases and rules.
+/// The declared domains, DKIM keys, accounts, groups, aliases and rules.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Manifest {
     pub(super) domains: Vec<Spanned<String>>,
     pub(super) split_domains: Vec<Spanned<String>>,
+    pub(super) generate_dkim_keys: bool,
+    pub(super) dkim_keys: Vec<DkimKey>,
     pub(super) accounts: Vec<Account>,
+    pub(super) groups: Vec<Group>,
     pub(super) aliases: Vec<Alias>,
     pub(super) rules: Vec<Spanned<toml::Table>>,
 }
@@ -26,6 +30,7 @@ pub(super) struct Manifest {
 #[serde(deny_unknown_fields)]
 pub(super) struct Account {
     pub(super) address: Spanned<String>,
+    pub(super) name: Option<String>,
     password_file: Option<PathBuf>,
     password_env: Option<String>,
     password_hash: Option<String>,
@@ -43,8 +48,41 @@ pub(super) struct Alias {
     pub(super) targets: Vec<String>,
 }
 
+/// A key that is left out keeps what the group has.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Group {
+    pub(super) address: Spanned<String>,
+    pub(super) name: Option<String>,
+    pub(super) members: Option<Vec<String>>,
+    pub(super) senders: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct DkimKey {
+    pub(super) domain: Spanned<String>,
+    pub(super) selector: String,
+    pub(super) key_file: PathBuf,
+}
+
+/// Checks a display name, if one is declared.
+pub(super) fn display_name(name: Option<&str>) -> Result<Option<String>, String> {
+    name.map(postino_roster::display_name).transpose()
+}
+
 impl Manifest {
-    /// The error names the line without quoting it, since it may hold a password.
+    /// The domains of the groups' members.
+    pub(super) fn member_domains(&self) -> HashSet<String> {
+        let members = self
+            .groups
+            .iter()
+            .flat_map(|it| it.members.iter().flatten());
+        let members = members.filter_map(|it| it.parse::<EmailAddress>().ok());
+        members.map(|it| it.domain().to_string()).collect()
+    }
+
+    /// The error names the line without quoting it, since it may hold a password or a key.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error: toml::de::Error| {
             let line = line_at(text, error.span().map_or(0, |span| span.start));
@@ -53,7 +91,11 @@ impl Manifest {
                 true => "; the line has a no-break space or a typographic quote",
                 false => "",
             };
-            format!("line {line}: {}{cause}", error.message())
+            // serde quotes a misplaced string.
+            match error.message().rsplit_once("\", expected ") {
+                Some((_, expected)) => format!("line {line}: expected {expected}, not a string"),
+                None => format!("line {line}: {}{cause}", error.message()),
+            }
         })
     }
 }
@@ -164,7 +206,11 @@ mod tests {
 
     #[test]
     fn an_error_names_the_line_and_not_the_password() {
-        for rest in ["password = \"secret\"", "password_hash = secret"] {
+        for rest in [
+            "password = \"secret\"",
+            "password_hash = secret",
+            "update_password = 'secret'",
+        ] {
             let text = format!("[[accounts]]\naddress = \"a@example.org\"\n{rest}\n");
             let error = Manifest::parse(&text).err().unwrap();
             assert!(

@@ -12,6 +12,7 @@ mod manifest;
 mod report;
 mod rules;
 
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -29,7 +30,7 @@ use report::Report;
 /// The arguments of `postino account import`.
 #[derive(Debug, Args)]
 pub struct AccountImportArgs {
-    /// A Dovecot passwd-file, postfix-accounts.cf or a CSV file; detected by content.
+    /// A Dovecot passwd-file, postfix-accounts.cf or a CSV file; detected by content. "-" reads standard input.
     file: PathBuf,
     /// The domain of user names that have none.
     #[arg(long)]
@@ -54,7 +55,7 @@ pub struct AccountImportArgs {
 /// The arguments of `postino alias import`.
 #[derive(Debug, Args)]
 pub struct AliasImportArgs {
-    /// A Postfix virtual table, an aliases file or a CSV file; detected by content.
+    /// A Postfix virtual table, an aliases file or a CSV file; detected by content. "-" reads standard input.
     file: PathBuf,
     /// The domain of names that have none (myorigin in Postfix), and of addresses at localhost.
     #[arg(long)]
@@ -69,7 +70,14 @@ pub struct AliasImportArgs {
 }
 
 fn read(file: &Path) -> Result<Vec<u8>, AdminError> {
-    std::fs::read(file).map_err(|error| AdminError::Input(format!("{}: {error}", file.display())))
+    let mut bytes = Vec::new();
+    let read = postino_command::input::open(file).and_then(|mut it| it.read_to_end(&mut bytes));
+    match read.map_err(|error| AdminError::Input(format!("{}: {error}", file.display())))? {
+        0 if file == Path::new("-") => Err(AdminError::Input(
+            "standard input is empty; kubectl exec and docker exec need -i".to_owned(),
+        )),
+        _ => Ok(bytes),
+    }
 }
 
 /// The error for a problem of the whole file.

@@ -3,7 +3,7 @@
 pub(crate) mod csv;
 mod passwd;
 mod password;
-mod profile;
+pub(crate) mod profile;
 mod unlabelled;
 
 use std::collections::HashMap;

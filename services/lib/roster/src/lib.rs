@@ -20,6 +20,8 @@ mod status;
 mod table;
 mod text;
 
+#[doc(hidden)]
+pub use accounts::profile::display_name;
 pub use accounts::{Account, AccountFile, AccountKind, AccountOptions, read_accounts};
 pub use aliases::{
     AliasEntry, AliasFile, AliasKind, alias_address, read_aliases, unsupported_target,

@@ -5,6 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use anyhow::{Context, Result};
 use postino_tests::Postino;
 use postino_tests::imap::Imap;
+use postino_tests::process::binary;
+use postino_tests::program::run_with;
 use serde_json::{Value, json};
 
 const EXPORT: &str = "\
@@ -69,7 +71,9 @@ async fn an_export_without_passwords_gets_generated_ones_in_a_private_file() -> 
     let aliases: Vec<Value> = serde_json::from_str(&aliases)?;
     let sales = json!({"address": "sales@example.org", "targets": ["nora@example.org"]});
     assert!(aliases.contains(&sales), "{aliases:?}");
-    an_exchange_export_serves_both_imports(&postino).await
+    an_exchange_export_serves_both_imports(&postino).await?;
+    a_weak_password_is_set_with_a_warning(&postino).await?;
+    a_second_import_adds_missing_names(&postino).await
 }
 
 async fn an_exchange_export_serves_both_imports(postino: &Postino) -> Result<()> {
@@ -105,17 +109,41 @@ async fn an_exchange_export_serves_both_imports(postino: &Postino) -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
-async fn the_command_line_warns_of_a_weak_password_and_sets_it() -> Result<()> {
-    let postino = Postino::start().await?;
+async fn a_weak_password_is_set_with_a_warning(postino: &Postino) -> Result<()> {
     let file = postino.data().with_file_name("weak.csv");
-    std::fs::write(&file, "email,password\nnora@example.org,nora2026\n")?;
+    std::fs::write(&file, "email,password\nvera@example.org,vera2026\n")?;
     let import = ["account", "import", &file.to_string_lossy()];
     let imported = postino.command(&import).await?;
     let is_warned = imported
         .stderr
-        .contains("line 2: nora@example.org gets a weak password");
+        .contains("line 2: vera@example.org gets a weak password");
     assert!(imported.code == 0 && is_warned, "{imported:?}");
-    Imap::login(postino.imap(), "nora@example.org", "nora2026").await?;
+    Imap::login(postino.imap(), "vera@example.org", "vera2026").await?;
+    Ok(())
+}
+
+async fn a_second_import_adds_missing_names(postino: &Postino) -> Result<()> {
+    let (binary, data) = (
+        binary()?.display().to_string(),
+        postino.data().display().to_string(),
+    );
+    let import = ["account", "import", "-", "--data", &data];
+    let file = "email,name,password\nvera@example.org,Vera Lee,other\nzoe@example.org,Z,other\n";
+    let imported = run_with(&binary, &import, file.as_bytes()).await?;
+    assert!(
+        imported.text().contains("changed 1, skipped 1"),
+        "{imported:?}"
+    );
+    let listed = postino.done(&["account", "list", "--json"]).await?;
+    assert!(
+        listed.contains("Vera Lee") && listed.contains("Hill, Zoë"),
+        "{listed}"
+    );
+    Imap::login(postino.imap(), "vera@example.org", "vera2026").await?;
+    let empty = run_with(&binary, &import, b"").await?;
+    assert!(
+        empty.code == 1 && empty.stderr.contains("need -i"),
+        "{empty:?}"
+    );
     Ok(())
 }

@@ -16,10 +16,10 @@ pub(in crate::provision) struct Profile {
 }
 
 impl Profile {
-    pub(in crate::provision) fn user(password: GivenPassword) -> Self {
+    pub(in crate::provision) fn user(password: GivenPassword, name: String) -> Self {
         Self {
             password: Some(password),
-            name: String::new(),
+            name,
             room: false,
         }
     }

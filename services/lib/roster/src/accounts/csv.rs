@@ -127,7 +127,7 @@ fn warn_of_export(
 struct Columns {
     layout: Layout,
     identity: Identity,
-    name: Option<usize>,
+    name: Option<profile::NameColumn>,
     password: Option<usize>,
     scheme: Option<usize>,
     domain: Option<usize>,
@@ -160,7 +160,7 @@ impl Columns {
         Ok(Self {
             layout,
             identity: Identity::of(table, address),
-            name: first(Field::Name),
+            name: profile::NameColumn::of(table),
             password,
             scheme: first(Field::Scheme),
             domain: first(Field::Domain),
@@ -173,7 +173,7 @@ impl Columns {
     fn read(&self, table: &Table) -> Vec<usize> {
         let quota = self.quota.map(|(column, _)| column);
         let optional = [
-            self.name,
+            self.name.map(|it| it.index),
             self.default_quota,
             self.password,
             self.scheme,
@@ -231,7 +231,7 @@ impl Columns {
         let (quota, unit) = self.quota.filter(|_| is_default != Some(true)).unzip();
         let bytes = optional(quota).map(|value| quota::size(value, unit.flatten()));
         let bytes = bytes.transpose().map_err(problem)?;
-        let display_name = self.name.map(|it| profile::name(record, it, notes));
+        let display_name = self.name.map(|it| it.read(record, notes));
         Ok(Some(Row {
             line: record.line,
             layout: self.layout,

@@ -46,6 +46,27 @@ fn a_name_never_becomes_a_password() {
 }
 
 #[test]
+fn name_is_the_display_name_beside_an_address_column() {
+    for (text, columns, name, warnings) in [
+        ("email,name,password\nA@,Ann Lee,x", "", "Ann Lee", 0),
+        ("Name;E-Mail\n山田;A@", "", "山田", 0),
+        ("name,email,Display name\nLee,A@,Ann Lee", "", "Ann Lee", 1),
+        ("name,email\na.lee,A@", "", "", 1),
+        ("name,email\na.lee,A@", "name=name", "a.lee", 0),
+        ("name,password\nA@,x", "name=address", "", 0),
+        ("email,name\nA@,Ann", "name=ignore", "", 0),
+        ("Vorname;Name;E-Mail\nAnn;Lee;A@", "", "", 1),
+        ("email,name\nA@,J?rg", "", "", 1),
+    ] {
+        let text = text.replace("A@", "a@example.org");
+        let options = generating(&Vec::from_iter(columns.split_whitespace()));
+        let file = read_accounts(text.as_bytes(), &options, &|_| true).unwrap();
+        assert_eq!(file.accounts[0].name, name, "{text}");
+        assert_eq!(file.notes.warnings.len(), warnings, "{text}");
+    }
+}
+
+#[test]
 fn plaintext_without_a_heading_needs_the_option_or_a_mapping() {
     let text = "a@example.org,pw-1-Zq8x";
     let expected = [

@@ -61,11 +61,12 @@ fn spreadsheet_variants_give_the_same_account() {
 
 #[test]
 fn titles_and_further_columns_are_named() {
-    let text = "Exported: today\nName;Email;Password;Quota;Active\nA;a@example.org;HASH;2 GB;no";
+    let text =
+        "Exported: today\nName;Email;Password;Quota;Active;City\nA;a@example.org;HASH;2 GB;no;Rome";
     let expected = [
         "account a@example.org, imported hash, quota 2 GiB, disabled",
         "warning 1: the row is above the header and is ignored",
-        "warning 2: ignored columns: \"Name\"",
+        "warning 2: ignored columns: \"City\"",
     ];
     assert_eq!(read(text), expected);
 }
