@@ -41,6 +41,8 @@ pub use process::run::{Clients, DeliveryQueue, QueueError};
 pub use process::service::QueueService;
 #[doc(hidden)]
 pub use process::status::StatusService;
+#[doc(hidden)]
+pub use process::way_out::WayOutService;
 pub use remote::smart_hosts::{check_token_urls, publish_smart_hosts};
 pub use reports::Reporter;
 pub use shard::{asked, lease, peers};

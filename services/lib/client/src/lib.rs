@@ -46,7 +46,7 @@ pub use items::Items;
 pub use local::{LocalPages, LocalReads, LocalStore};
 pub use queue::QueueClient;
 #[doc(hidden)]
-pub use queue_status::queue_status;
+pub use queue_status::{queue_status, test_way_out};
 #[doc(hidden)]
 pub use retry::is_broken_stream;
 pub use routing::{RoutingClient, RoutingClientConfig};

@@ -193,7 +193,7 @@ pub struct SourcePoolConfig {
 pub struct SourceConfig {
     /// The IP address that messages leave from.
     pub address: IpAddr,
-    /// The name in EHLO; unset: `hostname`.
+    /// The name in EHLO; unset: `public.helo`, or else `hostname`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helo: Option<String>,
 }

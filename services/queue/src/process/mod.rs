@@ -7,3 +7,4 @@ pub(crate) mod released;
 pub(crate) mod run;
 pub(crate) mod service;
 pub(crate) mod status;
+pub(crate) mod way_out;

@@ -19,6 +19,8 @@ pub struct QueueOptions {
     pub recipients_limit: usize,
     /// This host's name in EHLO and DSNs.
     pub hostname: Domain,
+    /// The name in EHLO, if it is not `hostname`. The `helo` of a source overrides it.
+    pub helo: Option<Domain>,
     /// The gRPC URL at which other queue processes reach this one. Default: empty, for a single process.
     pub endpoint: String,
     /// The store with the spam filter's samples. If it is set, this process trains the filter while it holds
@@ -34,6 +36,7 @@ impl QueueOptions {
             outbound: OutboundSection::default(),
             recipients_limit: usize::MAX,
             hostname,
+            helo: None,
             endpoint: String::new(),
             spam_store: None,
         }

@@ -26,6 +26,7 @@ use crate::ports::{Routing, Store};
 use crate::process::options::QueueOptions;
 use crate::process::service::QueueService;
 use crate::process::status::StatusService;
+use crate::process::way_out::WayOutService;
 use crate::remote::shaping::Shaping;
 use crate::remote::sites::{SiteSettings, Sites};
 use crate::remote::smart_hosts::Configured;
@@ -97,6 +98,7 @@ impl DeliveryQueue {
             outbound,
             recipients_limit,
             hostname,
+            helo,
             endpoint,
             spam_store,
         } = options;
@@ -145,7 +147,7 @@ impl DeliveryQueue {
             queue: QueueClient::new(clients.channels.clone()),
             old_peers: OldPeers::default(),
             for_peers: PeerAttempts::default(),
-            session: SessionSettings::new(&config.remote, &hostname, tls)?,
+            session: SessionSettings::new(&config.remote, helo.as_ref().unwrap_or(&hostname), tls)?,
             unreachable: crate::remote::Unreachable::default(),
             config: config.remote.clone(),
             terms: config.terms(),
@@ -209,6 +211,12 @@ impl DeliveryQueue {
             remote: Arc::clone(&self.remote),
             instance: Arc::clone(&self.identity.instance),
         }
+    }
+
+    /// The gRPC service that tests the way out.
+    #[doc(hidden)]
+    pub fn way_out(&self) -> WayOutService {
+        WayOutService::new(Arc::clone(&self.remote))
     }
 
     /// The queue's tracking events. They are logged in any case; the caller has them stored.

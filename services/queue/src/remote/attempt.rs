@@ -441,7 +441,7 @@ impl Remote {
 }
 
 /// The deferral after a failed connection through a proxy. It names the host only if the proxy tried it.
-fn proxy_reply(target: &Target, error: &ProxyError) -> Reply {
+pub(super) fn proxy_reply(target: &Target, error: &ProxyError) -> Reply {
     match (error.fault, target.proxy()) {
         (Fault::Down | Fault::Refused, Some(proxy)) => proxy.deferral(&error.why),
         _ => SessionError::Proxy(error.clone()).failure(target).reply,
@@ -450,7 +450,7 @@ fn proxy_reply(target: &Target, error: &ProxyError) -> Reply {
 
 /// The addresses to try: the first ones of each host, host after host, and then the rest. Those that no
 /// way leads to come last: without IPv6, they would take the places of others.
-fn targets(
+pub(super) fn targets(
     route: &Route,
     relay: Option<&Arc<Relay>>,
     most: usize,
@@ -482,7 +482,7 @@ fn targets(
 }
 
 /// Whether this machine knows a way to an address (RFC 6724 section 6, rule 1). Nothing is sent.
-fn is_reachable(address: SocketAddr) -> bool {
+pub(super) fn is_reachable(address: SocketAddr) -> bool {
     let ours: IpAddr = match address {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),

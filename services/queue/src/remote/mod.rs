@@ -31,6 +31,7 @@ mod transaction;
 mod transfer;
 mod unreachable;
 mod verdicts;
+mod way_out;
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};

@@ -7,11 +7,10 @@ use tokio::time::Instant;
 
 use super::attempt::Target;
 use super::course::Failure;
-use super::security::{Security, login_failed};
+use super::security::login_failed;
 use super::session::{Session, SessionError, TlsUse};
 use super::unreachable::Outage;
 use super::{Parcel, Remote};
-use crate::config::Starttls;
 use crate::remote::proxy::ProxyError;
 use crate::telemetry::tracking;
 
@@ -30,11 +29,7 @@ impl Remote {
         route: &Route,
         target: &Target,
     ) -> Result<Session, NotOpened> {
-        let tls = match (&target.security, self.session.starttls) {
-            (Security::May, Starttls::Opportunistic) => TlsUse::IfOffered,
-            (Security::May, Starttls::Never) | (Security::None, _) => TlsUse::Never,
-            _ => TlsUse::Required,
-        };
+        let tls = self.session.tls_use(target);
         let opened = Session::open(target, tls, &self.session).await;
         self.metrics.connected(&opened);
         match &opened {

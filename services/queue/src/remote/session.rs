@@ -51,6 +51,29 @@ impl SessionSettings {
         })
     }
 
+    /// The same settings, with a connect timeout of at most `limit`.
+    pub(super) fn connecting_within(&self, limit: postino_config::Duration) -> Self {
+        let mut settings = self.clone();
+        Arc::make_mut(&mut settings.config).connect_timeout =
+            limit.min(self.config.connect_timeout);
+        settings
+    }
+
+    /// Our name in EHLO.
+    pub(super) fn hello<'a>(&'a self, target: &'a Target) -> &'a ClientName {
+        let own = target.source.as_ref().and_then(|it| it.hello.as_ref());
+        own.unwrap_or(&self.hello)
+    }
+
+    /// How the first connection to a target uses TLS.
+    pub(super) fn tls_use(&self, target: &Target) -> TlsUse {
+        match (&target.security, self.starttls) {
+            (Security::May, Starttls::Opportunistic) => TlsUse::IfOffered,
+            (Security::May, Starttls::Never) | (Security::None, _) => TlsUse::Never,
+            _ => TlsUse::Required,
+        }
+    }
+
     /// Starts TLS on a connection, with the certificate check that the target requires.
     async fn secure(&self, wire: Wire, target: &Target) -> Result<Wire, ClientTlsError> {
         let host = target.host.clone();
@@ -544,10 +567,6 @@ fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) ->
         TlsUse::Required => MachineTls::Required,
     };
     let relay = target.security.relay();
-    let source = target.source.as_ref();
-    let hello = source
-        .and_then(|source| source.hello.as_ref())
-        .unwrap_or(&settings.hello);
     Settings {
         tls,
         protocol: match target.lmtp {
@@ -555,6 +574,6 @@ fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) ->
             false => Protocol::Smtp,
         },
         credentials: relay.and_then(|relay| relay.credentials.clone()),
-        ..Settings::new(hello.clone())
+        ..Settings::new(settings.hello(target).clone())
     }
 }

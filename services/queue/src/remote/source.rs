@@ -41,7 +41,7 @@ impl Choices {
         let with_sources = |target: Target| {
             let sources = sources.iter().copied();
             let mut sources = sources.filter(|source| fits(source, target.address));
-            let chosen = sources.find(|source| source.proxy.is_some() || is_local(source))?;
+            let chosen = sources.find(|source| is_usable(source))?;
             let substitutes = sources.filter(|it| chosen.proxy.is_some() && it.proxy.is_some());
             let with = |source: &Source| Target {
                 source: Some(source.clone()),
@@ -51,11 +51,7 @@ impl Choices {
         };
         let choices: Vec<Vec<Target>> = targets.into_iter().filter_map(with_sources).collect();
         if choices.is_empty() {
-            let name = &pool.name;
-            let why = format!(
-                "this host has no address of source pool {name} in the next hop's address family"
-            );
-            return Err(Reply::new(451, EnhancedStatus::temporary(4, 4), why));
+            return Err(none_usable(pool));
         }
         Ok(Self(choices))
     }
@@ -112,13 +108,21 @@ pub(super) fn is_proxied(pool: Option<&Pool>, address: SocketAddr) -> bool {
     sources.any(|source| source.proxy.is_some() && fits(source, address))
 }
 
-fn fits(source: &Source, address: SocketAddr) -> bool {
+pub(super) fn fits(source: &Source, address: SocketAddr) -> bool {
     source.address.is_ipv4() == address.is_ipv4()
 }
 
-/// Whether this host has the address now. Nothing is sent.
-fn is_local(source: &Source) -> bool {
-    UdpSocket::bind((source.address, 0)).is_ok()
+/// Whether a proxy has the address, or this host has it now. Nothing is sent.
+pub(super) fn is_usable(source: &Source) -> bool {
+    source.proxy.is_some() || UdpSocket::bind((source.address, 0)).is_ok()
+}
+
+/// The deferral if no source of the pool can connect to the next hop.
+pub(super) fn none_usable(pool: &Pool) -> Reply {
+    let name = &pool.name;
+    let why =
+        format!("this host has no address of source pool {name} in the next hop's address family");
+    Reply::new(451, EnhancedStatus::temporary(4, 4), why)
 }
 
 pub(super) async fn connect(target: &Target, limit: Duration) -> Result<TcpStream, SessionError> {

@@ -45,7 +45,7 @@ handlers! {
     dkim: crate::DkimAdmin = dkim;
     reports: crate::ReportAdmin = reports;
     rules: crate::RuleAdmin = rules;
-    queue: crate::QueueControlAdmin = queue_control;
+    queue: crate::QueueControlAdmin = queue_control way_out;
     tracking: crate::TrackingAdmin = tracking;
     nodes: crate::NodeAdmin = nodes;
     nodes.placer: postino_store_placement::Context = growth placement;

@@ -11,7 +11,7 @@ mod scopes;
 mod scripted;
 mod search_list;
 mod silent_dns;
-mod smart_hosts;
+pub(crate) mod smart_hosts;
 mod socks;
 mod tls_policy;
 

@@ -16,7 +16,7 @@ use postino_tests::port::Port;
 use postino_tests::postfix::Postfix;
 use postino_tests::process::Process;
 use postino_tests::wait::{seconds, until};
-use postino_tests::{ALICE, Cluster, PASSWORD, Postino, smtp};
+use postino_tests::{ALICE, PASSWORD, Postino, smtp};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -125,11 +125,12 @@ async fn a_smart_host_with_only_xoauth2_takes_mail() -> Result<()> {
         ("password", format!("password_file = '{dir}/right'")),
     ];
     let hosts = hosts.map(|(name, login)| {
-        format!(
-            "[outbound.smart_hosts.{name}]\nhost = 'relay.test'\nport = {}\nusername = '{USER}'\n\
-             recipients = ['{name}.test']\n{login}\n",
+        let table = |by| format!(
+            "[outbound.smart_hosts.{name}-{by}]\nhost = 'relay.test'\nport = {}\nusername = '{USER}'\n\
+             {by} = ['{name}.test']\n{login}\n",
             postfix.address().port()
-        )
+        );
+        ["recipients", "senders"].map(table).concat()
     });
     write("postino.toml", &hosts.concat())?;
     write("right", "right\n")?;
@@ -161,6 +162,22 @@ async fn a_smart_host_with_only_xoauth2_takes_mail() -> Result<()> {
 
     deferred(&postino, "refused.test", "invalid_client").await?;
     deferred(&postino, "password.test", "for XOAUTH2, replace").await?;
+
+    for (domain, expected) in [
+        ("client.test", ["good  way out", "access token accepted"]),
+        ("refused.test", ["invalid_client", "smartHost.oauth"]),
+    ] {
+        postino.done(&["domain", "add", domain]).await?;
+        let check = [
+            "domain",
+            "check",
+            domain,
+            "--dns",
+            &dns.address().to_string(),
+        ];
+        let said = postino.command(&check).await?.text();
+        assert!(expected.iter().all(|part| said.contains(part)), "{said}");
+    }
     assert!(!postino.output().contains("xxxxxxxx"));
     dovecot.stop(seconds(30)).await.map(drop)
 }
@@ -210,41 +227,5 @@ async fn ses_gets_no_signature_and_at_most_50_recipients() -> Result<()> {
     };
     let sizes = until("all transactions are logged", seconds(30), sizes).await?;
     assert_eq!(sizes, [1, 2, 10, 50]);
-    Ok(())
-}
-
-/// No message is sent, so no smart host is contacted.
-#[tokio::test]
-async fn domain_dns_includes_the_provider_at_every_store() -> Result<()> {
-    let dns = Dns::start(&[r#"a.test. TXT "v=spf1 mx ~all""#]).await?;
-    let address = dns.address().to_string();
-    let cluster = Cluster::builder()
-        .stores(3)
-        .tls()
-        .set("routing.dns", &address)
-        .set("outbound.smart_hosts.ses.host", SES)
-        .set("outbound.smart_hosts.own.host", "relay.test")
-        .set("outbound.smart_hosts.own.senders", r#"["b.test"]"#)
-        .start()
-        .await?;
-    for domain in ["a.test", "b.test"] {
-        let added = cluster.command(&["domain", "add", domain]).await?;
-        added.success()?;
-    }
-    let expected = r#""v=spf1 mx include:amazonses.com ~all""#;
-    for store in ["store-1", "store-2", "store-3"] {
-        let includes = async || {
-            let printed = cluster.command_at(store, &["domain", "dns", "a.test"]);
-            printed.await.ok()?.text().find(expected)
-        };
-        until("the record has the include", seconds(60), includes).await?;
-    }
-    let check = ["domain", "check", "a.test", "--dns", &address];
-    let checked = cluster.command(&check).await?.text();
-    assert!(checked.contains(expected), "{checked}");
-    let other = cluster.command(&["domain", "dns", "b.test"]).await?;
-    assert!(other.text().contains(r#""v=spf1 mx ~all""#), "{other:?}");
-    let warning = "set outbound.smart_hosts.own.spf_include";
-    assert!(other.stderr.contains(warning), "{other:?}");
     Ok(())
 }

@@ -18,14 +18,14 @@ use crate::outbound::{arrival, deferred, delivered, has_metric, old_plan, with_t
 const SECRET: &str = "correct horse";
 
 /// A Postfix that accepts mail from the users `one` and `two` only, and a name server for it.
-struct Relay {
-    postfix: Postfix,
+pub(crate) struct Relay {
+    pub(crate) postfix: Postfix,
     dns: Dns,
-    ca: Ca,
+    pub(crate) ca: Ca,
 }
 
 impl Relay {
-    async fn start(mechanism: &str, more: &str) -> Result<Self> {
+    pub(crate) async fn start(mechanism: &str, more: &str) -> Result<Self> {
         let ca = Ca::new().await?;
         let tls = with_tls(&ca.issue(&["relay.test"]).await?);
         let users = ca.file().with_file_name("sasldb").display().to_string();
@@ -54,7 +54,7 @@ impl Relay {
         Ok(relay)
     }
 
-    fn password_file(&self) -> PathBuf {
+    pub(crate) fn password_file(&self) -> PathBuf {
         self.ca.file().with_file_name("password")
     }
 
@@ -155,37 +155,31 @@ async fn each_domain_has_its_own_login_over_implicit_tls() -> Result<()> {
 }
 
 #[tokio::test]
-async fn no_login_is_sent_without_a_verified_certificate() -> Result<()> {
-    let relay = Relay::start("PLAIN", "").await?;
+async fn a_login_needs_a_verified_certificate_and_a_530_reply_to_mail_defers() -> Result<()> {
+    let more = "smtpd_delay_reject = no\nsmtpd_sender_restrictions = \
+                check_sender_access static:{530 5.7.0 Authentication required}\n";
+    let relay = Relay::start("PLAIN", more).await?;
+    let plain = Relay::start("PLAIN", "smtpd_tls_security_level = none\n").await?;
     let other = Ca::new().await?;
     let keys = |domain: &str| format!("username = 'one'\nrecipients = ['{domain}']");
     let settings = [
         relay.table("ca", "relay.test", &other.file(), &keys("ca.test")),
         relay.table("name", "alias.test", &relay.ca.file(), &keys("name.test")),
+        plain.trusted("plain", &keys("plain.test")),
+        relay.trusted("refusing", &keys("530.test")),
     ];
     let postino = relay.postino(&settings.concat())?.start().await?;
     deferred(&postino, "ca.test", "invalid peer certificate").await?;
     deferred(&postino, "name.test", "not valid for name").await?;
     assert!(relay.postfix.letters().is_empty());
+    assert!(!relay.postfix.log().contains("reject: MAIL"));
 
-    let relay = Relay::start("PLAIN", "smtpd_tls_security_level = none\n").await?;
-    let builder = relay.postino(&relay.trusted("relay", "username = 'one'"))?;
-    let postino = builder.start().await?;
-    deferred(&postino, "remote.test", "TLS is required").await?;
+    deferred(&postino, "530.test", "login required: 530").await?;
+
+    deferred(&postino, "plain.test", "TLS is required").await?;
     let ended = async || {
-        let log = relay.postfix.log();
+        let log = plain.postfix.log();
         log.contains("ehlo=1 quit=1 commands=2").then_some(())
     };
     until("a session of EHLO and QUIT only", seconds(20), ended).await
-}
-
-#[tokio::test]
-async fn a_530_reply_to_mail_defers() -> Result<()> {
-    let more = "smtpd_delay_reject = no\nsmtpd_sender_restrictions = \
-                check_sender_access static:{530 5.7.0 Authentication required}\n";
-    let relay = Relay::start("PLAIN", more).await?;
-    let builder = relay.postino(&relay.trusted("relay", "username = 'one'"))?;
-    let postino = builder.start().await?;
-    deferred(&postino, "remote.test", "login required: 530").await?;
-    Ok(())
 }

@@ -85,6 +85,16 @@ impl Proxy {
         })
     }
 
+    /// The same proxy, with its own counters and its own record of being down.
+    pub(crate) fn detached(&self) -> Self {
+        Self {
+            endpoint: self.endpoint.clone(),
+            login: self.login.clone(),
+            down_at: Mutex::default(),
+            outcomes: Default::default(),
+        }
+    }
+
     /// Whether the proxy was down a short time ago.
     pub(crate) fn is_avoided(&self) -> bool {
         self.down_at().is_some_and(|at| at.elapsed() < AVOID)

@@ -10,3 +10,4 @@ mod sites;
 mod stopped;
 pub mod trace;
 pub mod tracking;
+mod way_out;
