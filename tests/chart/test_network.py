@@ -43,6 +43,47 @@ class Names(unittest.TestCase):
                     self.assertGreater(int(options["ndots"]), "minio.storage.svc".count("."), name)
 
 
+class Destinations(unittest.TestCase):
+    def test_a_tier_reaches_the_servers_that_its_settings_name(self) -> None:
+        routes = ["example.org=old.example.org:25", "a.example=10.0.0.9:2525", "b.example=mx.old.svc.cluster.local:26"]
+        hooks = ["http://shop.shop.svc:8080", "http://10.0.0.7", "https://a.b.svc.example.org:8443"]
+        objects = chart.rendered({
+            "services": {"web": {"enabled": True}},
+            "smartHost": {"host": "relay.relays.svc.cluster.local"},
+            "config": {
+                "routing": {"routes": routes},
+                "outbound": {"mta_sts": False},
+                "web_egress": {
+                    "allowed_networks": ["10.1.2.0/24"],
+                    "webhook_hosts": [{"url": url, "accounts": ["example.org"]} for url in hooks],
+                },
+            },
+            "networkPolicy": {"smtp": {"cidrs": ["192.0.2.0/24"]}, "dns": [{"ports": [{"port": 53}]}]},
+        })
+
+        def outside(role: str) -> set[tuple[str, int]]:
+            """Each network or namespace, with a port."""
+            return {
+                (peer["ipBlock"]["cidr"] if "ipBlock" in peer
+                 else peer["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"], port["port"])
+                for rule in chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["egress"]
+                for peer in rule.get("to", []) if "podSelector" not in peer
+                for port in rule["ports"]
+            }
+
+        def internet(*ports: int) -> set[tuple[str, int]]:
+            return {("192.0.2.0/24", port) for port in ports}
+
+        routed = internet(25, 26) | {("10.0.0.9/32", 2525), ("old", 26)}
+        self.assertEqual({role: outside(role) for role in chart.ROLES}, {
+            "routing": routed,
+            "queue": routed | internet(587) | {("relays", 587)},
+            "access": internet(443, 8080, 8443) | {("shop", 8080), ("10.0.0.7/32", 80), ("10.1.2.0/24", 443)},
+            "ingress": set(),
+            "store": set(),
+        })
+
+
 class Mesh(unittest.TestCase):
     def test_every_pod_can_opt_out_of_sidecars(self) -> None:
         labels = {"sidecar.istio.io/inject": "false", "app.kubernetes.io/component": "other"}

@@ -38,16 +38,16 @@ class Private(unittest.TestCase):
             with self.subTest(named), self.assertRaisesRegex(chart.Refused, named):
                 chart.rendered(chart.merged(BOTH, values))
 
-    def test_routing_reaches_next_hops_only_to_verify_recipients(self):
+    def test_routing_reaches_routes_always_and_mx_hosts_only_to_verify_recipients(self):
         def reaching(**routing):
             objects = chart.rendered({"config": {"routing": {"routes": ["a.example=lmtp://10.0.0.9:24"], **routing}}})
             return {(role, port) for role in ("routing", "queue") for port in (24, 25)
                     if rules(objects, role, "egress", port)}
 
-        queue = {("queue", 24), ("queue", 25)}
-        self.assertEqual(reaching(), queue)
-        self.assertEqual(reaching(relay_domains=["a.example"], verify_recipients="off"), queue)
-        self.assertEqual(reaching(relay_domains=["a.example"]), queue | {("routing", 24), ("routing", 25)})
+        always = {("queue", 24), ("queue", 25), ("routing", 24)}
+        self.assertEqual(reaching(), always)
+        self.assertEqual(reaching(relay_domains=["a.example"], verify_recipients="off"), always)
+        self.assertEqual(reaching(relay_domains=["a.example"]), always | {("routing", 25)})
 
     @unittest.skipUnless(binary.PATH, binary.MISSING)
     def test_the_binary_accepts_the_settings(self):

@@ -34,7 +34,7 @@
 {{- end -}}
 {{- /* The name server that the settings name. */ -}}
 {{- $resolver := list -}}
-{{- with dig "routing" "dns" "" .Values.config -}}
+{{- with include "postino.resolver" . -}}
 {{- $at := include "postino.address" . | fromJson -}}
 {{- $resolver = list (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) -}}
 {{- end -}}
@@ -99,6 +99,13 @@ spec:
 {{- $in = append $in (dict "ports" $clients) }}
 {{- end }}
 {{- end }}
+{{- /* `postino probe` in a store pod. */ -}}
+{{- range $front := list "ingress" "access" }}
+{{- range $number := pick (include "postino.clientPorts" (list $ $front) | fromJson) "submission" "submissions" "imap" "imaps" }}
+{{- if eq $role "store" }}{{- $out = append $out (include "postino.edge" (list $ "to" $front (int $number)) | fromYaml) }}{{- end }}
+{{- if and (eq $role $front) $policy.clientsFrom }}{{- $in = append $in (include "postino.edge" (list $ "from" "store" (int $number)) | fromYaml) }}{{- end }}
+{{- end }}
+{{- end }}
 {{- /* The relay and LMTP listeners. */ -}}
 {{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") }}
 {{- $in = append $in (dict "from" (index $.Values $name).from "ports" (list (dict "protocol" "TCP" "port" (int $number)))) }}
@@ -119,6 +126,11 @@ spec:
 {{- $called = append $called (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" $target) $selector))) }}
 {{- end }}
 {{- $out = append $out (dict "to" $called "ports" $grpc) }}
+{{- /* The readiness probe of a store asks the other stores. */ -}}
+{{- if eq $role "store" }}
+{{- $in = append $in (include "postino.edge" (list $ "from" "store" 2080) | fromYaml) }}
+{{- $out = append $out (include "postino.edge" (list $ "to" "store" 2080) | fromYaml) }}
+{{- end }}
 {{- /* Traces. */ -}}
 {{- if not (has $role $commands) }}
 {{- if and $.Values.jaeger.enabled (not $.Values.telemetry.otlpEndpoint) }}
@@ -152,10 +164,7 @@ spec:
 {{- /* Content filters: at their address, or, if they have a name, at their port anywhere. */ -}}
 {{- $filters := list }}
 {{- $url := get (dict "ingress" (dig "ingress" "rspamd" "url" "" $.Values.config) "access" (dig "access" "training" "url" "" $.Values.config)) $role }}
-{{- with $url }}
-{{- $host := (urlParse .).host }}
-{{- $filters = append $filters (ternary $host (printf "%s:80" $host) (regexMatch ":[0-9]+$" $host)) }}
-{{- end }}
+{{- with $url }}{{- $filters = append $filters (include "postino.urlHost" .) }}{{- end }}
 {{- range $milter := ternary (dig "ingress" "milters" list $.Values.config) list (eq $role "ingress") }}
 {{- if hasPrefix "inet:" $milter.address }}{{- $filters = append $filters (trimPrefix "inet:" $milter.address) }}{{- end }}
 {{- end }}
@@ -165,49 +174,54 @@ spec:
 {{- with $at.cidr }}{{- $rule = set $rule "to" (list (dict "ipBlock" (dict "cidr" .))) }}{{- end }}
 {{- $out = append $out $rule }}
 {{- end }}
-{{- /* The ACME CA. */ -}}
-{{- if and (eq $role "access") $.Values.tls.acme }}
-{{- $host := (urlParse (dig "acme" "directory" "" $.Values.config)).host }}
-{{- $at := include "postino.address" (ternary $host (printf "%s:443" $host) (regexMatch ":[0-9]+$" $host)) | fromJson }}
-{{- $to := ternary $internet (list (dict "ipBlock" (dict "cidr" $at.cidr))) (empty $at.cidr) }}
-{{- $out = append $out (dict "to" $to "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
-{{- end }}
-{{- /* Push services and the unsubscribe URLs of mailing lists. */ -}}
-{{- if and (eq $role "access") (include "postino.web.mail" $) (dig "web_egress" "enabled" true $.Values.config) }}
-{{- $out = append $out (dict "to" $internet "ports" (list (dict "protocol" "TCP" "port" 443))) }}
-{{- end }}
-{{- /* The Internet. Routing fetches MTA-STS policies and verifies recipients; the queue reaches other servers, routes, smart hosts and their token endpoints. */ -}}
+{{- /* Outside servers: $numbers are ports in the Internet, and $hops each HOST:PORT that the role's settings name. */ -}}
 {{- $outbound := include "postino.outbound" $ | fromJson }}
 {{- $numbers := list }}
 {{- $hops := list }}
+{{- if and (eq $role "access") $.Values.tls.acme }}
+{{- $hops = append $hops (include "postino.urlHost" (dig "acme" "directory" "" $.Values.config)) }}
+{{- end }}
+{{- /* Push services, the unsubscribe URLs of mailing lists, and the webhooks of applications. */ -}}
+{{- if and (eq $role "access") (include "postino.web.mail" $) (dig "web_egress" "enabled" true $.Values.config) }}
+{{- $numbers = append $numbers 443 }}
+{{- range dig "web_egress" "allowed_networks" list $.Values.config }}
+{{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" .))) "ports" (list (dict "protocol" "TCP" "port" 443))) }}
+{{- end }}
+{{- range dig "web_egress" "webhook_hosts" list $.Values.config }}{{- $hops = append $hops (include "postino.urlHost" (.url | default "")) }}{{- end }}
+{{- end }}
 {{- if and (eq $role "routing") (dig "mta_sts" true $outbound) }}
-{{- $numbers = list (int (dig "mta_sts_port" 443 $outbound)) }}
+{{- $numbers = append $numbers (int (dig "mta_sts_port" 443 $outbound)) }}
 {{- end }}
 {{- $verifies := and (dig "routing" "relay_domains" list $.Values.config) (ne (dig "routing" "verify_recipients" "" $.Values.config) "off") }}
 {{- if or (eq $role "queue") (and (eq $role "routing") $verifies) }}
 {{- range $port := $policy.smtp.ports }}{{- $numbers = append $numbers (int $port) }}{{- end }}
-{{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim | trimPrefix "lmtp://") }}{{- end }}
-{{- with ternary (dig "queue" "webhook" "url" "" $.Values.config) "" (eq $role "queue") }}
-{{- $url := urlParse . }}
-{{- $hops = append $hops (ternary $url.host (printf "%s:%d" $url.host (ternary 443 80 (eq $url.scheme "https"))) (regexMatch ":[0-9]+$" $url.host)) }}
 {{- end }}
-{{- range $host := ternary (dig "smart_hosts" dict $outbound) dict (eq $role "queue") }}
+{{- /* `postino domain split` makes routing verify recipients at a route, without a change of the settings. */ -}}
+{{- if has $role (list "queue" "routing") }}
+{{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim | trimPrefix "lmtp://") }}{{- end }}
+{{- end }}
+{{- if eq $role "queue" }}
+{{- with dig "queue" "webhook" "url" "" $.Values.config }}{{- $hops = append $hops (include "postino.urlHost" .) }}{{- end }}
+{{- range $host := dig "smart_hosts" dict $outbound }}
 {{- $hops = append $hops (printf "[%s]:%d" (trimAll "[]" $host.host) (int ($host.port | default (ternary 465 587 (eq ($host.tls | default "") "implicit"))))) }}
-{{- with dig "oauth" "token_url" "" $host }}
-{{- $url := urlParse . }}
-{{- $hops = append $hops (ternary $url.host (printf "%s:443" $url.host) (regexMatch ":[0-9]+$" $url.host)) }}
+{{- with dig "oauth" "token_url" "" $host }}{{- $hops = append $hops (include "postino.urlHost" .) }}{{- end }}
+{{- end }}
+{{- end }}
+{{- range $hop := uniq $hops }}
+{{- $at := include "postino.address" $hop | fromJson }}
+{{- $ports := list (dict "protocol" "TCP" "port" (int $at.port)) }}
+{{- if $at.cidr }}
+{{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" $ports) }}
+{{- else }}
+{{- $numbers = append $numbers (int $at.port) }}
+{{- /* A Service of this cluster. Some network plugins match no pod by its address. */ -}}
+{{- with regexFind (printf `\.[-a-z0-9]+\.svc(\.%s\.?)?(\]|:|$)` (regexQuoteMeta $.Values.clusterDomain)) (lower $hop) }}
+{{- $namespace := dict "matchLabels" (dict "kubernetes.io/metadata.name" (index (splitList "." .) 1)) }}
+{{- $out = append $out (dict "to" (list (dict "namespaceSelector" $namespace)) "ports" $ports) }}
 {{- end }}
 {{- end }}
 {{- end }}
 {{- if or $numbers (eq $role "queue") }}
-{{- range $hop := $hops }}
-{{- $at := include "postino.address" $hop | fromJson }}
-{{- if $at.cidr }}
-{{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
-{{- else }}
-{{- $numbers = append $numbers (int $at.port) }}
-{{- end }}
-{{- end }}
 {{- $ports := list }}
 {{- range $port := uniq $numbers }}{{- $ports = append $ports (dict "protocol" "TCP" "port" $port) }}{{- end }}
 {{- $out = append $out (dict "to" $internet "ports" $ports) }}
@@ -325,6 +339,12 @@ also after an IPv6 address without brackets, as the binary reads it.
 {{- if contains ":" $host }}{{- $cidr = printf "%s/128" $host }}{{- end -}}
 {{- if regexMatch "^[0-9.]+$" $host }}{{- $cidr = printf "%s/32" $host }}{{- end -}}
 {{- dict "port" $port "cidr" $cidr | toJson -}}
+{{- end -}}
+
+{{- /* The HOST:PORT of a URL. The default port is 443, or 80 for http. */ -}}
+{{- define "postino.urlHost" -}}
+{{- $url := urlParse . -}}
+{{- ternary $url.host (printf "%s:%d" $url.host (ternary 80 443 (eq $url.scheme "http"))) (regexMatch ":[0-9]+$" $url.host) -}}
 {{- end -}}
 
 {{- /* A rule for one TCP port, "to" or "from" the pods of a component: (list $ "to" "rspamd" 11333). */ -}}

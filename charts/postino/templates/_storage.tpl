@@ -61,9 +61,7 @@ A bucket's values, as JSON: (list $ "objectStorage"), (list $ "archive") or (lis
 {{- if .serviceAccount.name }}{{- $servers = append $servers (.stsEndpoint | default "https://amazonaws.com") }}{{- end -}}
 {{- with .proxy }}{{- $servers = list . }}{{- end -}}
 {{- range $servers -}}
-{{- $url := urlParse . -}}
-{{- $host := ternary $url.host (printf "%s:%d" $url.host (ternary 443 80 (eq $url.scheme "https"))) (regexMatch ":[0-9]+$" $url.host) -}}
-{{- $at := include "postino.address" $host | fromJson -}}
+{{- $at := include "postino.address" (include "postino.urlHost" .) | fromJson -}}
 {{- $server := dict "ports" (list (dict "protocol" "TCP" "port" (int $at.port))) -}}
 {{- with $at.cidr }}{{- $server = set $server "to" (list (dict "ipBlock" (dict "cidr" .))) }}{{- end -}}
 {{- $rules = append $rules $server -}}
