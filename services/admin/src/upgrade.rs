@@ -3,6 +3,8 @@
 //! Stores get it one by one, and each must be missed by nobody while it is away. Then come those who
 //! call them, from the back to the front: what calls has to know no more than what is called.
 
+mod rollback;
+
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
@@ -20,6 +22,8 @@ use crate::cluster::reach;
 use crate::{AdminError, output};
 
 pub use crate::released::upgrade::{UpgradeAction, run};
+#[doc(hidden)]
+pub use rollback::RollbackArgs;
 
 /// A replica that lacks more entries than this does not stand in for another one at once.
 pub(super) const BEHIND: u64 = 1_000;
@@ -35,6 +39,9 @@ pub enum Action {
     /// Check whether the running cluster can be upgraded to this build, and show the order of the
     /// nodes. Exits with 1 if it cannot. Changes nothing.
     Check,
+    /// Check whether the cluster can be rolled back to this build. Needs no quorum. Exits with 1 if
+    /// this build cannot read the data, or if a member would be removed. Changes nothing.
+    CheckRollback(RollbackArgs),
 }
 
 /// A store, in the order in which they get the build.
@@ -54,6 +61,7 @@ impl Action {
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
         match self {
             Self::Check => check(target).await,
+            Self::CheckRollback(args) => rollback::check(&target, &args).await,
         }
     }
 }
@@ -169,25 +177,35 @@ fn obstacles(build: Levels, overview: &Overview) -> Vec<Problem> {
     found
 }
 
-/// The chart's guard.sh knows by the words "this build" what forbids to go back to one.
+/// Why a build cannot read a shard. Level 0 is unknown.
+fn unreadable(build: Levels, shard: u32, level: u32) -> Option<Problem> {
+    let (what, next) = if level > build.highest {
+        ("beyond", "use a newer build: a downgrade is not possible")
+    } else if level != 0 && level < build.lowest {
+        (
+            "too low for",
+            "run an intermediate build on all nodes first, until postino cluster status shows \
+             higher levels",
+        )
+    } else {
+        return None;
+    };
+    Some(Problem {
+        // Charts before 0.5.0 search for the last two words.
+        what: format!("shard {shard} is at feature level {level}, {what} this build"),
+        next: next.to_owned(),
+    })
+}
+
 fn of_shard(build: Levels, shard: &ShardOverview) -> Option<Problem> {
-    let (number, level) = (shard.shard, shard.level);
+    let number = shard.shard;
     let (what, next) = if shard.leader == 0 {
         (
             "has no leader".to_owned(),
             "wait for one, or start the nodes that hold it",
         )
-    } else if level > build.highest {
-        (
-            format!("is at feature level {level}, beyond this build"),
-            "use a newer build: a downgrade is not possible",
-        )
-    } else if level != 0 && level < build.lowest {
-        (
-            format!("is at feature level {level}, too low for this build"),
-            "run an intermediate build on all nodes first, until postino cluster status shows \
-             higher levels",
-        )
+    } else if let Some(problem) = unreadable(build, number, shard.level) {
+        return Some(problem);
     } else if let Some(halted) = shard.replicas.iter().find(|one| !one.halted.is_empty()) {
         (
             format!(

@@ -180,7 +180,7 @@ fn causes(verdicts: &[NodeVerdict]) -> Vec<String> {
     verdicts.iter().filter(is_sick).map(cause).collect()
 }
 
-async fn status_within(
+pub(crate) async fn status_within(
     limit: Duration,
     channels: &Channels,
     endpoint: &str,
