@@ -1,6 +1,5 @@
 """The hold reaches the stores, and never a pod of 0.4.0, which refuses it."""
 
-import tomllib
 import unittest
 
 import chart
@@ -11,6 +10,7 @@ class HoldLevel(unittest.TestCase):
         for cluster in [{}, {"archive": {"existingClaim": "archive", "standby": True}}]:
             with self.subTest(cluster):
                 free, held = chart.rendered(cluster), chart.rendered(cluster | {"cluster": {"holdLevel": 11}})
-                self.assertEqual(tomllib.loads(chart.settings(held, "store"))["upgrade"], {"hold_level": 11})
+                (store,) = dict(chart.tiers(held))["store"]["containers"]
+                self.assertIn({"name": "POSTINO__UPGRADE__HOLD_LEVEL", "value": "11"}, store["env"])
                 self.assertEqual([role for role, pod in chart.tiers(held) if pod != dict(chart.tiers(free))[role]], ["store"])
                 self.assertEqual(*(chart.named(one, "ConfigMap", "-config") for one in (free, held)))

@@ -86,7 +86,7 @@ class Hook(unittest.TestCase):
     def test_it_needs_nothing_of_the_release(self):
         objects = chart.rendered({})
         runs, copy = (hook(objects, kind)["metadata"]["annotations"] for kind in ("Pod", "ConfigMap"))
-        self.assertEqual([runs["helm.sh/hook"], copy["helm.sh/hook"]], ["pre-install,pre-upgrade"] * 2)
+        self.assertEqual([runs["helm.sh/hook"], copy["helm.sh/hook"]], ["pre-install,pre-upgrade,pre-rollback"] * 2)
         self.assertLess(int(copy["helm.sh/hook-weight"]), int(runs["helm.sh/hook-weight"]))
         spec = hook(objects)["spec"]
         self.assertEqual(spec["serviceAccountName"], "default")
@@ -94,11 +94,16 @@ class Hook(unittest.TestCase):
 
     def test_it_does_not_wait_for_a_pull_secret_that_comes_with_the_release(self):
         values = {"image": {"pullSecrets": [{"name": "pull"}]}}
-        self.assertEqual(hook(chart.rendered(values))["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade")
+        self.assertEqual(hook(chart.rendered(values))["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade,pre-rollback")
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "pull", "namespace": chart.NAMESPACE}}
         values["extraObjects"] = [secret]
         self.assertNotIn("mail-postino-check-settings", dict(chart.pods(chart.rendered(values))))
         self.assertIn("mail-postino-check-settings", dict(chart.pods(upgrade([secret], values))))
+
+    def test_it_has_the_pull_secret_of_a_patched_service_account(self):
+        merge = {"imagePullSecrets": [{"name": "pull"}]}
+        spec = hook(chart.rendered({"patches": [{"kind": "ServiceAccount", "merge": merge}]}))["spec"]
+        self.assertEqual(spec["imagePullSecrets"], merge["imagePullSecrets"])
 
 
 class OldPods(unittest.TestCase):
@@ -125,13 +130,14 @@ class OldPods(unittest.TestCase):
             chart.rendered({"image": {"tag": "0.4.0"}, "config": {"inbound": {"limits": "on"}}})
 
     def test_pods_of_the_older_chart_can_restart(self):
-        values = chart.merged(LONGER, {"config": {"inbound": {"limits": "on"}}})
+        values = {"config": {"inbound": {"limits": "on"}, "recovery": {"size_limit": "20Gi"}, "routing": {"dns": "10.96.0.53"}}}
         cluster = installed()
         rolling = upgrade([*cluster, pod("mail-postino-config")], values)
         self.assertEqual(*(chart.named(one, "ConfigMap", "-config")["data"] for one in (cluster, rolling)))
         # Argo CD cannot look for them.
         rendered = tomllib.loads(chart.named(chart.rendered(values), "ConfigMap", "-config")["data"]["store.toml"])
-        self.assertEqual((rendered["recovery"], rendered.get("inbound")), ({"period": "90d"}, None))
+        sections = [rendered.get(name) for name in values["config"]]
+        self.assertEqual(sections, [None, {"size_limit": "20 GiB"}, {"dns": "10.96.0.53:53"}])
 
     def test_a_patch_of_the_shared_settings_reaches_the_pods(self):
         patch = {"kind": "ConfigMap", "name": "mail-postino-config", "merge": {"data": {"queue.toml": "# own\n"}}}

@@ -15,5 +15,7 @@ for prefix in "${@:2}"; do
     fi
 done
 echo "REFUSED: $role would not start: $answer"
-echo "Nothing has changed. Correct the value under config in your values, and try again."
+echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
+postino config readers >/dev/null 2>&1 ||
+    echo "The image is older than the chart. Use the chart's version, or let image.tag begin with the image's, such as 0.4.0."
 exit 1

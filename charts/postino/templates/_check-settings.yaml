@@ -1,23 +1,26 @@
 {{- /*
 Checks the new settings with the new image before anything changes. Argo CD runs it as a PreSync hook. Each role has a
-container with the variables of its pods, taken from .Rendered: the objects so far, with their patches.
+container with the variables of its pods, taken from .Rendered: the objects so far, with their patches. A refused
+revision stays in Helm's history, so a rollback is checked too.
 */ -}}
 {{- $full := include "postino.fullname" . -}}
 {{- $name := printf "%s-check-settings" $full -}}
 {{- /* The image may need the Secrets or the ServiceAccount of the values, which this release may be about to create. */ -}}
 {{- $needs := list -}}
-{{- range .Values.image.pullSecrets }}{{- $needs = append $needs (list "Secret" .name) }}{{- end -}}
 {{- $account := include "postino.serviceAccount" . -}}
+{{- $pullSecrets := (get .Rendered (printf "StatefulSet/%s-store" $full)).spec.template.spec.imagePullSecrets
+      | default (dig (print "ServiceAccount/" $account) "imagePullSecrets" list .Rendered) -}}
+{{- range $pullSecrets }}{{- $needs = append $needs (list "Secret" .name) }}{{- end -}}
 {{- if not .Values.serviceAccount.create -}}
 {{- if ne $account "default" }}{{- $needs = append $needs (list "ServiceAccount" $account) }}{{- end -}}
 {{- else if not (lookup "v1" "ServiceAccount" .Release.Namespace $account) -}}
 {{- $account = "default" -}}
 {{- end -}}
-{{- $events := "pre-install,pre-upgrade" -}}
+{{- $events := "pre-install,pre-upgrade,pre-rollback" -}}
 {{- $runs := .Values.checkSettings -}}
 {{- range $need := $needs -}}
 {{- if not (lookup "v1" (first $need) $.Release.Namespace (last $need)) -}}
-{{- $events = "pre-upgrade" -}}
+{{- $events = "pre-upgrade,pre-rollback" -}}
 {{- if contains (last $need) (include (print $.Template.BasePath "/_extra.yaml") $) }}{{- $runs = false }}{{- end -}}
 {{- end -}}
 {{- end -}}
@@ -31,7 +34,9 @@ metadata:
 spec:
   restartPolicy: Never
   serviceAccountName: {{ $account }}
-  {{- include "postino.commandPod" . | nindent 2 }}
+  {{- $pod := include "postino.commandPod" . | fromYaml }}
+  {{- with $pullSecrets }}{{- $pod = set $pod "imagePullSecrets" . }}{{- end }}
+  {{- toYaml $pod | nindent 2 }}
   containers:
     {{- range $role := list "store" "routing" "queue" "ingress" "access" }}
     {{- $workload := get $.Rendered (printf "%s/%s-%s" (ternary "StatefulSet" "Deployment" (eq $role "store")) $full $role) }}
@@ -73,7 +78,7 @@ spec:
       envFrom:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 64Mi}}
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
     {{- end }}

@@ -51,6 +51,12 @@ values files by now, and that name is the later addition.
 {{- end -}}
 {{- end -}}
 
+{{/* config.routing.dns as ADDRESS:PORT; empty if it is unset. */}}
+{{- define "postino.resolver" -}}
+{{- $address := regexReplaceAll `^[^[]*:.*:.*$` (dig "routing" "dns" "" .Values.config | default "") "[${0}]" -}}
+{{- regexReplaceAll `^([^:]+|\[.*\])$` $address "${0}:53" -}}
+{{- end -}}
+
 {{/* The values smartHost.oauth as settings, in JSON; empty without OAuth. */}}
 {{- define "postino.smartHost.oauth" -}}
 {{- if or (ne (empty .tokenUrl) (empty .clientId)) (and .tokenKey .tokenUrl) -}}
@@ -128,9 +134,11 @@ every process checks how they fit together.
       "net" $net
       "telemetry" $telemetry
       "store_client" (dict "endpoints" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
+{{- if not (kindIs "invalid" $.Values.telemetry.readSampling) -}}
+{{- $own = set $own "telemetry_reads" (dict "sampling" $.Values.telemetry.readSampling) -}}
+{{- end -}}
 {{- if eq $role "store" -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
-{{- with $.Values.cluster.holdLevel }}{{- $own = set $own "upgrade" (dict "hold_level" (int .)) }}{{- end -}}
 {{- $own = merge $own (include "postino.storage.settings" $ | fromJson) -}}
 {{- else if eq $role "routing" -}}
 {{- with $.Values.postmaster }}{{- $own = set $own "routing" (dict "postmaster" .) }}{{- end -}}
@@ -161,6 +169,7 @@ every process checks how they fit together.
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- include "postino.config.resolveAliases" (list $ $all) -}}
 {{- with include "postino.extraCertificates" (list $ $role) | fromJsonArray }}{{- $own = set $own "tls_extra" (dict "certificates" .) }}{{- end -}}
+{{- $all = set $all "public" (include "postino.public" $ | fromJson) -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- with include "postino.sourcePools" $ | fromJson }}{{- $all = mergeOverwrite $all (dict "queue" (dict "remote" (dict "source_pools" .))) }}{{- end -}}
 {{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") -}}

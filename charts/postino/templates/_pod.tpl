@@ -96,6 +96,11 @@ by which the others know it again when it comes back without its disk.
     fieldRef:
       fieldPath: metadata.labels['topology.kubernetes.io/zone']
 {{- end }}
+{{- /* Not in the file, which a patch may replace: a level that has risen stays. */}}
+{{- with $.Values.cluster.holdLevel }}
+- name: POSTINO__UPGRADE__HOLD_LEVEL
+  value: {{ int . | quote }}
+{{- end }}
 {{- with include "postino.adminEnv" $ }}
 {{ . }}
 {{- end }}
@@ -111,6 +116,18 @@ by which the others know it again when it comes back without its disk.
 {{- get (dict
       "ingress" (dict "smtp" 2525 "submission" 2587 "submissions" 2465)
       "access" $access) (index . 1) | default dict | toJson -}}
+{{- end -}}
+
+{{/* Not empty if a patch changes or removes the `grpc` of the store's readiness probe. A probe has only one handler. */}}
+{{- define "postino.patchesStoreProbe" -}}
+{{- $name := print (include "postino.fullname" .) "-store" -}}
+{{- range .Values.patches -}}
+{{- if and (eq (.kind | default "StatefulSet") "StatefulSet") (eq (.name | default $name) $name) -}}
+{{- range (((.merge.spec).template).spec).containers -}}
+{{- if and (eq (.name | default "") "postino") (hasKey (.readinessProbe | default dict) "grpc") }}yes{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* The pod of a tier: (list $ "ingress"). */}}
@@ -265,7 +282,7 @@ spec:
         {{- end }}
       # Ready is a store that knows leaders of all shards, and any other that has reached the store.
       readinessProbe:
-        {{- if eq $name "store" }}
+        {{- if and (eq $name "store") (not (include "postino.patchesStoreProbe" $)) }}
         exec:
           command:
             - bash
