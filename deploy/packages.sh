@@ -83,6 +83,8 @@ test=(
 pods=(
     python3 python3-venv ca-certificates iproute2 nftables mount buildah
     conntrack iptables podman conmon netavark aardvark-dns catatonit
+    # The other side of the tutorial.
+    openssl pebble postfix python3-dkim python3-nacl python3-spf
 )
 # Docker's own package has both, and apt would remove Docker for Debian's.
 command -v containerd >/dev/null || pods+=(containerd runc)

@@ -8,6 +8,7 @@ from typing import Any
 import chart
 import kubernetes_validate
 import test_render
+import tutorial_page
 import yaml
 
 EXAMPLES = Path(chart.CHART, "examples")
@@ -29,13 +30,25 @@ def documented() -> list[Any]:
 
 class Examples(unittest.TestCase):
     def test_both_have_what_the_tutorial_names(self) -> None:
-        page = Path(chart.TOP, "deploy/docs/kubernetes.md").read_text()
-        for name, web in (("cloud", "web.mail.example.org"), ("k3s", "mail.example.org")):
+        for name, stores in (("cloud", 3), ("k3s", 1)):
             with self.subTest(name):
                 objects = example(name, {})
                 names = {one["metadata"]["name"] for one in objects}
-                self.assertLessEqual(set(re.findall(r"mail-postino-[a-z]+", page)), names)
+                self.assertLessEqual(set(re.findall(r"mail-postino-[a-z]+", tutorial_page.TEXT)), names)
+                self.assertEqual(chart.named(objects, "StatefulSet", "-store")["spec"]["replicas"], stores)
+                self.assertEqual(dict(chart.tiers(objects))["store"]["containers"][0]["image"], tutorial_page.image())
+                chart.named(objects, "HorizontalPodAutoscaler", "-ingress")
+                web = tutorial_page.WEB_MAIL[name].removeprefix("https://")
                 self.assertIn(f'[web]\nhostname = "{web}"', chart.settings(objects, "access"))
+
+    def test_five_commands_lead_from_the_image_to_the_first_message(self) -> None:
+        _build, *scripts = tutorial_page.blocks().values()
+        commands = re.split(r"\n|&&|;", "".join(scripts))
+        self.assertTrue(any(command.endswith("postino probe") for command in commands[:5]), commands)
+
+    def test_the_tutorial_has_one_values_file(self) -> None:
+        for command in re.findall(r"(?m)^helm .*", "".join(tutorial_page.blocks().values())):
+            self.assertEqual(re.findall(r" (?:-f|--values|--set\S*) (\S+)", command), ["mail.yaml"])
 
     def test_more_ingress_restarts_no_pod_and_more_stores_restart_all(self) -> None:
         def pods(over: dict[str, Any]) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """What a cloud adds to Kubernetes, as far as the chart needs it: volumes, load balancers, and a network that keeps to
 NetworkPolicies."""
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import os
@@ -13,9 +14,9 @@ import scaling
 from engine import USER
 from shell import run, say
 
-BALANCED = "10.216.0"
+BALANCED = "203.0.113"
 # Tables of nftables.
-BALANCERS, POLICIES = "ip postino-balancers", "ip postino-policies"
+BALANCERS, POLICIES, NAT = "ip postino-balancers", "ip postino-policies", "ip postino-nat"
 
 
 class Cloud:
@@ -26,6 +27,7 @@ class Cloud:
         self.filters, self.balancers = {}, ""
         # Of the Services that there are, by their ids; none is given twice.
         self.addresses, self.numbers = {}, itertools.count(1)
+        self.shared = None
         self.over = threading.Event()
         # One for each: no work waits for another.
         self.threads = [threading.Thread(target=self.repeat, args=work, daemon=True) for work in (
@@ -103,10 +105,19 @@ class Cloud:
         """That of a Service, which gets one if it has none."""
         meta = service["metadata"]
         if (name := meta["uid"]) not in self.addresses:
-            self.addresses[name] = address = f"{BALANCED}.{next(self.numbers)}"
+            self.addresses[name] = address = self.shared or f"{BALANCED}.{next(self.numbers)}"
             self.cluster.kubectl("patch", "service", meta["name"], "-n", meta["namespace"], "--subresource=status", "--type=merge",
                                  "-p", json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": address}]}}}))
         return self.addresses[name]
+
+    @contextlib.contextmanager
+    def sharing(self, address):
+        """Meanwhile, every new Service gets this address, as on k3s."""
+        self.shared = address
+        try:
+            yield
+        finally:
+            self.shared = None
 
     def all_served(self):
         """Whether connections to every address are led to some node."""
@@ -157,4 +168,5 @@ def load(table, text, *inside):
 
 def clear():
     """Takes away what one left on the machine itself."""
-    run("nft", f"delete table {BALANCERS}", check=False)
+    for table in (BALANCERS, NAT):
+        run("nft", f"delete table {table}", check=False)

@@ -18,8 +18,12 @@ from shell import run, until, write
 
 # What the kubelets and the network set for the whole machine; they are put back.
 SYSCTLS = ("vm/overcommit_memory", "vm/panic_on_oom", "kernel/panic", "kernel/panic_on_oops", "net/ipv4/ip_forward")
+# The bridges of the nodes and of internet.py.
+BRIDGES = "postino-+"
 # Other software, such as Docker, may have the machine forward only what it knows.
-FORWARD = ("FORWARD", "-i", BRIDGE, "-o", BRIDGE, "-j", "ACCEPT")
+FORWARD = ("FORWARD", "-i", BRIDGES, "-o", BRIDGES, "-j", "ACCEPT")
+# No packet of a node or a pod leaves the machine.
+CONFINE = ("FORWARD", "-i", BRIDGES, "!", "-o", BRIDGES, "-j", "REJECT")
 COREFILE = """
 .:53 {
     errors
@@ -55,7 +59,8 @@ class Cluster:
         write(f"{self.scratch}/resolv.conf", f"nameserver {CONTROL}\n")
         self.clear()
         network.add_bridge(BRIDGE, CONTROL)
-        run("iptables", "-w", "-I", *FORWARD)
+        for rule in (FORWARD, CONFINE):
+            run("iptables", "-w", "-I", *rule)
         self.certificates()
         self.control()
         self.name_server()
@@ -185,6 +190,7 @@ class Cluster:
         self.clear()
 
     def clear(self):
-        run("iptables", "-w", "-D", *FORWARD, check=False)
+        for rule in (FORWARD, CONFINE):
+            run("iptables", "-w", "-D", *rule, check=False)
         cloud.clear()
         node.clear()
