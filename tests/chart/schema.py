@@ -15,7 +15,7 @@ OWNED = {
     "hostname", "data", "listen", "tls", "grpc.insecure", "grpc.advertise", "grpc.tls.certificate", "grpc.tls.key",
     "grpc.tls.authorities", "grpc.tls.trust_domain", "net.drain", "net.proxy_protocol_from",
     "store.shards", "store_client.endpoints", "routing_client.endpoints", "routing.postmaster",
-    "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
+    "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint", "telemetry_reads",
     "acme.enabled", "web.console", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
     "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client", "object_storage", "encryption",
     "upgrade", "tls_extra.certificates",
@@ -34,6 +34,7 @@ SHAPES = {
     "queue.remote.source_pools": {"type": "object", "additionalProperties": {"type": "object"}},
     "tls_extra.acme_rsa": {"type": "boolean"},
     "quota.warn_at": {"type": "array", "items": {"type": "integer", "minimum": 10, "maximum": 100}},
+    "web_egress.webhook_hosts": {"type": "array", "items": {"type": "object", "required": ["url", "accounts"]}},
     "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},
 }
 
@@ -53,6 +54,8 @@ def settings(sample, aliases):
 def setting(value, path):
     if path in SHAPES:
         return SHAPES[path]
+    if path.startswith("public.ports."):
+        return {"type": "integer", "minimum": 0, "maximum": 65535}
     if isinstance(value, dict):
         inner = {key: setting(v, f"{path}.{key}" if path else key) for key, v in value.items()}
         kept = {k: v for k, v in inner.items() if (f"{path}.{k}" if path else k) not in OWNED}
@@ -120,7 +123,14 @@ RULES = {
     "provision.accounts": {"type": "array", "items": {
         "type": "object", "additionalProperties": False, "required": ["address"], "dependencies": {"passwordKey": ["existingSecret"]},
         "properties": {"address": ADDRESS, "existingSecret": KEY, "passwordKey": KEY, "updatePassword": {"type": "boolean"},
-                       "quota": {"type": "string"}}}},
+                       "quota": {"type": "string"}, "name": {"type": "string", "maxLength": 256}}}},
+    "provision.groups": {"type": "array", "items": {
+        "type": "object", "additionalProperties": False, "required": ["address"],
+        "properties": {"address": ADDRESS, "name": {"type": "string", "maxLength": 256}, "members": {"type": "array", "items": ADDRESS},
+                       "senders": {"type": "array", "minItems": 1, "items": {"anyOf": [{"enum": ["anyone", "internal", "members"]}, ADDRESS]}}}}},
+    "provision.dkimKeys": {"type": "array", "items": {
+        "type": "object", "additionalProperties": False, "required": ["domain", "selector", "existingSecret", "key"],
+        "properties": {"domain": NAME, "selector": KEY, "existingSecret": KEY, "key": KEY}}},
     "provision.aliases": {"type": "array", "items": {
         "type": "object", "additionalProperties": False, "required": ["address", "targets"],
         "properties": {"address": ADDRESS, "targets": {"type": "array", "minItems": 1, "items": ADDRESS}}}},
@@ -265,6 +275,7 @@ RULES = {
     "identity.*.ports": {"type": "array", "items": PORT, "minItems": 1},
     "identity.*.to": OBJECTS,
     "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^(http://[^/:]+:[0-9]+|https://[^/:]+(:[0-9]+)?)(/\S*)?$"},
+    "telemetry.readSampling": {"type": ["number", "null"], "minimum": 0, "maximum": 1},
     "telemetry.sampling": {"type": "number", "minimum": 0, "maximum": 1},
     "telemetry.logFormat": one_of("text", "json"),
     "jaeger.maxTraces": {"type": ["integer", "null"], "minimum": 1},

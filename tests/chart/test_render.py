@@ -144,8 +144,9 @@ class Render(unittest.TestCase):
         self.assertEqual(len(services), len(records))
         balancers = [one["metadata"]["name"] for one in self.objects["minimal"] if one.get("spec", {}).get("type") == "LoadBalancer"]
         self.assertEqual(sorted(services.values()), sorted(balancers))
+        public = tomllib.loads(chart.settings(self.objects["minimal"], "routing"))["public"]
         for port, service in ((993, "imap"), (465, "submission")):
-            told = re.findall(rf"(?m) (\S+):{port} \(TLS\)", notes) + re.findall(rf"(?m) SRV   0 1 {port} (\S+)\.$", notes)
+            told = re.findall(rf"(?m) (\S+):{port} \(TLS\)", notes) + [public[service]]
             self.assertEqual([services[name] for name in told], [f"mail-postino-{service}"] * 2)
         for role in ("ingress", "access"):
             settings = tomllib.loads(chart.settings(self.objects["minimal"], role))
@@ -157,21 +158,7 @@ class Render(unittest.TestCase):
     def test_the_notes_have_an_operator_s_commands_run_where_his_certificate_is(self):
         for name in ("minimal.txt", "full.txt", "single.txt"):
             for line in re.findall(r"(?m)^.*\bpostino [a-z].*$", self.rendered[name]):
-                self.assertRegex(line, r"^   kubectl .* exec .*(-store-0 -- postino |-queue -- postino setup \S+ --check )")
-
-    @unittest.skipUnless(binary.PATH, binary.MISSING)
-    def test_the_notes_name_records_that_setup_wants(self):
-        """By the command that they name, where nothing runs and no name server answers."""
-        for name in ("minimal.txt", "full.txt", "single.txt"):
-            with self.subTest(notes=name):
-                notes = self.rendered[name]
-                command, domain = re.search(r"-queue -- postino (setup (\S+) .*)", notes).groups()
-                nowhere = ("--dns", "127.0.0.1:1", "--reach", "127.0.0.1:1", "--patience", "100ms")
-                said = json.loads(binary.run(*command.split(), *nowhere, "--json"))
-                wanted = {(one["name"], one["type"], one["data"]) for one in said["records"]}
-                named = re.findall(rf"(?m)^   ((?:\S+\.)?{re.escape(domain)})\.   (MX|TXT|SRV)   (.*)$", notes)
-                self.assertEqual(len(named), 5)
-                self.assertLessEqual(set(named), wanted)
+                self.assertRegex(line, r"^   kubectl .* exec .*-store-0 -- postino ")
 
     def test_pods_listen_at_the_ports_that_they_name(self):
         """Of those of access, one is there only where the page for users' passwords is wanted."""
@@ -429,6 +416,9 @@ class Render(unittest.TestCase):
                 container, = pod["containers"]
                 http, = (port["containerPort"] for port in container["ports"] if port["name"] == "http")
                 for kind, service in (("startup", "startup"), ("liveness", "live"), ("readiness", "ready")):
+                    if (role, kind) == ("store", "readiness"):
+                        self.assertEqual(container["readinessProbe"]["exec"]["command"][3:5], ["ready.sh", str(http)])
+                        continue
                     self.assertEqual(container[f"{kind}Probe"]["grpc"], {"port": http, "service": service}, role)
 
     def test_a_store_knows_its_zone(self):
@@ -584,25 +574,3 @@ class Render(unittest.TestCase):
             "routing": [("postino_grpc_requests_in_flight", "200")], "queue": [("postino_queue_waiting_letters", "20000")],
             "ingress": [("postino_ingress_sessions", "500")],
             "access": [("postino_access_imap_sessions", "5000"), ("postino_access_pop3_sessions", "5000")]})
-
-    def test_a_setting_restarts_the_pods_that_read_it(self):
-        def stamps(config):
-            objects = chart.rendered({"config": config})
-            return {one["metadata"]["name"]: one["spec"]["template"]["metadata"]["annotations"]["checksum/config"]
-                    for one in objects if one["kind"] in ("StatefulSet", "Deployment")}
-
-        before = stamps({})
-        for config, roles in (
-            ({"ingress": {"max_errors": 5}}, {"ingress"}),
-            ({"store": {"mailbox_limit": 100}}, {"store"}),
-            ({"recovery": {"period": "1d"}}, {"store"}),
-            ({"store": {"recipients_limit": 2000}}, {"store", "queue"}),
-            ({"ingress": {"max_size": "10MiB"}}, {"ingress"}),
-            ({"ingress": {"rates": {"user_recipients_per_day": 9}}}, {"ingress", "store"}),
-            ({"outbound": {"dane": False}}, {"routing", "queue"}),
-            ({"auth": {"scram": False}}, {"store", "ingress", "access"}),
-            ({"net": {"per_address": 10}}, set(chart.ROLES)),
-        ):
-            after = stamps(config)
-            changed = {name.rsplit("-", 1)[-1] for name in after if after[name] != before[name]}
-            self.assertEqual(changed, roles, config)

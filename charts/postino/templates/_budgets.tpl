@@ -1,7 +1,7 @@
-{{/* A size of Postino's settings, such as "50 MiB", in whole MiB, rounded up. */}}
+{{/* A size of Postino's settings, such as "50 MiB" or "50Mi", in whole MiB, rounded up. */}}
 {{- define "postino.mebibytes" -}}
-{{- $units := dict "kib" 0x1p10 "mib" 0x1p20 "gib" 0x1p30 "tib" 0x1p40 -}}
-{{- $unit := get $units (regexFind "[a-z]*$" (lower . | trim)) | default 1 -}}
+{{- $units := dict "ki" 0x1p10 "mi" 0x1p20 "gi" 0x1p30 "ti" 0x1p40 -}}
+{{- $unit := get $units (regexFind "[a-z]*$" (lower . | trim | trimSuffix "b")) | default 1 -}}
 {{- divf (mulf (regexFind "[0-9]+" .) $unit) 0x1p20 | ceil | int64 -}}
 {{- end -}}
 

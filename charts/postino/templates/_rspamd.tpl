@@ -64,7 +64,7 @@ logging.inc: |
 options.inc: |
   # Ingress enforces ingress.rspamd.max_size.
   max_message = 1gb;
-  {{- with dig "routing" "dns" "" .Values.config }}
+  {{- with include "postino.resolver" . }}
   dns { nameserver = [{{ toJson . }}]; }
   {{- end }}
 worker-normal.inc: |

@@ -350,7 +350,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) hostname: Option<String>,
     /// The name server to query instead of the system's.
-    #[arg(long, value_name = "ADDR:PORT")]
+    #[arg(long, value_name = "ADDR[:PORT]", value_parser = postino_config::name_server::parse)]
     pub(crate) dns: Option<SocketAddr>,
     /// Route a domain's mail to a fixed host, overriding DNS; can be repeated.
     #[arg(long, value_name = "DOMAIN=HOST:PORT")]
@@ -378,6 +378,18 @@ pub(crate) enum ConfigAction {
     Default,
     /// Print the settings reference in Markdown (deploy/docs/settings.md).
     Reference,
+    /// Print the sections and single settings that each role reads.
+    Readers,
+    /// Print the settings in force of a process on this machine: those that its roles read, without
+    /// secrets.
+    Show {
+        /// The data directory of the process [default: postino-data].
+        #[arg(long, value_name = "DIR", env = "POSTINO_DATA")]
+        data: Option<OsString>,
+        /// Omit the settings that have their default.
+        #[arg(long)]
+        changed: bool,
+    },
     /// Check a configuration. Exits with 1 if it is invalid.
     Check {
         /// Configuration file (TOML).
@@ -392,6 +404,17 @@ pub(crate) enum ConfigAction {
         /// Do not open the certificates, keys and password files that the settings name.
         #[arg(long)]
         no_files: bool,
+        /// Also exit with 1 after a warning, such as one about an expired certificate.
+        #[arg(long)]
+        strict: bool,
+        /// Also check what a process with these roles needs to start.
+        #[arg(
+            long,
+            value_name = "ROLE,…",
+            value_delimiter = ',',
+            env = "POSTINO_CHECK_ROLES"
+        )]
+        roles: Vec<Role>,
     },
 }
 

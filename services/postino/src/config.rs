@@ -1,14 +1,20 @@
 //! All settings: the services' own sections put together, and the layers they come from.
 
 pub(crate) mod aliases;
+pub(crate) mod certificates;
+mod digests;
 mod docs;
 mod files;
 mod fit;
+pub(crate) mod in_force;
+pub(crate) mod public;
+mod readers;
 mod reference;
+mod roles;
 mod sample;
+pub(crate) mod views;
 
 use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -30,7 +36,7 @@ use postino_store::{
     ArchiveConfig, BalancerConfig, BodiesConfig, EncryptionConfig, ObjectStorageConfig,
     QuotaConfig, ReadsConfig, RecoveryConfig, StoreConfig, UpgradeConfig,
 };
-use postino_telemetry::TelemetryConfig;
+use postino_telemetry::{TelemetryConfig, TelemetryReadsConfig};
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
 use postino_web::{EgressConfig, JmapConfig, WebConfig};
@@ -38,6 +44,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::{ConfigAction, RunArgs};
 use crate::listen::{Listen, ListenConfig};
+use public::PublicConfig;
 
 /// What to do about a setting that is refused.
 pub(crate) const NEXT_STEP: &str = "postino config reference describes each setting";
@@ -56,6 +63,7 @@ pub(crate) struct Config {
     /// The directory for data and `ports.json`; empty: `postino-data`.
     pub(crate) data: PathBuf,
     pub(crate) listen: ListenConfig,
+    pub(crate) public: PublicConfig,
     pub(crate) store: StoreConfig,
     pub(crate) store_reads: ReadsConfig,
     pub(crate) store_bodies: BodiesConfig,
@@ -87,6 +95,7 @@ pub(crate) struct Config {
     pub(crate) net: NetConfig,
     pub(crate) grpc: GrpcConfig,
     pub(crate) telemetry: TelemetryConfig,
+    pub(crate) telemetry_reads: TelemetryReadsConfig,
 }
 
 impl Config {
@@ -163,7 +172,7 @@ impl Config {
 
     /// Checks what the types cannot, before a port is bound.
     fn check(&self) -> Result<()> {
-        self.name()?;
+        host_name(&self.hostname)?;
         self.store.check()?;
         self.object_storage.check()?;
         self.archive.check()?;
@@ -190,6 +199,7 @@ impl Config {
         self.auth.check()?;
         self.tls.check()?;
         self.web.check()?;
+        self.public.check()?;
         anyhow::ensure!(
             self.listen.console == Listen::Off || self.web.console != Some(false),
             "listen.console must be \"off\" while web.console is false"
@@ -198,44 +208,37 @@ impl Config {
         self.net.check()?;
         self.grpc.check()?;
         self.telemetry.check()?;
+        self.telemetry.check_receiver()?;
+        self.telemetry_reads.check()?;
         fit::check(self)?;
         if let Listen::At(address) = self.listen.admin {
             self.grpc.check_bind(address)?;
         }
         Ok(())
     }
+}
 
-    /// This host's name.
-    pub(crate) fn name(&self) -> Result<Domain> {
-        if !self.hostname.is_empty() {
-            return self
-                .hostname
-                .parse()
-                .with_context(|| format!("hostname {:?}", self.hostname));
-        }
-        let system = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        // A system whose name is none in the DNS's sense still has this one.
-        system
-            .trim()
+/// This host's name, from the setting `hostname`.
+pub(crate) fn host_name(setting: &str) -> Result<Domain> {
+    if !setting.is_empty() {
+        return setting
             .parse()
-            .or_else(|_| "localhost".parse())
-            .context("localhost")
+            .with_context(|| format!("hostname {setting:?}"));
     }
+    let system = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    // A system whose name is none in the DNS's sense still has this one.
+    system
+        .trim()
+        .parse()
+        .or_else(|_| "localhost".parse())
+        .context("localhost")
+}
 
-    /// The data directory.
-    pub(crate) fn directory(&self) -> &Path {
-        match self.data.as_os_str().is_empty() {
-            true => Path::new(DEFAULT_DATA),
-            false => &self.data,
-        }
-    }
-
-    /// Where gRPC is served.
-    pub(crate) fn admin(&self) -> Option<SocketAddr> {
-        match self.listen.admin {
-            Listen::Off => None,
-            Listen::At(address) => Some(address),
-        }
+/// The data directory, from the setting `data`.
+pub(crate) fn data_directory(setting: &Path) -> &Path {
+    match setting.as_os_str().is_empty() {
+        true => Path::new(DEFAULT_DATA),
+        false => setting,
     }
 }
 
@@ -266,6 +269,7 @@ fn layered_on(mut layers: Layers, file: Option<&Path>, set: &[String]) -> Result
         layers = layers.set(assignment)?;
     }
     let mut config: Config = layers.build()?;
+    config.public.inherit(&config.web);
     config.queue.fit_default_lease(config.store.lease_limit);
     Ok(config)
 }
@@ -293,15 +297,25 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
         ConfigAction::Default => output::line(&sample::sample()?.trim_end()),
         ConfigAction::Reference if json => output::rows(true, &[], &reference::settings()?),
         ConfigAction::Reference => output::line(&reference::reference()?.trim_end()),
+        ConfigAction::Readers => readers::print(json),
+        ConfigAction::Show { data, changed } => {
+            let mut shown =
+                in_force::InForce::read(data_directory(data.unwrap_or_default().as_ref()))?;
+            shown.settings.retain(|it| it.changed || !changed);
+            output::done(json, &shown.to_string(), &shown);
+        }
         ConfigAction::Check {
             file,
             config,
             set,
             no_files,
+            strict,
+            roles,
         } => {
             let config = check(file.or(config).as_deref(), &set)?;
-            let skipped = match no_files {
-                true => Vec::new(),
+            roles::check(&config, &roles)?;
+            let files::Opened { skipped, served } = match no_files {
+                true => files::Opened::default(),
                 false => files::check(&config)?,
             };
             for path in &skipped {
@@ -311,7 +325,15 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
                     path.display()
                 ));
             }
+            let served = certificates::predicted(&config, &roles, served).unwrap_or_default();
+            let warnings = certificates::warnings(&served, std::time::SystemTime::now());
+            output::warnings(&warnings);
+            let is_clean = warnings.is_empty() && skipped.is_empty();
+            anyhow::ensure!(is_clean || !strict, "--strict accepts no warning");
             let mut good = serde_json::json!({ "good": true });
+            if !warnings.is_empty() {
+                good["warnings"] = warnings.into();
+            }
             if !skipped.is_empty() {
                 good["unchecked_files"] = serde_json::to_value(skipped)?;
             }
@@ -330,6 +352,7 @@ pub(crate) fn check(file: Option<&Path>, set: &[String]) -> Result<Config> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
     use std::os::unix::ffi::OsStringExt as _;
 
     use super::*;

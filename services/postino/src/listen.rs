@@ -4,8 +4,9 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
+
+use crate::config::views::{ProcessSettings, Views};
 
 /// An address, or "off".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,38 +123,39 @@ impl Default for ListenConfig {
     }
 }
 
-impl ListenConfig {
-    /// The listeners that a process with these roles opens, gRPC left out.
-    pub(crate) fn of(&self, roles: &[Role]) -> Vec<(&'static str, SocketAddr)> {
-        let mut wanted = vec![("http", self.http)];
-        if roles.contains(&Role::Ingress) {
-            wanted.push(("smtp", self.smtp));
-            wanted.push(("submission", self.submission));
-            wanted.push(("submissions", self.submissions));
-            wanted.push(("relay", self.relay.unwrap_or(Listen::Off)));
-            wanted.push(("lmtp", self.lmtp.unwrap_or(Listen::Off)));
-        }
-        if roles.contains(&Role::Access) {
-            wanted.push(("imap", self.imap));
-            wanted.push(("imaps", self.imaps));
-            wanted.push(("pop3", self.pop3));
-            wanted.push(("pop3s", self.pop3s));
-            wanted.push(("managesieve", self.managesieve.unwrap_or(Listen::Off)));
-            wanted.push(("account", self.account));
-            wanted.push(("web", self.web.unwrap_or(Listen::Off)));
-            wanted.push(("console", self.console));
-        }
-        let on = |(name, listen)| match listen {
-            Listen::Off => None,
-            Listen::At(address) => Some((name, address)),
-        };
-        wanted.into_iter().filter_map(on).collect()
+/// The listeners that a process with these views opens, gRPC left out.
+pub(crate) fn wanted(process: &ProcessSettings, views: &Views) -> Vec<(&'static str, SocketAddr)> {
+    let mut wanted = vec![("http", process.listen_http)];
+    if let Some(it) = &views.ingress {
+        wanted.push(("smtp", it.listen_smtp));
+        wanted.push(("submission", it.listen_submission));
+        wanted.push(("submissions", it.listen_submissions));
+        wanted.push(("relay", it.listen_relay.unwrap_or(Listen::Off)));
+        wanted.push(("lmtp", it.listen_lmtp.unwrap_or(Listen::Off)));
     }
+    if let Some(it) = &views.access {
+        wanted.push(("imap", it.listen_imap));
+        wanted.push(("imaps", it.listen_imaps));
+        wanted.push(("pop3", it.listen_pop3));
+        wanted.push(("pop3s", it.listen_pop3s));
+        wanted.push(("managesieve", it.listen_managesieve.unwrap_or(Listen::Off)));
+        wanted.push(("account", it.listen_account));
+        wanted.push(("web", it.listen_web.unwrap_or(Listen::Off)));
+        wanted.push(("console", it.listen_console));
+    }
+    let on = |(name, listen)| match listen {
+        Listen::Off => None,
+        Listen::At(address) => Some((name, address)),
+    };
+    wanted.into_iter().filter_map(on).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use postino_telemetry::Role;
+
     use super::*;
+    use crate::config::Config;
 
     #[test]
     fn a_listener_is_an_address_or_off() {
@@ -173,8 +175,12 @@ mod tests {
             ..ListenConfig::default()
         };
         let names = |config: &ListenConfig, role| -> Vec<&str> {
-            config
-                .of(&[role])
+            let config = Config {
+                listen: config.clone(),
+                ..Config::default()
+            };
+            let views = Views::new(config, &[role]);
+            wanted(views.process.as_ref().expect("a role"), &views)
                 .into_iter()
                 .map(|(name, _)| name)
                 .collect()

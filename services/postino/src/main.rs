@@ -15,7 +15,7 @@ use postino_admin::archive::ExportArgs;
 use postino_admin::trace::TraceArgs;
 use postino_admin::{self as admin, output};
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, ConfigAction};
 
 // Also of RocksDB: it takes the place of malloc. Half the memory of the others that were tried, for
 // four hundredths more of processor time (decisions/allocator.md).
@@ -62,7 +62,11 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Sendmail { .. } => unreachable!("main runs sendmail before clap"),
         Command::Man { directory } => return told(false, None, cli::man::write(&directory)),
         Command::Config { action, json } => {
-            return told(json, Some(config::NEXT_STEP), config::run(action, json));
+            let next = match action {
+                ConfigAction::Show { .. } => config::in_force::NEXT_STEP,
+                _ => config::NEXT_STEP,
+            };
+            return told(json, Some(next), config::run(action, json));
         }
         Command::Setup(arguments) => {
             let json = arguments.target.json;

@@ -23,9 +23,10 @@ pub struct RoutingConfig {
     /// Whether the next hop is asked about a recipient in a relay domain. While it does not answer,
     /// "if-reachable" accepts the recipient and "required" defers it. "off" accepts every recipient.
     pub verify_recipients: VerifyRecipients,
-    /// The name server, ADDR:PORT. Unset: the system's name servers, or this machine if it has
-    /// none.
+    /// The name server, ADDR or ADDR:PORT. Unset: the system's name servers, or this machine if it
+    /// has none.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "postino_config::name_server::deserialize")]
     pub dns: Option<SocketAddr>,
     /// The recipient of postmaster mail when the domain has no account, alias or catch-all for it.
     /// If this is unset or undeliverable, the oldest account gets the mail. Postmaster mail is

@@ -1,11 +1,12 @@
-//! The notes of `postino cluster status`: a held feature level, the conversion of bodies, and certificates
-//! that expire. None of them makes a node unhealthy.
+//! The notes of `postino cluster status`: a held feature level, the conversion of bodies, certificates
+//! that expire, and settings that differ. None of them makes a node unhealthy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::cluster::v1::body_storage::Layout;
 use postino_proto::cluster::v1::{
-    BodyStorage, CertificateExpiry, NodeOverview, Overview, StatusResponse,
+    BodyStorage, CertificateExpiry, NodeOverview, Overview, SettingDifference, SettingReaders,
+    StatusResponse,
 };
 use serde_json::{Value, json};
 
@@ -27,7 +28,19 @@ pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
     notes.extend(certificate_notes("the gRPC", stores.chain(grpc), now_ms));
     let mail = processes.map(|it| (it.name.as_str(), it.mail_certificate));
     notes.extend(certificate_notes("a mail", mail, now_ms));
+    notes.extend(hidden_clients_note(overview));
+    notes.extend(overview.setting_differences.iter().map(settings_note));
     notes.iter().map(|note| output::harmless(note)).collect()
+}
+
+/// The note on ingress processes that do not see the addresses of sending servers.
+fn hidden_clients_note(overview: &Overview) -> Option<String> {
+    let mut processes = overview.roles.iter().flat_map(|role| &role.processes);
+    let name = &processes.find(|it| it.clients_hidden)?.name;
+    Some(format!(
+        "outside mail keeps coming from private addresses, so SPF and DMARC fail: a load balancer may hide \
+         its clients. The log of {name} has the address and the remedy"
+    ))
 }
 
 /// The notes on one store: a standby, or a member that reaches no leader.
@@ -147,6 +160,23 @@ fn certificate_notes<'a>(
         ))
     });
     notes.collect()
+}
+
+fn settings_note(difference: &SettingDifference) -> String {
+    let group = |readers: &SettingReaders| {
+        let names = readers.names.join(", ");
+        match (readers.count as usize).saturating_sub(readers.names.len()) {
+            0 => names,
+            more => format!("{names} and {more} more"),
+        }
+    };
+    let groups: Vec<String> = difference.groups.iter().map(group).collect();
+    format!(
+        "processes differ in {}: one value on {}; compare postino config show on them, and restart \
+         those with outdated settings",
+        difference.settings.join(", "),
+        groups.join("; another on ")
+    )
 }
 
 /// The names with commas; `None` if there are none.

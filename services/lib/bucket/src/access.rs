@@ -121,6 +121,13 @@ impl Access {
         Proxy::parse(proxy).map(drop)
     }
 
+    /// Fails if no credentials could open this bucket. Reads no file.
+    #[doc(hidden)]
+    pub fn check(&self, bucket: &str) -> Result<(), BucketError> {
+        self.locate(bucket)?;
+        self.upload.check()
+    }
+
     fn region(&self) -> &str {
         self.region.as_deref().unwrap_or("us-east-1")
     }

@@ -18,7 +18,7 @@ const UNITS: [(&str, u64); 4] = [
 #[error("{0:?} is not a size: write a number and B, KiB, MiB, GiB or TiB, such as \"25 MiB\"")]
 pub struct ByteSizeError(String);
 
-/// A size in octets; its text form has a unit of powers of 1024: `25 MiB`.
+/// A size in octets; its text form has a unit of powers of 1024: `25 MiB`, or `25Mi` as in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ByteSize(u64);
 
@@ -83,9 +83,11 @@ impl FromStr for ByteSize {
         let octets = match unit.trim() {
             "" | "B" => 1,
             unit => {
+                // `1G` is refused: it is a power of 1000 in Kubernetes, and of 1024 in Dovecot.
+                let prefix = unit.strip_suffix(['B', 'b']).unwrap_or(unit);
                 let named = UNITS
                     .iter()
-                    .find(|(name, _)| name.eq_ignore_ascii_case(unit));
+                    .find(|(name, _)| name.trim_end_matches('B').eq_ignore_ascii_case(prefix));
                 named.map(|(_, octets)| *octets).ok_or_else(error)?
             }
         };
@@ -130,6 +132,18 @@ mod tests {
     }
 
     #[test]
+    fn the_binary_units_of_kubernetes_are_accepted() {
+        for (text, size) in [
+            ("64Ki", ByteSize::kib(64)),
+            ("512Mi", ByteSize::mib(512)),
+            ("20Gi", ByteSize::gib(20)),
+            ("2 ti", ByteSize::gib(2048)),
+        ] {
+            assert_eq!(text.parse(), Ok(size));
+        }
+    }
+
+    #[test]
     fn what_is_no_size_is_refused() {
         for bad in [
             "",
@@ -137,6 +151,8 @@ mod tests {
             "-1 MiB",
             "1.5 MiB",
             "1 MB",
+            "1G",
+            "1 MiBB",
             "1 MiB x",
             "99999999999 GiB",
         ] {

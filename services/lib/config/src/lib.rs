@@ -9,6 +9,8 @@ mod byte_size;
 mod duration;
 mod grpc;
 mod layers;
+#[doc(hidden)]
+pub mod name_server;
 pub mod outbound;
 mod reader;
 pub mod reports;

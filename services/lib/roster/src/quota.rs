@@ -28,10 +28,10 @@ impl fmt::Display for Quota {
 pub(crate) fn unit(name: &str) -> Option<u64> {
     Some(match name {
         "b" | "byte" | "bytes" => 1,
-        "k" | "kb" | "kib" | "ko" | "kilobytes" => 1 << 10,
-        "m" | "mb" | "mib" | "mo" | "megabytes" => 1 << 20,
-        "g" | "gb" | "gib" | "go" | "gigabytes" => 1 << 30,
-        "t" | "tb" | "tib" => 1 << 40,
+        "k" | "kb" | "ki" | "kib" | "ko" | "kilobytes" => 1 << 10,
+        "m" | "mb" | "mi" | "mib" | "mo" | "megabytes" => 1 << 20,
+        "g" | "gb" | "gi" | "gib" | "go" | "gigabytes" => 1 << 30,
+        "t" | "tb" | "ti" | "tib" => 1 << 40,
         _ => return None,
     })
 }

@@ -15,6 +15,7 @@ use self::environment::Target;
 pub(crate) use self::exit::Exit;
 use self::health::Health;
 use self::transport::Transport;
+pub(crate) use self::transport::receiver;
 use crate::recorder::Recorder;
 use crate::role::Role;
 use crate::sampler::Share;
@@ -54,9 +55,9 @@ impl Exporters {
     }
 
     /// The recorder of spans for these exporters.
-    pub(crate) fn recorder(&self, sampling: f64, config: &TelemetryConfig) -> Recorder {
+    pub(crate) fn recorder(&self, share: Share, config: &TelemetryConfig) -> Recorder {
         Recorder {
-            share: Share::new(sampling),
+            share,
             undecided: Arc::clone(&self.undecided),
             addresses: config.addresses,
         }

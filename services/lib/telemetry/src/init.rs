@@ -20,6 +20,7 @@ use crate::json::Traced;
 use crate::metrics::Registry;
 use crate::recording::{Recording, UNLOGGED};
 use crate::role::Role;
+use crate::sampler::Share;
 use crate::subscriber::Layers;
 
 /// The target of the audit log.
@@ -120,6 +121,37 @@ impl TelemetryConfig {
         EnvFilter::try_new(&self.log)?;
         Ok(())
     }
+
+    /// Checks the receiver that [`init`] would export to, which also depends on the variables. Opens no file.
+    #[doc(hidden)]
+    pub fn check_receiver(&self) -> Result<(), InitError> {
+        let (Some(target), _) = environment::read(self, |name| std::env::var(name).ok()) else {
+            return Ok(());
+        };
+        let checked = crate::export::receiver(&target).map(drop);
+        checked.map_err(|error| InitError::Export {
+            endpoint: target.url,
+            error,
+        })
+    }
+}
+
+/// Section `[telemetry_reads]`: traces of mailbox access, logins and periodic work.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TelemetryReadsConfig {
+    /// The fraction of these traces that is exported, 0 to 1. Unset: `telemetry.sampling`.
+    pub sampling: Option<f64>,
+}
+
+impl TelemetryReadsConfig {
+    /// Checks what the types cannot.
+    pub fn check(&self) -> Result<(), SettingError> {
+        let is_fraction = self.sampling.is_none_or(|it| (0.0..=1.0).contains(&it));
+        let rules = [(is_fraction, "sampling must be between 0 and 1")];
+        postino_config::check("telemetry_reads", &rules)
+    }
 }
 
 /// Why logs and traces cannot be started.
@@ -176,6 +208,16 @@ impl Guard {
 /// Starts logs and traces for the roles of this process; to be called once, within tokio.
 /// Spans that belong to no role are exported under the first one.
 pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError> {
+    init_with_reads(roles, config, &TelemetryReadsConfig::default())
+}
+
+/// Like [`init`], with a separate sampling rate for reads.
+#[doc(hidden)]
+pub fn init_with_reads(
+    roles: &[Role],
+    config: &TelemetryConfig,
+    reads: &TelemetryReadsConfig,
+) -> Result<Guard, InitError> {
     let (target, warnings) = environment::read(config, |name| std::env::var(name).ok());
     let (mut exporters, mut recorder) = (None, None);
     if let Some(target) = target.filter(|_| !roles.is_empty()) {
@@ -183,7 +225,8 @@ pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError
             endpoint: target.url.clone(),
             error,
         })?;
-        recorder = Some(made.recorder(target.sampling, config));
+        let share = Share::new(target.sampling, reads.sampling);
+        recorder = Some(made.recorder(share, config));
         exporters = Some(made);
     }
     let log = Layers::new(

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 const SOURCES: &[&str] = &[
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
+    include_str!("public.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../store/cluster/src/config/reads.rs"),
     include_str!("../../../store/cluster/src/config/bodies.rs"),

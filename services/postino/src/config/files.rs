@@ -6,6 +6,8 @@ use anyhow::{Result, bail, ensure};
 use postino_config::SecretRef;
 use postino_net::TlsAcceptor;
 use postino_net::tls::CertificateFiles;
+use postino_proto::cluster::v1::ServedCertificate;
+use postino_proto::cluster::v1::served_certificate::Source;
 use postino_store::Keyring;
 use postino_tls::{MutualTls, Parties, files};
 
@@ -29,18 +31,26 @@ const PROVIDED_AT_START: [&str; 13] = [
     "/etc/postino/encryption",
 ];
 
-/// Opens every file that `config` names, and returns those skipped because their directory is one of
-/// [`PROVIDED_AT_START`] and does not exist. The error lists each setting whose file is unusable.
-pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
+#[derive(Debug, Default)]
+pub(super) struct Opened {
+    /// The files whose directory is one of [`PROVIDED_AT_START`] and does not exist.
+    pub(super) skipped: Vec<PathBuf>,
+    /// The certificates of the mail and web ports.
+    pub(super) served: Vec<ServedCertificate>,
+}
+
+/// Opens every file that `config` names. The error lists each setting whose file is unusable.
+pub(super) fn check(config: &Config) -> Result<Opened> {
     let mut report = Report::default();
     if let (Some(certificate), Some(key)) = (&config.tls.certificate, &config.tls.key) {
         report.certificate(
             "tls",
             &CertificateFiles::new(certificate.clone(), key.clone()),
+            Source::MainFile,
         );
     }
     for paths in &config.tls_extra.certificates {
-        report.certificate("tls_extra.certificates", paths);
+        report.certificate("tls_extra.certificates", paths, Source::ExtraFile);
     }
     if let Some(grpc) = config.grpc.tls.files() {
         let paths = [grpc.certificate, grpc.key, grpc.authorities];
@@ -112,28 +122,33 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
     if !report.faults.is_empty() {
         bail!("{}", report.faults.join("\n"));
     }
-    Ok(report.skipped)
+    Ok(report.opened)
 }
 
 #[derive(Default)]
 struct Report {
     faults: Vec<String>,
-    skipped: Vec<PathBuf>,
+    opened: Opened,
 }
 
 impl Report {
     /// Checks files that are loaded together.
     fn open(&mut self, setting: &str, paths: &[&Path], load: impl FnOnce() -> Result<()>) {
         if paths.iter().all(|path| is_provided_later(path)) {
-            self.skipped.extend(paths.iter().map(PathBuf::from));
+            self.opened.skipped.extend(paths.iter().map(PathBuf::from));
         } else if let Err(error) = load() {
             self.faults.push(format!("{setting}: {error}"));
         }
     }
 
-    fn certificate(&mut self, setting: &str, paths: &CertificateFiles) {
+    fn certificate(&mut self, setting: &str, paths: &CertificateFiles, source: Source) {
         let both = [paths.certificate.as_path(), paths.key.as_path()];
-        self.open(setting, &both, || Ok(TlsAcceptor::check(paths)?));
+        let mut found = None;
+        self.open(setting, &both, || {
+            found = Some(TlsAcceptor::describe(paths, source)?);
+            Ok(())
+        });
+        self.opened.served.extend(found);
     }
 
     fn file(&mut self, setting: &str, path: Option<&Path>, load: fn(&Path) -> Result<()>) {
@@ -235,7 +250,7 @@ mod tests {
         ),
     ];
 
-    fn checked(assignments: &str, file: &Path) -> Result<Vec<PathBuf>> {
+    fn checked(assignments: &str, file: &Path) -> Result<Opened> {
         let with_file = |text: &str| text.replace("FILE", &file.to_string_lossy());
         let set: Vec<String> = assignments.split(' ').map(with_file).collect();
         check(&layered(None, &set).expect(assignments))

@@ -94,6 +94,8 @@ mod tests {
             ("ingress.chunk=16MiB", "ingress.chunk"),
             ("queue.settle_size=16MiB", "queue.settle_size"),
             ("telemetry.sampling=1.5", "telemetry.sampling"),
+            ("telemetry_reads.sampling=-1", "telemetry_reads.sampling"),
+            ("telemetry.otlp_endpoint=grpc://a.test", "http or https"),
             ("telemetry.log=x=y=z", "telemetry.log"),
             ("upgrade.hold_level=111", "upgrade.hold_level"),
             ("store_bodies.rewrite_rate=32", "store_bodies.rewrite_rate"),

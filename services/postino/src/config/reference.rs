@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use anyhow::Result;
+use postino_telemetry::Role;
 use serde::Serialize;
 use toml::{Table, Value};
 
-use super::Config;
 use super::docs::{self, Field, Section};
+use super::{Config, readers};
 
 const HEAD: &str = "\
 # Settings
@@ -16,7 +17,7 @@ const HEAD: &str = "\
 Every setting with its default. `postino config reference` prints this page.
 [configure.md](configure.md) explains how to set them and which ones a system needs.
 
-A duration is written as `250ms`, `30s`, `5m`, `1h` or `2d`, a size as `512 B`, `64 KiB`, `10 MiB` or `1 GiB`.
+A duration is written as `250ms`, `30s`, `5m`, `1h` or `2d`, a size as `512 B`, `64 KiB`, `10 MiB`, `1 GiB` or `1Gi`.
 ";
 
 /// Settings that stand under one heading.
@@ -31,12 +32,14 @@ struct Group {
 #[derive(Serialize)]
 pub(super) struct Setting {
     /// The key in `config default --json`, which every release accepts.
-    setting: String,
+    pub(super) setting: String,
     /// The documented name. It differs from `setting` if the setting was renamed.
-    name: String,
+    pub(super) name: String,
     /// None: it is unset.
-    default: Option<Value>,
+    pub(super) default: Option<Value>,
     meaning: String,
+    /// The roles that read it.
+    pub(super) readers: Vec<&'static str>,
     /// Its type as it is written.
     #[serde(skip)]
     kind: &'static str,
@@ -51,6 +54,11 @@ pub(super) fn reference() -> Result<String> {
             (section, "") => writeln!(text, "\n## {section}"),
             (section, purpose) => writeln!(text, "\n## {section}\n\n{}", cell(purpose)),
         };
+        let mut common = Role::ALL.map(Role::as_str).to_vec();
+        common.retain(|role| group.settings.iter().all(|it| it.readers.contains(role)));
+        if !common.is_empty() {
+            let _ = writeln!(text, "\n{}", read_by(&common));
+        }
         text.push_str("\n| Setting | Default | Description |\n|---|---|---|\n");
         for one in group.settings {
             let default = match one.default {
@@ -59,6 +67,9 @@ pub(super) fn reference() -> Result<String> {
                 None => "unset".to_owned(),
             };
             let mut meaning = cell(&one.meaning);
+            if one.readers != common {
+                let _ = write!(meaning, " {}", read_by(&one.readers));
+            }
             if one.name != one.setting {
                 let _ = write!(meaning, " Alias: `{}`.", one.setting);
             }
@@ -68,7 +79,14 @@ pub(super) fn reference() -> Result<String> {
     Ok(text)
 }
 
-/// The same for programs.
+fn read_by(roles: &[&str]) -> String {
+    match roles.len() == Role::ALL.len() {
+        true => "Read by every role.".to_owned(),
+        false => format!("Read by {}.", roles.join(", ")),
+    }
+}
+
+/// The settings of the page, for programs.
 pub(super) fn settings() -> Result<Vec<Setting>> {
     let groups = groups()?.into_iter();
     Ok(groups.flat_map(|group| group.settings).collect())
@@ -103,6 +121,7 @@ fn collect(
         name: key(field.documented()),
         default: defaults.get(field.name).cloned(),
         meaning: field.doc.join(" "),
+        readers: readers::of(&key(field.name)),
         kind: field.kind,
     };
     if !own.is_empty() {

@@ -4,38 +4,45 @@ use anyhow::Result;
 use postino_access::{AccessListeners, Clients, ExtraListeners, Surroundings};
 use postino_calendar::ZoneDatabase;
 use postino_groupware::worker::Worker;
+use postino_net::LetterMemory;
 use postino_telemetry::{Role, role};
 
 use super::process::Process;
 use super::tiers::Place;
+use crate::config::views::AccessSettings;
+use crate::listen::ListenConfig;
 
 /// Binds the ManageSieve listener unless it is set.
-pub(super) fn bind_for_dev(process: &mut Process) -> Result<()> {
-    process.bind_unless_set("managesieve", process.config.listen.managesieve, 2190)
+pub(super) fn bind_for_dev(process: &mut Process, listen: &ListenConfig) -> Result<()> {
+    process.bind_unless_set("managesieve", listen.managesieve, 2190)
 }
 
-pub(crate) fn start(process: &mut Process) -> Result<()> {
+pub(crate) fn start(
+    process: &mut Process,
+    config: &AccessSettings,
+    memory: LetterMemory,
+) -> Result<()> {
     let listeners = AccessListeners::take(&mut process.listeners);
     let mut extra = ExtraListeners::take(&mut process.listeners);
     extra.copies = process.copied.take();
-    extra.memory = Some(process.access_memory.clone());
+    extra.memory = Some(memory);
     let clients = Clients {
         store: process.store.clone(),
         authenticator: process.authenticator()?,
     };
     let surroundings = Surroundings {
         hostname: process.hostname.to_string(),
-        net: process.config.net.clone(),
-        plaintext: process.config.auth.plaintext,
+        net: config.net.clone(),
+        plaintext: config.plaintext,
         tls: Some(process.tls()?),
         registry: process.registry.clone(),
     };
-    let (config, shutdown) = (
-        process.config.access.clone(),
-        process.tiers.shutdown(Place::Front),
-    );
+    let (config, shutdown) = (config.access.clone(), process.tiers.shutdown(Place::Front));
     process.tiers.spawn(Place::Front, "access", async move {
+        let stop = shutdown.clone();
         postino_access::run_with(config, listeners, extra, clients, surroundings, shutdown).await;
+        // That returns at once in a process with only web listeners.
+        stop.begun().await;
         anyhow::Ok(())
     });
     report_zone_data(process);

@@ -1,4 +1,4 @@
-//! Warns in the log about certificates whose renewal is overdue.
+//! Warns in the log about certificates that peers or clients refuse, or soon will.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -8,38 +8,29 @@ use postino_tls::{Expiry, MutualTls, RENEWAL_ADVICE, files};
 
 use super::process::Process;
 use super::tiers::Place;
+use crate::config::certificates;
+use crate::config::views::CertificateSettings;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 /// How often a warning is repeated.
 const REPEAT: Duration = Duration::from_secs(24 * 3600);
 
 /// Checks now, and then until the process stops. Call it after the roles have started.
-pub(super) fn start(process: &mut Process) {
+pub(super) fn start(process: &mut Process, config: Option<&CertificateSettings>) {
     let grpc = process.grpc_tls.clone();
-    // The self-signed certificate does not expire, and ACME logs its own failures.
-    let (tls, config) = (process.loaded_tls(), &process.config);
-    let extra = config.tls_extra.certificates.iter();
-    let mut settings = HashMap::new();
-    for path in extra.map(|it| &it.certificate) {
-        let setting = format!("tls_extra.certificates: {}", path.display());
-        settings.insert(path.clone(), setting);
-    }
-    if let Some(path) = &config.tls.certificate {
-        settings.insert(path.clone(), "tls.certificate".to_owned());
-    }
+    let served = process.served_certificates();
+    let reload = config.map_or(INTERVAL, |it| it.tls.reload.get());
+    let interval = reload.clamp(Duration::from_secs(1), INTERVAL);
     let watch = async move {
         let mut warnings = Warnings::default();
         loop {
             let grpc = grpc.as_ref().map(MutualTls::expiries).unwrap_or_default();
-            let mail: Vec<_> = tls
-                .iter()
-                .flat_map(|tls| tls.expiries())
-                .filter_map(|(path, expiry)| Some((settings.get(&path)?.as_str(), expiry)))
-                .collect();
-            for warning in warnings.due(&grpc, &mail, SystemTime::now()) {
+            let now = SystemTime::now();
+            let mail = certificates::warnings(&served().unwrap_or_default(), now);
+            for warning in warnings.due(&grpc, mail, now) {
                 tracing::warn!("{warning}");
             }
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(interval).await;
         }
     };
     let shutdown = process.tiers.shutdown(Place::Base);
@@ -63,19 +54,13 @@ struct Warnings(HashMap<String, SystemTime>);
 
 impl Warnings {
     /// The warnings to log now.
-    fn due(&mut self, grpc: &[Expiry], mail: &[(&str, Expiry)], now: SystemTime) -> Vec<String> {
+    fn due(&mut self, grpc: &[Expiry], mail: Vec<String>, now: SystemTime) -> Vec<String> {
         self.0
             .retain(|_, at| now.duration_since(*at).is_ok_and(|age| age < REPEAT));
-        let grpc = grpc.iter().map(|it| ("grpc.tls", *it, RENEWAL_ADVICE));
-        let mail = mail
-            .iter()
-            .map(|&(setting, it)| (setting, it, "renew it, and replace the files"));
-        let due: Vec<String> = grpc
+        let overdue = grpc.iter().filter(|it| it.is_soon(now));
+        let due: Vec<String> = overdue
+            .map(|it| format!("grpc.tls: {}: {RENEWAL_ADVICE}", it.describe(now)))
             .chain(mail)
-            .filter(|(_, expiry, _)| expiry.is_soon(now))
-            .map(|(setting, expiry, advice)| {
-                format!("{setting}: {}: {advice}", expiry.describe(now))
-            })
             .filter(|warning| !self.0.contains_key(warning))
             .collect();
         self.0.extend(due.iter().map(|it| (it.clone(), now)));
@@ -85,6 +70,9 @@ impl Warnings {
 
 #[cfg(test)]
 mod tests {
+    use postino_proto::cluster::v1::served_certificate::Source;
+    use postino_proto::cluster::v1::{ServedCertificate, ServedCertificates};
+
     use super::*;
 
     #[test]
@@ -95,11 +83,22 @@ mod tests {
             is_ca: false,
         };
         let grpc = [own, Expiry { is_ca: true, ..own }];
+        let file = |file: &str| ServedCertificate {
+            source: Source::ExtraFile.into(),
+            file: file.to_owned(),
+            not_after: own.at,
+            overdue_from: own.warn_from,
+            ..ServedCertificate::default()
+        };
+        let mail = ServedCertificates {
+            certificates: ["a.pem", "b.pem"].map(file).into(),
+            ..ServedCertificates::default()
+        };
         let mut warnings = Warnings::default();
         let logged = (0..90).filter_map(|hour| {
             let now = SystemTime::UNIX_EPOCH + Duration::from_secs(hour * 3600);
             let count = warnings
-                .due(&grpc, &[("a.pem", own), ("b.pem", own)], now)
+                .due(&grpc, certificates::warnings(&mail, now), now)
                 .len();
             (count > 0).then_some((hour, count))
         });

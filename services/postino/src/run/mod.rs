@@ -2,11 +2,13 @@
 
 mod access;
 mod certificate_watch;
+mod deployment;
 mod descriptors;
 mod directory;
 mod grpc;
 mod ingress;
 mod next_step;
+mod own_address;
 mod process;
 mod process_metrics;
 mod queue;
@@ -23,7 +25,7 @@ use postino_telemetry::{Quiet, Role};
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::cli::{RunArgs, ServeArgs};
-use crate::config::Config;
+use crate::config::{Config, data_directory};
 use crate::demo;
 
 pub(crate) use next_step::next_step;
@@ -40,22 +42,24 @@ const ADMIN: Duration = Duration::from_secs(30);
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     let config = Config::load_for_dev(&arguments)?;
     // A new store has no mail to log, and the demo's admin actions would precede the greeting.
-    let is_new = !config.directory().join(store::DIRECTORY).exists();
+    let is_new = !data_directory(&config.data).join(store::DIRECTORY).exists();
     let quiet = (is_new && config.has_dev_log_filter()).then(Quiet::begin);
-    let mut process = Process::prepare(config, Role::ALL.to_vec()).await?;
-    web::bind_for_dev(&mut process)?;
-    ingress::bind_for_dev(&mut process)?;
-    access::bind_for_dev(&mut process)?;
+    let mut process = Process::prepare(config.clone(), Role::ALL.to_vec()).await?;
+    web::bind_for_dev(&mut process, &config.listen)?;
+    ingress::bind_for_dev(&mut process, &config.listen)?;
+    access::bind_for_dev(&mut process, &config.listen)?;
     process.start().await?;
     // If a task fails meanwhile, `until_stopped` returns its error.
     let stopping = process.tiers.stopping();
-    let file = stopping.until_begun(set_up_dev(&process, quiet)).await;
+    let file = stopping
+        .until_begun(set_up_dev(&process, &config, quiet))
+        .await;
     process.until_stopped(file.transpose()?).await
 }
 
 /// Forms the store, creates the demo accounts, and prints the greeting. The next start completes an
 /// interrupted setup.
-async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile> {
+async fn set_up_dev(process: &Process, config: &Config, quiet: Option<Quiet>) -> Result<PortsFile> {
     let endpoint = process
         .endpoint
         .clone()
@@ -70,10 +74,10 @@ async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile
     // A new store is ready once its feature level has risen, which the DKIM key needs.
     all_ready(process).await?;
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
-    demo::make_once(process.data.path(), &admin, &process.config.auth).await?;
-    let links = web::links(process);
+    demo::make_once(process.data.path(), &admin, &config.auth).await?;
+    let links = web::links(process, &config.web);
     let http_command = demo::http_command(process.data.path(), &links, &admin).await;
-    web::publish(process).await;
+    web::publish(process, &config.web, &config.public).await;
     drop(quiet);
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;

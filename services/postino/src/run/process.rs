@@ -1,7 +1,7 @@
 //! One process: what its roles share, put up before any of them starts.
 
 use std::net::SocketAddr;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -11,6 +11,7 @@ use postino_client::{Channels, DirectoryCache, ProcessReporter, RoutingClient, S
 use postino_net::{
     HttpService, LetterMemory, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http,
 };
+use postino_proto::cluster::v1::ServedCertificates;
 use postino_store::Keyring;
 use postino_telemetry::{Guard, Registry, Role};
 use postino_tls::{MutualTls, Party};
@@ -21,10 +22,12 @@ use super::directory::DataDirectory;
 use super::grpc::Grpc;
 use super::tiers::{Place, Tiers};
 use super::{
-    access, certificate_watch, descriptors, grpc, ingress, process_metrics, queue, routing, store,
-    web,
+    access, certificate_watch, descriptors, grpc, ingress, own_address, process_metrics, queue,
+    routing, store, web,
 };
-use crate::config::Config;
+use crate::config::in_force::{InForce, InForceFile};
+use crate::config::views::{ProcessSettings, Views};
+use crate::config::{Config, certificates};
 use crate::listen::Listen;
 
 /// How often is tried to reach the store, and how often at most its nodes are asked for.
@@ -32,7 +35,14 @@ const LOOK: Duration = Duration::from_millis(100);
 
 /// What the roles of a process share.
 pub(crate) struct Process {
-    pub(crate) config: Config,
+    /// The settings that every role reads.
+    pub(crate) config: ProcessSettings,
+    /// Each role gets only its own.
+    views: Arc<Views>,
+    /// `None` if the settings cannot be written as text.
+    pub(super) in_force: Option<InForce>,
+    /// Dropped before `data`, while this process still has the directory.
+    _in_force_file: Option<InForceFile>,
     pub(crate) roles: Vec<Role>,
     pub(crate) hostname: Domain,
     pub(crate) data: DataDirectory,
@@ -53,8 +63,8 @@ pub(crate) struct Process {
     /// From JMAP to the access role's spam training.
     pub(super) copies: tokio::sync::mpsc::Sender<postino_access::Copied>,
     pub(super) copied: Option<tokio::sync::mpsc::Receiver<postino_access::Copied>>,
-    /// `access.message_memory`, which IMAP, JMAP and DAV share.
-    pub(super) access_memory: LetterMemory,
+    /// From ingress to the reports of this process.
+    pub(super) clients_hidden: Option<Box<dyn Fn() -> bool + Send + Sync>>,
     authenticator: OnceLock<Authenticator>,
     logins: ExternalLogins,
     tls: OnceLock<TlsAcceptor>,
@@ -80,7 +90,10 @@ impl Process {
     }
 
     /// Starts logs, binds every port, and makes the clients; nothing is served yet.
-    pub(crate) async fn prepare(mut config: Config, roles: Vec<Role>) -> Result<Self> {
+    pub(crate) async fn prepare(config: Config, roles: Vec<Role>) -> Result<Self> {
+        let in_force = InForce::new(&config, &roles);
+        let mut views = Views::new(config, &roles);
+        let mut config = views.process.take().context("a process needs a role")?;
         let mut telemetry = config.telemetry.clone();
         telemetry.log = postino_store::raft::quiet_log_filter(&telemetry.log);
         // object_store logs every retry at this level. The store logs an outage once.
@@ -88,31 +101,42 @@ impl Process {
         if is_info && !telemetry.log.contains("object_store") {
             telemetry.log.push_str(",object_store=warn");
         }
-        let telemetry = postino_telemetry::init(&roles, &telemetry)?;
+        let telemetry =
+            postino_telemetry::init_with_reads(&roles, &telemetry, &config.telemetry_reads)?;
         descriptors::raise_limit();
-        let hostname = config.name()?;
+        let hostname = crate::config::host_name(&config.hostname)?;
         let grpc_tls = MutualTls::load(&config.grpc.tls)?;
         if let Some(tls) = &grpc_tls {
             tls.check(roles.iter().copied().map(Party::from).collect())?;
         }
         // Roles without a store may share its settings, and lack its key.
-        let keyring = match roles.contains(&Role::Store) || config.encryption.key_file.exists() {
-            true => config.encryption.keyring().context("encryption")?,
-            false => None,
+        let keyring = match views.credentials.as_ref().map(|it| &it.encryption) {
+            Some(keys) if roles.contains(&Role::Store) || keys.key_file.exists() => {
+                keys.keyring().context("encryption")?
+            }
+            _ => None,
         };
-        let data = DataDirectory::open(config.directory())
-            .with_context(|| format!("{}", config.directory().display()))?;
+        let directory = crate::config::data_directory(&config.data);
+        let data =
+            DataDirectory::open(directory).with_context(|| format!("{}", directory.display()))?;
         PortsFile::forget(data.path())?;
+        // A full disk, or a path that is not UTF-8, must not prevent the start.
+        let warn =
+            |error: &anyhow::Error| tracing::warn!(%error, "postino config show will not work");
+        let in_force = in_force.inspect_err(warn).ok();
+        let file = in_force
+            .as_ref()
+            .and_then(|it| it.write(data.path()).inspect_err(warn).ok());
         let mut listeners = Listeners::new();
         let mut endpoint = None;
-        if let Some(address) = config.admin() {
+        if let Listen::At(address) = config.listen_admin {
             let bound = bind_grpc(&mut listeners, "admin", address, &config.grpc)?;
             endpoint = Some(match config.grpc.advertise.as_str() {
                 "" => format!("http://{bound}"),
                 name => format!("http://{name}"),
             });
         }
-        for (name, address) in config.listen.of(&roles) {
+        for (name, address) in crate::listen::wanted(&config, &views) {
             listeners.bind(name, address)?;
         }
         // A role that is here is asked here, unless the configuration names others.
@@ -121,9 +145,6 @@ impl Process {
         }
         if roles.contains(&Role::Routing) && config.routing_client.endpoints.is_empty() {
             config.routing_client.endpoints.extend(endpoint.clone());
-        }
-        if roles.contains(&Role::Ingress) && config.ingress_client.endpoints.is_empty() {
-            config.ingress_client.endpoints.extend(endpoint.clone());
         }
         let channels = Channels::with_tls(config.grpc.clone(), grpc_tls.clone());
         let store = StoreClient::with_directory(
@@ -134,15 +155,16 @@ impl Process {
         // From here on, calls to the other roles also name the cluster of these stores.
         let channels = store.channels().clone();
         let routing = RoutingClient::new(config.routing_client.clone(), channels.clone());
-        let tiers = Tiers::new(config.net.drain.get(), config.queue.handover.get());
+        let handover = views.queue.as_ref().map(|it| it.queue.handover.get());
+        let tiers = Tiers::new(config.drain.get(), handover.unwrap_or_default());
         let registry = Registry::new();
         telemetry.register(&registry);
         channels.register(&registry);
         let (copies, copied) = tokio::sync::mpsc::channel(1000);
-        let access_memory =
-            LetterMemory::new(config.access.letter_memory, &config.access.rates.exempt);
         Ok(Self {
-            access_memory,
+            views: Arc::new(views),
+            in_force,
+            _in_force_file: file,
             copies,
             copied: Some(copied),
             directory: DirectoryCache::new(store.clone()),
@@ -161,6 +183,7 @@ impl Process {
             channels,
             store,
             routing,
+            clients_hidden: None,
             authenticator: OnceLock::new(),
             tls: OnceLock::new(),
             telemetry,
@@ -179,25 +202,34 @@ impl Process {
 
     /// Starts every role.
     pub(crate) async fn start(&mut self) -> Result<()> {
-        let mut grpc = Grpc::default();
-        if self.has(Role::Store) {
-            store::start(self, &mut grpc).await.context("store")?;
+        let (views, mut grpc) = (Arc::clone(&self.views), Grpc::default());
+        if let Some(config) = &views.store {
+            store::start(self, config, &mut grpc)
+                .await
+                .context("store")?;
         }
         // Before any client is served. While the store opens, which can take long, a signal kills.
         self.tiers.catch_signals().context("signals")?;
-        if self.has(Role::Routing) {
-            routing::start(self, &mut grpc).context("routing")?;
+        if let Some(config) = &views.routing {
+            routing::start(self, config, &mut grpc).context("routing")?;
         }
-        if self.has(Role::Queue) {
-            queue::start(self, &mut grpc).context("queue")?;
+        if let Some(config) = &views.queue {
+            queue::start(self, config, &mut grpc).context("queue")?;
         }
-        if self.has(Role::Ingress) {
-            ingress::start(self, &mut grpc).context("ingress")?;
+        if let Some(config) = &views.ingress {
+            ingress::start(self, config, &mut grpc).context("ingress")?;
         }
         grpc::serve(self, grpc)?;
-        web::start(self).context("web")?;
-        if self.has(Role::Access) {
-            access::start(self).context("access")?;
+        let certificates = views.certificates.as_ref();
+        if let Some(config) = certificates.filter(|it| it.uses_acme) {
+            web::follow(self, config).context("web")?;
+        }
+        if let Some((config, certificates)) = views.access.as_ref().zip(certificates) {
+            // IMAP, JMAP and DAV share it.
+            let memory =
+                LetterMemory::new(config.access.letter_memory, &config.access.rates.exempt);
+            web::start(self, config, certificates, memory.clone()).context("web")?;
+            access::start(self, config, memory).context("access")?;
         }
         if self.has(Role::Access) || self.has(Role::Ingress) {
             self.follow_providers();
@@ -206,7 +238,7 @@ impl Process {
         self.report_process(store_reached);
         self.report_unreachable_stores();
         self.end_with_cluster();
-        certificate_watch::start(self);
+        certificate_watch::start(self, certificates);
         process_metrics::register(self);
         self.serve_http();
         Ok(())
@@ -222,12 +254,14 @@ impl Process {
         if let Some(tls) = self.tls.get() {
             return Ok(tls.clone());
         }
-        let timeout = self.config.net.handshake_timeout.get();
+        let config = self.views.certificates.as_ref();
+        let config = config.context("no role of this process reads [tls]")?;
+        let timeout = config.handshake_timeout.get();
         let hostname = self.hostname.to_string();
         let (data, keyring) = (self.data.path(), self.keyring.as_ref());
-        let made = TlsAcceptor::load_with(&self.config.tls, data, &hostname, timeout, keyring)?;
-        let extra = &self.config.tls_extra.certificates;
-        let made = made.with_extra(extra, self.config.tls.reload.get())?;
+        let made = TlsAcceptor::load_with(&config.tls, data, &hostname, timeout, keyring)?;
+        let extra = &config.tls_extra.certificates;
+        let made = made.with_extra(extra, config.tls.reload.get())?;
         Ok(self.tls.get_or_init(|| made).clone())
     }
 
@@ -236,12 +270,27 @@ impl Process {
         self.tls.get().cloned()
     }
 
+    /// A function that describes the certificates in use at the time of its call.
+    pub(super) fn served_certificates(&self) -> impl Fn() -> Option<ServedCertificates> + use<> {
+        let required =
+            certificates::requirements(&self.config.hostname, &self.views, &self.ports());
+        let tls = self.loaded_tls();
+        move || {
+            Some(ServedCertificates {
+                certificates: tls.as_ref()?.served(),
+                ..required.clone()?
+            })
+        }
+    }
+
     /// Checks log-ins; all roles share its caches and limits.
     pub(crate) fn authenticator(&self) -> Result<Authenticator> {
         if let Some(authenticator) = self.authenticator.get() {
             return Ok(authenticator.clone());
         }
-        let made = Authenticator::new(self.logins.clone(), &self.config.auth)?;
+        let config = self.views.credentials.as_ref();
+        let config = config.context("no role of this process reads [auth]")?;
+        let made = Authenticator::new(self.logins.clone(), &config.auth)?;
         let shared = self.authenticator.get_or_init(|| {
             process_metrics::watch_passwords(&self.registry, made.clone());
             made
@@ -258,7 +307,8 @@ impl Process {
         let refresh = self.config.store_client.topology_refresh.get().max(LOOK);
         let shutdown = self.tiers.shutdown(Place::Base);
         // A standby has no topology. Without another role, the store's own readiness decides.
-        if !(self.config.archive.standby && self.roles == [Role::Store]) {
+        let is_standby = self.views.store.iter().any(|it| it.archive.standby);
+        if !(is_standby && self.roles == [Role::Store]) {
             readiness.wait_for("the store");
         }
         self.tiers.spawn(Place::Base, "readiness", async move {
@@ -287,16 +337,19 @@ impl Process {
         if roles.is_empty() {
             return;
         }
-        let tls = self.loaded_tls();
-        let most_urgent = move || {
-            let expiries = tls.as_ref()?.expiries().into_iter();
-            expiries.map(|(_, it)| it).min_by_key(|it| it.warn_from)
-        };
-        let reporter =
-            ProcessReporter::new(self.store.clone(), &roles).with_mail_expiry(most_urgent);
+        let reporter = ProcessReporter::new(self.store.clone(), &roles);
+        let reporter = reporter.with_certificates(self.served_certificates());
+        let (ports, stores) = (self.ports(), self.config.store_client.endpoints.clone());
+        let reporter = reporter.with_clients_hidden(self.clients_hidden.take());
+        let digests = self.in_force.as_ref().map(|it| it.digests(&roles));
+        let reporter = reporter.with_settings(digests.unwrap_or_default());
         let shutdown = self.tiers.shutdown(Place::Leads);
         self.tiers.spawn(Place::Leads, "reports", async move {
             if shutdown.until_begun(store_reached).await.is_some() {
+                let listeners = shutdown
+                    .until_begun(own_address::listeners(&ports, &stores))
+                    .await;
+                let reporter = reporter.with_listeners(listeners.unwrap_or_default());
                 shutdown.until_begun(reporter.run()).await;
                 shutdown.drain(reporter.leave()).await;
             }

@@ -8,16 +8,18 @@ use postino_queue::{Clients, DeliveryQueue, QueueOptions, Reporter, Webhook};
 use super::grpc::Grpc;
 use super::process::Process;
 use super::tiers::Place;
+use crate::config::views::QueueSettings;
 
-pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
+pub(crate) fn start(process: &mut Process, config: &QueueSettings, grpc: &mut Grpc) -> Result<()> {
     let clients = Clients {
         store: Arc::new(process.store.clone()),
         routing: Arc::new(process.routing.clone()),
         channels: process.channels.clone(),
     };
-    let mut options = QueueOptions::new(process.config.queue.clone(), process.hostname.clone());
-    options.outbound = process.config.outbound.clone();
-    options.recipients_limit = process.config.store.recipients_limit as usize;
+    let mut options = QueueOptions::new(config.queue.clone(), process.hostname.clone());
+    options.helo = config.helo.as_deref().map(str::parse).transpose()?;
+    options.outbound = config.outbound.clone();
+    options.recipients_limit = config.recipients_limit as usize;
     options.endpoint = process.endpoint.clone().unwrap_or_default();
     options.spam_store = Some(process.store.clone());
     let queue = DeliveryQueue::build(options, clients, &process.registry)?;
@@ -32,9 +34,9 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             .service()
             .acknowledged_server(process.channels.max_message()),
     );
-    if !process.config.outbound.smart_hosts.is_empty() {
+    if !config.outbound.smart_hosts.is_empty() {
         let publishing = postino_queue::publish_smart_hosts(
-            process.config.outbound.clone(),
+            config.outbound.clone(),
             process.store.clone(),
             process.tiers.shutdown(Place::Queue),
         );
@@ -46,7 +48,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             });
     }
     let reporter = Reporter::new(
-        &process.config.reports,
+        &config.reports,
         process.store.clone(),
         process.routing.clone(),
         &process.registry,
@@ -60,8 +62,8 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         });
     }
     let webhook = Webhook::new(
-        &process.config.queue.webhook,
-        &process.config.outbound,
+        &config.queue.webhook,
+        &config.outbound,
         process.store.clone(),
         &process.registry,
     )?;
@@ -72,6 +74,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             anyhow::Ok(())
         });
     }
+    grpc.add(queue.way_out().server());
     grpc.add(queue.status().server(process.channels.max_message()));
     let shutdown = process.tiers.shutdown(Place::Queue);
     let (tracker, store) = (queue.tracker(), process.store.clone());

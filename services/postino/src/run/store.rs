@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use postino_ingress::{RatesConfig, RecipientLimits};
+use postino_ingress::RecipientLimits;
 use postino_store::backup::RENEWING;
 use postino_store::{Readiness, StartOptions, Store};
+use postino_telemetry::Role;
 
 use crate::demo;
 
 use super::grpc::Grpc;
 use super::process::Process;
 use super::tiers::Place;
+use crate::config::views::StoreSettings;
 
 /// The store's place in the data directory.
 pub(super) const DIRECTORY: &str = "store";
@@ -28,13 +30,16 @@ const LEADERS: &str = "leaders of all shards";
 const REPLICAS: &str = "replicas to catch up";
 const COMING: &str = "replicas that shards lack";
 
-pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
+pub(crate) async fn start(
+    process: &mut Process,
+    config: &StoreSettings,
+    grpc: &mut Grpc,
+) -> Result<()> {
     let endpoint = process
         .endpoint
         .clone()
         .context("a store needs its gRPC port: listen.admin")?;
-    let config = process.config.store.clone();
-    let hand_over = config.hand_over.get();
+    let hand_over = config.store.hand_over.get();
     let channels = process.channels.clone();
     let max_message = channels.max_message();
     let directory = process.data.path().join(DIRECTORY);
@@ -44,29 +49,33 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     );
     let mut options = StartOptions::default();
     options.keyring = process.keyring.clone();
-    options.recovery = process.config.recovery.clone();
-    options.archive = process.config.archive.clone();
-    options.object_storage = process.config.object_storage.clone();
-    options.reads = process.config.store_reads.clone();
-    options.bodies = process.config.store_bodies.clone();
-    options.upgrade = process.config.upgrade.clone();
+    let in_force = process.in_force.as_ref();
+    options.settings = in_force.map(|it| it.digests(&[Role::Store]));
+    options.recovery = config.recovery.clone();
+    options.archive = config.archive.clone();
+    options.object_storage = config.object_storage.clone();
+    options.reads = config.store_reads.clone();
+    options.bodies = config.store_bodies.clone();
+    options.upgrade = config.upgrade.clone();
     options.directory = process.config.directory.clone();
+    options.webhook_hosts = config.webhook_hosts.clone();
     options.routing = Some(process.routing.clone());
-    options.balancer = Some(process.config.balancer.clone());
-    options.quota = Some(process.config.quota.clone());
-    options.invitation_limits = invitation_limits(&process.config.ingress.rates);
-    let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
+    options.balancer = Some(config.balancer.clone());
+    options.quota = Some(config.quota.clone());
+    options.invitation_limits = invitation_limits(config);
+    let own = config.store.clone();
+    let store = Store::start_with(own, &directory, endpoint, channels, options).await?;
     store.cluster().guard(demo::gate(process.authenticator()?));
-    *grpc = Grpc::from(store.routes(&process.config.auth, max_message));
+    *grpc = Grpc::from(store.routes(&config.auth, max_message));
     grpc.add_store(&store);
-    grpc.add(store.own_accounts(process.authenticator()?, &process.config.auth));
-    grpc.add(store.web_login(process.authenticator()?, &process.config.auth));
-    grpc.add(store.console(process.authenticator()?, &process.config.auth));
-    grpc.add(store.provisioning(process.authenticator()?, &process.config.auth));
-    grpc.add(store.protection(process.authenticator()?, &process.config.auth));
-    grpc.add(store.organisation(process.authenticator()?, &process.config.auth));
-    grpc.add(store.scim(process.authenticator()?, &process.config.auth));
-    grpc.add(store.rehasher(process.authenticator()?, &process.config.auth));
+    grpc.add(store.own_accounts(process.authenticator()?, &config.auth));
+    grpc.add(store.web_login(process.authenticator()?, &config.auth));
+    grpc.add(store.console(process.authenticator()?, &config.auth));
+    grpc.add(store.provisioning(process.authenticator()?, &config.auth));
+    grpc.add(store.protection(process.authenticator()?, &config.auth));
+    grpc.add(store.organisation(process.authenticator()?, &config.auth));
+    grpc.add(store.scim(process.authenticator()?, &config.auth));
+    grpc.add(store.rehasher(process.authenticator()?, &config.auth));
     let counted = store.clone();
     process
         .registry
@@ -82,7 +91,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
         leads.drain(leading.hand_over(hand_over)).await;
         anyhow::Ok(())
     });
-    let stop_limit = process.config.net.drain.get().saturating_add(CLOSE);
+    let stop_limit = process.config.drain.get().saturating_add(CLOSE);
     process.tiers.spawn(Place::Base, "store", async move {
         // Never ends by itself.
         let watch = async {
@@ -133,12 +142,12 @@ fn abort_after(limit: Duration) {
 }
 
 /// Scheduling messages pass no ingress, so the store applies the limits of submission.
-fn invitation_limits(rates: &RatesConfig) -> Option<postino_store::RecipientLimits> {
-    (rates.recipient_limits != RecipientLimits::Off).then(|| {
+fn invitation_limits(config: &StoreSettings) -> Option<postino_store::RecipientLimits> {
+    (config.recipient_limits != RecipientLimits::Off).then(|| {
         let mut limits = postino_store::RecipientLimits::default();
-        limits.per_hour = rates.user_recipients_per_hour;
-        limits.per_day = rates.user_recipients_per_day;
-        limits.only_if_new = rates.recipient_limits == RecipientLimits::Auto;
+        limits.per_hour = config.user_recipients_per_hour;
+        limits.per_day = config.user_recipients_per_day;
+        limits.only_if_new = config.recipient_limits == RecipientLimits::Auto;
         limits
     })
 }

@@ -2,14 +2,17 @@
 
 use anyhow::{Context as _, Result};
 use postino_client::IngressClient;
-use postino_net::NetworkRate;
+use postino_net::{LetterMemory, NetworkRate};
 use postino_telemetry::{Role, role};
 use postino_web::acme::{Challenge, Follower, Renewal};
-use postino_web::{Backends, Egress, Port, Ports, Site, Surroundings};
+use postino_web::{Backends, Egress, Port, Ports, Site, Surroundings, WebConfig};
 
 use super::process::Process;
 use super::tiers::Place;
+use crate::config::public::PublicConfig;
+use crate::config::views::{AccessSettings, CertificateSettings};
 use crate::demo::Links;
+use crate::listen::ListenConfig;
 
 /// The listener's port in `dev`.
 const DEV_PORT: u16 = 2480;
@@ -17,36 +20,36 @@ const DEV_PORT: u16 = 2480;
 const APPLICATION_RATE: u32 = 20;
 
 /// Binds the listener unless `listen.web` is set: at its default port, or at a free one.
-pub(super) fn bind_for_dev(process: &mut Process) -> Result<()> {
-    process.bind_unless_set("web", process.config.listen.web, DEV_PORT)
+pub(super) fn bind_for_dev(process: &mut Process, listen: &ListenConfig) -> Result<()> {
+    process.bind_unless_set("web", listen.web, DEV_PORT)
 }
 
 /// Stores the policy id now, so that `domain dns` is complete as soon as `dev` is ready.
-pub(super) async fn publish(process: &Process) {
+pub(super) async fn publish(process: &Process, config: &WebConfig, public: &PublicConfig) {
     let [web, console] = ["web", "console"].map(|name| process.listeners.address(name));
     if web.or(console).is_some() {
-        let config = &process.config.web;
-        let site = Site::new(config, &process.hostname).listening_at(config, web, console);
+        let site = site(process, config, public).listening_at(config, web, console);
         // The listener keeps trying.
         let _ = site.publish(&process.store).await;
     }
 }
 
-/// Starts the parts that this process's roles and settings call for.
-pub(super) fn start(process: &mut Process) -> Result<()> {
-    let uses_acme = process.config.acme.enabled;
-    if uses_acme && (process.has(Role::Ingress) || process.has(Role::Access)) {
-        follow(process)?;
-    }
+/// Starts the parts that the access role's settings call for.
+pub(super) fn start(
+    process: &mut Process,
+    config: &AccessSettings,
+    certificates: &CertificateSettings,
+    memory: LetterMemory,
+) -> Result<()> {
     let ports = Ports {
-        web: port(process, "web")?,
-        console: port(process, "console")?,
+        web: port(process, &config.web, "web")?,
+        console: port(process, &config.web, "console")?,
     };
     let is_https = ports.web.as_ref().map(|web| web.tls.is_some());
     if ports.web.is_some() || ports.console.is_some() {
-        let (config, surroundings) = (process.config.web.clone(), surroundings(process)?);
-        let egress = Egress::new(&process.config.web_egress).context("web_egress.ca_file")?;
-        let (jmap, memory) = (process.config.jmap.clone(), process.access_memory.clone());
+        let surroundings = surroundings(process, config)?;
+        let egress = Egress::new(&config.web_egress).context("web_egress.ca_file")?;
+        let (jmap, config) = (config.jmap.clone(), config.web.clone());
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {
             let serving = postino_web::serve_sharing(
@@ -62,10 +65,10 @@ pub(super) fn start(process: &mut Process) -> Result<()> {
             anyhow::Ok(())
         });
     }
-    match (uses_acme, is_https) {
-        (true, Some(true)) => renew(process, Challenge::TlsAlpn01),
-        (true, Some(false)) => renew(process, Challenge::Http01),
-        (true, None) if process.has(Role::Access) => {
+    match (config.acme.enabled, is_https) {
+        (true, Some(true)) => renew(process, config, certificates, Challenge::TlsAlpn01),
+        (true, Some(false)) => renew(process, config, certificates, Challenge::Http01),
+        (true, None) => {
             tracing::warn!("listen.web is off, so this process orders no ACME certificate");
             Ok(())
         }
@@ -73,28 +76,38 @@ pub(super) fn start(process: &mut Process) -> Result<()> {
     }
 }
 
-fn port(process: &mut Process, name: &'static str) -> Result<Option<Port>> {
+fn port(process: &mut Process, config: &WebConfig, name: &'static str) -> Result<Option<Port>> {
     let Some(listener) = process.listeners.take(name) else {
         return Ok(None);
     };
-    let is_https = process.config.web.is_https(listener.local_addr()?);
+    let is_https = config.is_https(listener.local_addr()?);
     let tls = is_https.then(|| process.tls()).transpose()?;
     Ok(Some(Port { listener, tls }))
 }
 
-fn surroundings(process: &Process) -> Result<Surroundings> {
-    let config = &process.config;
+fn site(process: &Process, config: &WebConfig, public: &PublicConfig) -> Site {
+    let mx = public.mx.as_ref().and_then(|name| name.parse().ok());
+    // Mail clients are also told the listeners of other processes.
+    let listeners = public.listeners(&[], process.listeners.addresses());
+    Site::new(config, mx.as_ref().unwrap_or(&process.hostname)).offering(&listeners)
+}
+
+fn surroundings(process: &Process, config: &AccessSettings) -> Result<Surroundings> {
+    let mut ingress = config.ingress_client.clone();
+    if process.has(Role::Ingress) && ingress.endpoints.is_empty() {
+        ingress.endpoints.extend(process.endpoint.clone());
+    }
     let rates = &config.access.rates;
     let rate = |limit| NetworkRate::per_minute(limit, &rates.exempt);
     Ok(Surroundings {
-        site: Site::new(&config.web, &process.hostname),
+        site: site(process, &config.web, &config.public),
         directory: process.directory.clone(),
         backends: Backends {
             authenticator: process.authenticator()?,
-            ingress: IngressClient::new(config.ingress_client.clone(), process.channels.clone()),
+            ingress: IngressClient::new(ingress, process.channels.clone()),
             routing: process.routing.clone(),
             hostname: process.hostname.to_string(),
-            message_size: config.ingress.max_size.get(),
+            message_size: config.message_size.get(),
             copies: process.copies.clone(),
         },
         net: config.net.clone(),
@@ -106,8 +119,7 @@ fn surroundings(process: &Process) -> Result<Surroundings> {
 }
 
 /// Where `dev` serves web mail and the console.
-pub(super) fn links(process: &Process) -> Links {
-    let config = &process.config.web;
+pub(super) fn links(process: &Process, config: &WebConfig) -> Links {
     let url = |name| {
         let mut address = process.listeners.address(name)?;
         let scheme = if config.is_https(address) {
@@ -128,33 +140,38 @@ pub(super) fn links(process: &Process) -> Links {
     }
 }
 
-fn follow(process: &mut Process) -> Result<()> {
+/// Serves the certificate that any access process obtains by ACME.
+pub(super) fn follow(process: &mut Process, config: &CertificateSettings) -> Result<()> {
     let (store, readiness) = (process.store.clone(), process.readiness.clone());
     let (data, keyring) = (process.data.path(), process.keyring.clone());
     let follower = Follower::with_keyring(store, process.tls()?, data, readiness, keyring);
-    let follower = follower.with_rsa(process.config.tls_extra.acme_rsa);
-    let following = follower.run(process.config.tls.reload.get());
+    let follower = follower.with_rsa(config.tls_extra.acme_rsa);
+    let following = follower.run(config.tls.reload.get());
     until_stopped(process, "acme certificate", following);
     Ok(())
 }
 
-fn renew(process: &mut Process, challenge: Challenge) -> Result<()> {
-    let config = &process.config;
+fn renew(
+    process: &mut Process,
+    config: &AccessSettings,
+    certificates: &CertificateSettings,
+    challenge: Challenge,
+) -> Result<()> {
     let mut names = vec![process.hostname.to_string()];
     names.extend(
-        config
+        certificates
             .tls
             .names
             .iter()
-            .chain(config.web.hostnames())
+            .chain(config.public.hostnames())
             .cloned(),
     );
     let (acme, store) = (config.acme.clone(), process.store.clone());
     let renewal = Renewal::new(acme, store, challenge, &names, &process.registry);
     let renewing = renewal
         .context("acme.ca_file")?
-        .with_rsa(config.tls_extra.acme_rsa)
-        .run(config.tls.reload.get());
+        .with_rsa(certificates.tls_extra.acme_rsa)
+        .run(certificates.tls.reload.get());
     until_stopped(process, "acme renewal", role(Role::Access, renewing));
     Ok(())
 }

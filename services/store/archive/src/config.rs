@@ -158,10 +158,16 @@ impl ArchiveConfig {
     /// request.
     #[doc(hidden)]
     pub fn bucket(&self) -> Result<Option<Bucket>, BucketError> {
-        let Ok(url) = self.url.parse::<BucketUrl>() else {
-            return Ok(None);
-        };
+        self.bucket_settings().open()
+    }
+
+    /// The settings of that bucket; without `url` for a directory.
+    #[doc(hidden)]
+    pub fn bucket_settings(&self) -> ObjectStorageConfig {
         let mut bucket = ObjectStorageConfig::default();
+        let Ok(url) = self.url.parse::<BucketUrl>() else {
+            return bucket;
+        };
         bucket.url = format!("s3://{}", url.bucket());
         bucket.endpoint.clone_from(&self.endpoint);
         bucket.region.clone_from(&self.region);
@@ -171,7 +177,7 @@ impl ArchiveConfig {
         bucket.virtual_hosted = self.virtual_hosted;
         bucket.kms_key_id.clone_from(&self.kms_key_id);
         bucket.timeout = TIMEOUT;
-        bucket.open()
+        bucket
     }
 
     /// Opens the archive without any request; `None` without `url`. From then on, this process reaches all

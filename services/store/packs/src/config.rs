@@ -152,6 +152,25 @@ impl ObjectStorageConfig {
         if self.url.is_empty() {
             return Ok(None);
         }
+        let mut access = self.access();
+        if let Some(id) = given(&self.access_key_id_file) {
+            let (id, secret) = (line(id)?, line(&self.secret_access_key_file)?);
+            access.keys = Some(Keys::new(id, Secret::new(secret)));
+        }
+        Bucket::open(&self.url.parse()?, &access).map(Some)
+    }
+
+    /// The checks of [`Self::open`] that need neither files nor credentials.
+    #[doc(hidden)]
+    pub fn check_access(&self) -> Result<(), BucketError> {
+        match self.url.is_empty() {
+            true => Ok(()),
+            false => self.access().check(self.url.parse::<BucketUrl>()?.bucket()),
+        }
+    }
+
+    /// The variables, with the settings that are not empty, except the keys.
+    fn access(&self) -> Access {
         let mut access = Access::from_environment();
         access.endpoint = text(&self.endpoint).or(access.endpoint);
         access.region = text(&self.region).or(access.region);
@@ -163,11 +182,7 @@ impl ObjectStorageConfig {
         access.proxy = text(&self.proxy).map(Secret::new).or(access.proxy);
         access.sts_endpoint = text(&self.sts_endpoint).or(access.sts_endpoint);
         access.upload = self.upload(access.upload);
-        if let Some(id) = given(&self.access_key_id_file) {
-            let (id, secret) = (line(id)?, line(&self.secret_access_key_file)?);
-            access.keys = Some(Keys::new(id, Secret::new(secret)));
-        }
-        Bucket::open(&self.url.parse()?, &access).map(Some)
+        access
     }
 
     /// `base`, with the settings that are not empty.

@@ -12,12 +12,13 @@
 //! healthy (`verdicts`) get neither leads nor replicas, and `offers` backs off from transfers that fail.
 //!
 //! The processes of the other roles report to the same leader (`processes`), which records the roles that
-//! have had one (`roles`).
+//! have had one (`roles`), and compares the `settings` of all.
 //!
 //! What a shard's members are is decided in its own log alone. A move is one exchange of members
 //! (`raft/exchange`): learner, caught up, one joint change.
 
 mod balancer;
+mod certificates;
 mod conductor;
 mod driver;
 mod facts;
@@ -38,12 +39,14 @@ mod reporter;
 mod reports;
 mod roles;
 mod service;
+mod settings;
 mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use postino_proto::cluster::v1::SettingDigests;
 use postino_store_raft::Verdict;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::Notify;
@@ -115,6 +118,7 @@ pub struct Placement {
     resting: Mutex<BTreeMap<ShardId, Instant>>,
     balancer: OnceLock<BalancerConfig>,
     hold_level: OnceLock<u32>,
+    settings: OnceLock<SettingDigests>,
     /// The activity of accounts on the shards that this node leads.
     meters: balancer::Meters,
     /// Nodes whose replicas are to be rebuilt, while this node leads the control group.
@@ -145,6 +149,12 @@ impl Placement {
     #[doc(hidden)]
     pub fn hold_level(&self) -> u32 {
         self.hold_level.get().copied().unwrap_or(0)
+    }
+
+    /// Adds this node's settings to its reports. A second call is ignored.
+    #[doc(hidden)]
+    pub fn report_settings(&self, settings: SettingDigests) {
+        let _ = self.settings.set(settings);
     }
 
     fn balancer(&self) -> BalancerConfig {

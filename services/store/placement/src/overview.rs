@@ -86,6 +86,8 @@ pub(super) fn overview(
         told_by: told_by.node.get(),
         roles,
         probe: None,
+        setting_differences: Vec::new(),
+        certificates: Vec::new(),
         nodes,
         moves: moves.collect(),
         shards,

@@ -5,10 +5,15 @@ use std::time::Duration;
 
 use postino_proto::cluster::v1::{
     KnownRoles, ProbeOverview, ProcessOverview, ReportProcessRequest, RoleOverview, RoleState,
+    ServedCertificates,
 };
 use postino_telemetry::Role;
 use tokio::time::Instant;
 use tonic::Status;
+
+use super::settings::Reader;
+
+use super::certificates;
 
 /// The roles whose processes report.
 pub(super) const ROLES: [Role; 4] = [Role::Routing, Role::Queue, Role::Ingress, Role::Access];
@@ -17,6 +22,8 @@ const SILENCE: Duration = Duration::from_secs(20);
 /// These limits keep the overview within one gRPC message.
 const MAX_PROCESSES: usize = 2000;
 const MAX_TEXT: usize = 320;
+const MAX_LISTENERS: usize = 4;
+const MAX_LISTENER_TEXT: usize = 80;
 
 /// The reports of one term.
 pub(super) struct Processes {
@@ -33,6 +40,8 @@ pub(super) struct Processes {
 struct Reported {
     process: ProcessOverview,
     roles: Vec<Role>,
+    settings: Option<Reader>,
+    certificates: ServedCertificates,
     at: Instant,
 }
 
@@ -59,7 +68,10 @@ impl Processes {
         report: ReportProcessRequest,
         now: Instant,
     ) -> Result<(), Status> {
-        let process = report.process.unwrap_or_default();
+        let mut process = report.process.unwrap_or_default();
+        let listeners = &mut process.listeners;
+        listeners.retain(|it| it.name.len() + it.address.len() <= MAX_LISTENER_TEXT);
+        listeners.truncate(MAX_LISTENERS);
         if process.name.len() + process.version.len() > MAX_TEXT {
             let why = format!("a process's name and version have at most {MAX_TEXT} bytes");
             return Err(Status::invalid_argument(why));
@@ -79,9 +91,12 @@ impl Processes {
             let why = format!("the status lists at most {MAX_PROCESSES} processes");
             return Err(Status::resource_exhausted(why));
         }
+        let name = format!("{} (pid {})", process.name, process.pid);
         let reported = Reported {
+            settings: Reader::new(name, &process.version, report.settings),
             process,
             roles,
+            certificates: certificates::bounded(report.certificates),
             at: now,
         };
         self.by_instance.insert(report.instance, reported);
@@ -91,6 +106,20 @@ impl Processes {
     /// Each role with its processes. `known` has what earlier rounds and leaders have recorded.
     pub(super) fn roles(&self, known: &KnownRoles, now: Instant) -> Vec<RoleOverview> {
         ROLES.map(|role| self.role(role, known, now)).into()
+    }
+
+    /// The certificates of the ingress and access processes.
+    pub(super) fn certificates(&self, now: Instant) -> Vec<ServedCertificates> {
+        let has_clients = |role: &Role| matches!(role, Role::Ingress | Role::Access);
+        let current = self.by_instance.values().filter(|it| it.is_current(now));
+        let serving = current.filter(|it| it.roles.iter().any(has_clients));
+        certificates::grouped(serving.map(|it| (it.process.name.as_str(), &it.certificates)))
+    }
+
+    /// The processes that have reported their settings.
+    pub(super) fn readers(&self, now: Instant) -> Vec<Reader> {
+        let current = self.by_instance.values().filter(|it| it.is_current(now));
+        current.filter_map(|it| it.settings.clone()).collect()
     }
 
     fn role(&self, role: Role, known: &KnownRoles, now: Instant) -> RoleOverview {
@@ -130,7 +159,7 @@ mod tests {
             instance,
             roles: vec![role.to_owned()],
             process: Some(ProcessOverview::default()),
-            leaving: false,
+            ..ReportProcessRequest::default()
         }
     }
 

@@ -173,6 +173,7 @@ fn report(context: &Context, node: &RaftNode, leaders_digest: u64) -> ReportRequ
         lowest_level: levels.lowest,
         highest_level: levels.highest,
         hold_level: context.placement.hold_level(),
+        settings: context.placement.settings.get().cloned(),
         bodies: Some(cluster.body_storage()),
         certificate: cluster.channels().certificate_expiry(),
         clock_ms: postino_clock::wall_ms(),

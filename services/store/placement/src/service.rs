@@ -187,8 +187,14 @@ impl Placement for Context {
         let facts = self.facts_now(&group).await?;
         let node = self.shards.node()?;
         let roles = roles::overview(self, &facts)?;
-        let mut overview = overview(node.identity(), &facts, &self.heard(), roles);
+        let heard = self.heard();
+        let mut overview = overview(node.identity(), &facts, &heard, roles);
+        let mut readers = super::settings::stores(&overview.nodes, &heard);
+        readers.extend(roles::with_processes(self, |all, now| all.readers(now))?);
+        overview.setting_differences = super::settings::differences(&readers);
         overview.probe = roles::with_processes(self, |reports, _| reports.probe.clone())?;
+        overview.certificates =
+            roles::with_processes(self, |reports, now| reports.certificates(now))?;
         Ok(Response::new(overview))
     }
 

@@ -7,6 +7,8 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, Cluster};
 use serde_json::Value;
 
+use crate::operator::settings;
+
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 
 /// The state and the number of processes of routing, the queue, ingress and access.
@@ -44,6 +46,7 @@ async fn a_role_without_processes_is_named_until_it_returns_or_is_forgotten() ->
     let has_risen = |status: &Value| status["shards"][0]["level"] == HIGHEST;
     until_status(&cluster, "store-1", "the level has risen", has_risen).await?;
     let status = until_roles(&cluster, "running 1, running 1, running 2, running 1").await?;
+    assert!(settings::differences(&status).is_empty(), "{status}");
     let queue = &status["roles"][1]["processes"][0];
     assert_eq!(queue["pid"], cluster.node("queue-1")?.pid);
     assert_eq!(queue["version"], env!("CARGO_PKG_VERSION"));
@@ -77,11 +80,12 @@ async fn a_role_without_processes_is_named_until_it_returns_or_is_forgotten() ->
     for store in STORES {
         cluster.kill(store).await?;
     }
-    let [first, second, third] = STORES.map(|store| cluster.start(store));
+    let [first, second] = ["store-1", "store-2"].map(|store| cluster.start(store));
+    let third = settings::start_with_others(&cluster, "store-3");
     tokio::try_join!(first, second, third)?;
     until_roles(&cluster, lost).await?;
 
-    cluster.start("routing-1").await?;
+    settings::start_with_others(&cluster, "routing-1").await?;
     // At least two of the stores forward the call.
     for store in STORES {
         let forgotten = cluster.command_at(store, &forget).await?;
@@ -89,5 +93,5 @@ async fn a_role_without_processes_is_named_until_it_returns_or_is_forgotten() ->
     }
     until_roles(&cluster, "running 1, unknown 0, running 1, running 1").await?;
     until_health(&cluster, &token, "healthy").await?;
-    Ok(())
+    settings::others_are_shown(&cluster).await
 }

@@ -7,7 +7,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use postino_proto::cluster::v1::placement_client::PlacementClient;
-use postino_proto::cluster::v1::{ProcessOverview, ReportProcessRequest};
+use postino_proto::cluster::v1::{
+    ListenerAddress, ProcessOverview, ReportProcessRequest, ServedCertificates, SettingDigests,
+};
 use postino_telemetry::Role;
 use postino_tls::Expiry;
 use postino_types::ShardId;
@@ -32,7 +34,8 @@ const FAILED_STORE: Duration = Duration::from_secs(5);
 pub struct ProcessReporter {
     store: StoreClient,
     report: ReportProcessRequest,
-    mail_expiry: Box<dyn Fn() -> Option<Expiry> + Send + Sync>,
+    certificates: Box<dyn Fn() -> Option<ServedCertificates> + Send + Sync>,
+    clients_hidden: Option<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 impl ProcessReporter {
@@ -44,26 +47,49 @@ impl ProcessReporter {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             certificate: None,
             mail_certificate: None,
+            listeners: Vec::new(),
+            clients_hidden: false,
         };
         let report = ReportProcessRequest {
             instance: getrandom::u64().unwrap_or_else(|_| fastrand::u64(..)),
             roles: roles.iter().map(|role| role.as_str().to_owned()).collect(),
             process: Some(process),
             leaving: false,
+            certificates: None,
+            settings: None,
         };
         Self {
             store,
             report,
-            mail_expiry: Box::new(|| None),
+            certificates: Box::new(|| None),
+            clients_hidden: None,
         }
     }
 
-    /// Also reports the most urgent certificate of the mail ports, which `expiry` returns.
-    pub fn with_mail_expiry(
+    /// Also reports the certificates of the mail ports, which `served` returns.
+    pub fn with_certificates(
         mut self,
-        expiry: impl Fn() -> Option<Expiry> + Send + Sync + 'static,
+        served: impl Fn() -> Option<ServedCertificates> + Send + Sync + 'static,
     ) -> Self {
-        self.mail_expiry = Box::new(expiry);
+        self.certificates = Box::new(served);
+        self
+    }
+
+    /// Also reports where `postino probe` reaches this process.
+    pub fn with_listeners(mut self, listeners: Vec<ListenerAddress>) -> Self {
+        self.report.process.get_or_insert_default().listeners = listeners;
+        self
+    }
+
+    /// Also reports the settings, which the stores compare with those of other processes.
+    pub fn with_settings(mut self, settings: SettingDigests) -> Self {
+        self.report.settings = Some(settings);
+        self
+    }
+
+    /// Also reports whether outside mail keeps coming from private addresses; `None` without an ingress.
+    pub fn with_clients_hidden(mut self, ask: Option<Box<dyn Fn() -> bool + Send + Sync>>) -> Self {
+        self.clients_hidden = ask;
         self
     }
 
@@ -119,7 +145,15 @@ impl ProcessReporter {
         // The certificate may have been renewed since the last report.
         let process = report.process.get_or_insert_default();
         process.certificate = self.store.channels().certificate_expiry();
-        process.mail_certificate = (self.mail_expiry)().map(reported_expiry);
+        process.clients_hidden = self.clients_hidden.as_ref().is_some_and(|ask| ask());
+        report.certificates = (self.certificates)();
+        let served = report.certificates.iter().flat_map(|it| &it.certificates);
+        let most_urgent = served.min_by_key(|it| it.overdue_from).map(|it| Expiry {
+            at: it.not_after,
+            warn_from: it.overdue_from,
+            is_ca: false,
+        });
+        process.mail_certificate = most_urgent.map(reported_expiry);
         let send = |channel: Channel, limit: Duration| {
             let request = timed(report.clone(), limit);
             async move {

@@ -36,17 +36,25 @@ pub(super) struct Transport {
     tls: ClientConfig,
 }
 
+/// The URL of a target, if an exporter can use it. The error is a message for the operator.
+pub(crate) fn receiver(target: &Target) -> Result<Uri, String> {
+    let uri = target.url.parse::<Uri>().map_err(|error| chain(&error))?;
+    if uri.host().is_none_or(str::is_empty) {
+        return Err("the URL has no host".to_owned());
+    }
+    match uri.scheme_str() {
+        Some("http" | "https") => Ok(uri),
+        _ => Err("the scheme must be http or https".to_owned()),
+    }
+}
+
 impl Transport {
     /// Checks the URL and reads the certificates. The error is a message for the operator.
     pub(super) fn new(target: &Target) -> Result<Self, String> {
-        let uri = target.url.parse::<Uri>().map_err(|error| chain(&error))?;
-        if uri.host().is_none_or(str::is_empty) {
-            return Err("the URL has no host".to_owned());
-        }
+        let uri = receiver(target)?;
         let roots = match uri.scheme_str() {
             Some("https") => roots(target.ca.as_deref())?,
-            Some("http") => RootCertStore::empty(),
-            _ => return Err("the scheme must be http or https".to_owned()),
+            _ => RootCertStore::empty(),
         };
         Ok(Self {
             uri,

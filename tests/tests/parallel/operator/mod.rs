@@ -1,0 +1,7 @@
+//! An operator's way from the chart to real mail.
+
+pub(crate) mod certificates;
+mod names;
+mod provision;
+pub(crate) mod settings;
+mod way_out;
