@@ -166,11 +166,11 @@ class Pages(unittest.TestCase):
                     self.assertIn(re.sub(r"_(total|bucket|sum|count)$", "", metric), known)
 
     def test_one_spf_record_is_recommended(self):
-        """By the notes of the chart, by the page, and by `postino setup`."""
-        places = (f"{chart.CHART}/templates/NOTES.txt", f"{chart.TOP}/deploy/docs/install.md",
-                  f"{chart.TOP}/services/routing/src/setup/wanted.rs")
-        found = [set(re.findall(r"v=spf1 mx.*? (\S?all)\b", read(path))) for path in places]
-        self.assertEqual(found, [{"~all"}] * 3)
+        """The page has the binary's, and the notes leave it to the binary."""
+        page = re.findall(r"v=spf1 mx.*? (\S?all)\b", read(f"{chart.TOP}/deploy/docs/install.md"))
+        code = re.findall(r'(?s)fn domain_spf.*?"(\S?all)"', read(f"{chart.TOP}/services/routing/src/setup/spf.rs"))
+        self.assertEqual([set(page), set(code)], [{"~all"}] * 2)
+        self.assertNotIn("v=spf1", read(f"{chart.CHART}/templates/NOTES.txt"))
 
     def test_the_pictures_differ_by_their_colours_only(self):
         light, dark = (read(f"{PICTURES}/architecture-{name}.svg") for name in ("light", "dark"))

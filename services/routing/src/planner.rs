@@ -33,6 +33,8 @@ pub struct Planner<D> {
     dns: D,
     transports: Transports,
     ourselves: Ourselves,
+    /// The same under the name of `public.mx`.
+    as_mx: Option<Ourselves>,
     bounds: Bounds,
     ttls: Ttls,
     facts: postino_cache::Cache<Domain, Arc<OnceCell<Facts>>>,
@@ -99,11 +101,32 @@ impl<D: Dns> Planner<D> {
             dns,
             transports,
             ourselves,
+            as_mx: None,
             bounds,
             ttls,
             facts,
             failed_hosts: FailedHosts::new(domains),
         }
+    }
+
+    /// Also takes this MX host for ourselves.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_public_mx(mut self, host: Option<&str>) -> Self {
+        self.as_mx = host.map(|host| Ourselves {
+            hostname: host.to_ascii_lowercase(),
+            addresses: self.ourselves.addresses.clone(),
+        });
+        self
+    }
+
+    /// Ourselves, under the name that the domain prefers.
+    fn ourselves_among(&self, candidates: &Candidates) -> &Ourselves {
+        let named = candidates.hosts.iter().find_map(|candidate| {
+            let mut all = self.as_mx.iter().chain([&self.ourselves]);
+            all.find(|it| it.hostname.eq_ignore_ascii_case(&candidate.host))
+        });
+        named.unwrap_or(&self.ourselves)
     }
 
     /// The hosts for a domain's mail, in the order to try.
@@ -119,7 +142,7 @@ impl<D: Dns> Planner<D> {
                 domain,
                 candidates,
                 addresses,
-                &self.ourselves,
+                self.ourselves_among(candidates),
                 self.bounds,
                 &mut rng,
             ),

@@ -285,3 +285,15 @@ async fn a_numeric_mx_is_treated_like_an_address_record() {
         assert!(plan.starts_with(expected), "{domain}: {plan}");
     }
 }
+
+#[tokio::test]
+async fn a_backup_mx_finds_itself_by_its_public_name() {
+    let (dns, _server) = NameServer::start().await;
+    let config = RoutingConfig {
+        dns: Some(dns),
+        ..RoutingConfig::default()
+    };
+    let planner = planner_for(&config, &Registry::new()).with_public_mx(Some("B.example"));
+    let hosts = plan(&planner, "two.example").await;
+    assert_eq!(hosts, "a.example:25=[192.0.2.1]");
+}

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct PublicConfig {
-    /// The MX host; unset: `hostname`. With another name, loop detection needs `routing.own_addresses`.
+    /// The MX host; unset: `hostname`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) mx: Option<String>,
     /// The submission host; unset: `web.submission_hostname`, or the MX host.

@@ -43,6 +43,7 @@ pub(crate) fn start(
     )?;
     let routing =
         routing.with_relay_domains(&config.routing, &config.outbound, &process.registry)?;
+    let routing = routing.with_public_mx(config.public.mx.as_deref());
     let mut inbound = InboundConfig::default();
     inbound.gateways.clone_from(&config.gateways);
     inbound

@@ -25,6 +25,14 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         Ok(self)
     }
 
+    /// Keeps a backup MX from relaying to itself under the name of `public.mx`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_public_mx(mut self, host: Option<&str>) -> Self {
+        self.planner = self.planner.with_public_mx(host);
+        self
+    }
+
     /// The expansion of a recipient. A hosted domain is never relayed, even if it is listed.
     pub(super) async fn expand_or_relay(
         &self,
