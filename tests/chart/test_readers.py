@@ -8,11 +8,10 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 import binary
 import chart
 import golden
+import yaml
 
 Tree = dict[str, Any]
 
@@ -79,7 +78,8 @@ class Readers(unittest.TestCase):
         objects = chart.rendered({})
         mounted = {role: chart.settings_name(objects, role) for role in chart.ROLES}
         found = zip(cases, names(list(cases.values())), strict=True)
-        self.assertEqual([key for key, name in found if name == mounted[key[0]]], [(role, "unread") for role in chart.ROLES])
+        self.assertEqual([key for key, name in found if name == mounted[key[0]]],
+                         [(role, "unread") for role in chart.ROLES])
 
     @unittest.skipUnless(binary.PATH, binary.MISSING)
     def test_the_readers_of_a_setting_get_one_value(self) -> None:
@@ -88,7 +88,8 @@ class Readers(unittest.TestCase):
         files = {role: tomllib.loads(chart.settings(objects, role)) for role in chart.ROLES}
         for row in json.loads(binary.run("config", "reference", "--json")):
             if len({repr(at(files[role], row["setting"])) for role in row["readers"]}) > 1:
-                self.assertRegex(row["setting"], r"^listen\.|\.endpoints$|_files?$|^auth\.concurrency$|^web\.\w*hostname$")
+                self.assertRegex(row["setting"],
+                                 r"^listen\.|\.endpoints$|_files?$|^auth\.concurrency$|^web\.\w*hostname$")
 
     def test_a_setting_restarts_the_pods_that_read_it(self) -> None:
         before = pod_templates({})
@@ -112,7 +113,8 @@ class Spellings(unittest.TestCase):
         self.assertEqual(short.replace('"2Gi"', '"2 GiB"'), long)
 
     def test_routing_may_reach_a_resolver_without_a_port(self) -> None:
-        for address, network in (("10.96.0.53", "10.96.0.53/32"), ("fd00::1:54", "fd00::1:54/128"), ("[fd00::1]", "fd00::1/128")):
+        for address, network in (("10.96.0.53", "10.96.0.53/32"), ("fd00::1:54", "fd00::1:54/128"),
+                                 ("[fd00::1]", "fd00::1/128")):
             objects = chart.rendered({"config": {"routing": {"dns": address}}})
             rules = chart.named(objects, "NetworkPolicy", "-routing")["spec"]["egress"]
             rule, = (one for one in rules if one.get("to") == [{"ipBlock": {"cidr": network}}])

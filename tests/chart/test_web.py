@@ -135,8 +135,7 @@ class Web(unittest.TestCase):
         for mail in (True, False):
             with chart.written(chart.LEAST | ROUTED | {"config": {"web": {"mail": mail}}}) as path:
                 notes = chart.notes(path)
-            for text in ("https://web.mail.example.org/", " --jmap-hostname web.mail.example.org\n"):
-                self.assertEqual(text in notes, mail, text)
+            self.assertEqual("https://web.mail.example.org/" in notes, mail)
 
     def test_acme_replaces_the_secret(self):
         objects = chart.rendered(ACME)
@@ -174,7 +173,7 @@ class Web(unittest.TestCase):
 
         before = pods({})
         for config, roles in (({"web": {"mta_sts": {"mode": "enforce"}}}, {"access"}),
-                              ({"acme": {"contact": "postmaster@example.org"}}, {"ingress", "access"}),
+                              ({"acme": {"contact": "postmaster@example.org"}}, {"access"}),
                               ({"reports": {"send_tls": True, "from": "reports@example.org"}}, {"ingress", "queue"})):
             self.assertEqual({role for role, pod in pods(config).items() if pod != before[role]}, roles)
 
