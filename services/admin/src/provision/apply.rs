@@ -120,7 +120,8 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
         }
     }
     if manifest.generate_dkim_keys {
-        steps.extend(keys::generated(&steps));
+        let generated = keys::generated(&admin, &steps, &mut report).await;
+        steps.extend(generated);
     }
     let added = steps.iter().filter(|step| step.outcome == Outcome::Added);
     let added = added.filter(|step| !matches!(step.change, Change::ImportKey(_)));

@@ -202,6 +202,16 @@ async fn apply_is_idempotent_and_sets_a_password_only_when_asked() -> Result<()>
     write(&postino, "secret", "second\n")?;
     write(&postino, "mail.toml", &text.replace("1GiB", "2GiB"))?;
     assert_eq!(counts(&postino, &apply).await?, json!([0, 0, 2, 3, 0]));
+    write(
+        &postino,
+        "mail.toml",
+        "generate_dkim_keys = true\ndomains = ['new.test']",
+    )?;
+    let unsigned = postino.command(&apply).await?;
+    assert!(
+        unsigned.stderr.contains("new.test has no DKIM key"),
+        "{unsigned:?}"
+    );
     Imap::login(postino.imap(), "once@new.test", "first").await?;
     Imap::login(postino.imap(), "always@new.test", "second").await?;
     let accounts = postino.done(&["account", "list"]).await?;

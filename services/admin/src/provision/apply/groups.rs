@@ -11,11 +11,10 @@ use super::{Change, Outcome, Planner, Report, Step};
 use crate::AdminError;
 use crate::provision::inventory::{key, same_targets};
 use crate::provision::manifest::{Group, display_name};
+use crate::served::first_few;
 
 /// Aliases that are followed from a member to its account or group.
 const HOPS: usize = 8;
-/// Members that the report names in one list.
-const SHOWN: usize = 10;
 
 impl Planner<'_> {
     /// The stored group, with all its members if the entry declares any. Empty for a new group.
@@ -172,11 +171,8 @@ impl<'a> Directory<'a> {
             ("senders", &request.senders),
         ] {
             if !list.is_empty() {
-                subject += &format!("; {label} {}", list[..list.len().min(SHOWN)].join(", "));
+                subject += &format!("; {label} {}", first_few(list));
                 outcome = Outcome::Changed;
-            }
-            if list.len() > SHOWN {
-                subject += &format!(" and {} more", list.len() - SHOWN);
             }
         }
         Ok(Some(Step {
@@ -312,7 +308,7 @@ mod tests {
             ("members = []", "; remove ann@", 0),
             (
                 "members = ['ben@', 'BEN@', 'X@far.test']",
-                "; add ben@, X@far.test; remove ann@",
+                "; add X@far.test, ben@; remove ann@",
                 0,
             ),
             (

@@ -8,7 +8,7 @@ use postino_proto::admin::v1::{ImportDkimKeyRequest, PublicDkimKey};
 use postino_proto::store::v1::DkimKeyState::{Active, Pending};
 use postino_types::Domain;
 
-use super::{Change, Outcome, Planner, Step};
+use super::{Change, Outcome, Planner, Report, Step};
 use crate::AdminError;
 use crate::domain::dkim;
 use crate::provision::manifest::DkimKey;
@@ -69,7 +69,7 @@ impl Planner<'_> {
 }
 
 impl Key {
-    /// A key replaces another only once DNS has it. So an outdated file does not undo a rotation.
+    /// A key replaces another only once DNS has it. The store forgets retired keys, so they count as new.
     fn step(mut self, line: u64, stored: &[PublicDkimKey]) -> Result<Step, String> {
         let (selector, name) = (&self.request.selector, self.request.domain.clone());
         let subject = format!("DKIM key {selector} of {name}");
@@ -110,8 +110,13 @@ impl Key {
     }
 }
 
-/// Gives a key to each domain that the steps add without one.
-pub(super) fn generated(steps: &[Step]) -> Vec<Step> {
+/// Gives a key to each domain that the steps add without one. An existing domain may be unsigned on purpose,
+/// or after an interrupted run, so it gets a warning.
+pub(super) async fn generated(
+    admin: &AdminClient,
+    steps: &[Step],
+    report: &mut Report,
+) -> Vec<Step> {
     let imports = steps
         .iter()
         .filter(|it| matches!(it.change, Change::ImportKey(_)));
@@ -119,16 +124,23 @@ pub(super) fn generated(steps: &[Step]) -> Vec<Step> {
     let domains = steps
         .iter()
         .filter(|it| matches!(it.change, Change::Domain));
-    domains
-        .filter(|it| it.outcome == Outcome::Added && !signed.contains(&it.name))
-        .map(|domain| Step {
-            line: domain.line,
-            name: domain.name.clone(),
-            change: Change::GenerateKey,
-            outcome: Outcome::Added,
-            subject: format!("a generated DKIM key of {}", domain.name),
-        })
-        .collect()
+    let mut generated = Vec::new();
+    for domain in domains.filter(|it| !signed.contains(&it.name)) {
+        let (line, name) = (domain.line, &domain.name);
+        if domain.outcome == Outcome::Added {
+            generated.push(Step {
+                line,
+                name: name.clone(),
+                change: Change::GenerateKey,
+                outcome: Outcome::Added,
+                subject: format!("a generated DKIM key of {name}"),
+            });
+        } else if dkim::list(admin, name).await.is_ok_and(|it| it.is_empty()) {
+            let why = format!("{name} has no DKIM key; run postino domain dkim generate {name}");
+            report.warn(line, why);
+        }
+    }
+    generated
 }
 
 #[cfg(test)]
