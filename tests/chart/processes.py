@@ -90,7 +90,7 @@ class Processes:
             flags += ["--set", f"grpc.tls.{setting}={self.certificates}/{file}"]
         for listener in CLIENTS.get(role, ()):
             flags += [f"--{listener}", "127.0.0.1:0"]
-        if role in ("queue", "ingress"):
+        if role != "routing":
             flags += ["--set", f'routing_client.endpoints=["http://127.0.0.1:{self.routing_port}"]']
         if role == "routing":
             # Nobody listens there: neither a mail server nor a name server.

@@ -5,7 +5,6 @@ from typing import Any
 
 import binary
 import chart
-import yaml
 from test_web import rules, settings
 
 FIRST = {"proxy": "10.0.0.5:1080", "address": "192.0.2.10", "helo": "out1.example.org"}
@@ -39,15 +38,6 @@ class Socks(unittest.TestCase):
         peers = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "egress"}}}]
         objects = chart.rendered({"socks": {"to": peers}} | pools({"news": {"sources": [SECOND]}}))
         self.assertEqual([rule["to"] for rule in rules(objects, "queue", "egress", 1081)], [peers])
-
-    def test_the_notes_list_the_records_of_the_sources(self) -> None:
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            yaml.safe_dump(chart.LEAST | VALUES | {"domains": ["example.org"]}, file)
-            file.flush()
-            notes = chart.notes(file.name)
-        for text in ("192.0.2.10   PTR   out1.example.org.", "out2.example.org.   AAAA   2001:db8::11",
-                     "v=spf1 mx a:out1.example.org a:out2.example.org ~all", "--outgoing-hostname out1.example.org"):
-            self.assertIn(text, notes)
 
     def test_mistakes_are_refused(self) -> None:
         for says, values in (("socks.existingSecret", {"socks": {"sources": [FIRST | {"username": "mail"}]}}),

@@ -75,7 +75,8 @@ labels:
 {{- $apart := and (ne $name "smtp") (eq $service.type "LoadBalancer") (not $.Values.gateway.enabled) -}}
 {{- /* An ingress controller has its own address too. */ -}}
 {{- if and (eq $name "web") (include "postino.web.proxied" $) }}{{- $apart = true }}{{- end -}}
-{{- $service.hostname | default (ternary (printf "%s.%s" $name $.Values.hostname) $.Values.hostname $apart) -}}
+{{- $given := get ($.Values.config.public | default dict) (ternary "mx" $name (eq $name "smtp")) -}}
+{{- $given | default $service.hostname | default (ternary (printf "%s.%s" $name $.Values.hostname) $.Values.hostname $apart) -}}
 {{- end -}}
 
 {{/* All names at which clients find the release, as a JSON list: what its certificate has to have. */}}

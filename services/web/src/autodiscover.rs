@@ -6,7 +6,7 @@ use quick_xml::escape::{escape, unescape};
 use quick_xml::events::Event;
 use serde_json::{Value, json};
 
-use crate::site::{IMAPS, POP3S, SUBMISSIONS, Site};
+use crate::site::Site;
 
 const ENVELOPE: &str = "http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006";
 const OUTLOOK: &str =
@@ -62,11 +62,18 @@ fn element(document: &str, name: &str) -> Result<Option<String>, Refusal> {
 pub(crate) fn settings(site: &Site, address: &EmailAddress) -> String {
     let login = escape(address.to_string());
     let protocols = [
-        ("IMAP", &site.imap, IMAPS),
-        ("POP3", &site.pop3, POP3S),
-        ("SMTP", &site.submission, SUBMISSIONS),
+        ("IMAP", &site.imaps, &site.imap),
+        ("POP3", &site.pop3s, &None),
+        ("SMTP", &site.submissions, &site.submission),
     ];
-    let protocols = protocols.map(|(protocol, host, port)| {
+    let protocols = protocols.map(|(protocol, implicit, starttls)| {
+        let Some((host, port)) = implicit.as_ref().or(starttls.as_ref()) else {
+            return String::new();
+        };
+        let encryption = match implicit {
+            Some(_) => "",
+            None => "<Encryption>TLS</Encryption>",
+        };
         let host = escape(host.as_str());
         format!(
             "      <Protocol>
@@ -76,7 +83,7 @@ pub(crate) fn settings(site: &Site, address: &EmailAddress) -> String {
         <LoginName>{login}</LoginName>
         <DomainRequired>off</DomainRequired>
         <SPA>off</SPA>
-        <SSL>on</SSL>
+        <SSL>on</SSL>{encryption}
         <AuthRequired>on</AuthRequired>
       </Protocol>
 "
@@ -131,6 +138,19 @@ fn document(response: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn starttls_replaces_a_tls_port_that_is_not_offered() {
+        let address: EmailAddress = "a@a.test".parse().expect("an address");
+        let mut site = Site::new(&crate::WebConfig::default(), address.domain());
+        assert!(!settings(&site, &address).contains("<Encryption>"));
+        (site.imaps, site.submissions) = (None, None);
+        assert_eq!(
+            settings(&site, &address).matches("<Encryption>TLS").count(),
+            2
+        );
+        assert!(crate::autoconfig::file(&site, address.domain()).contains("<port>143<"));
+    }
 
     #[test]
     fn only_a_valid_address_is_read() {

@@ -38,16 +38,16 @@ pub struct WebConfig {
     pub console: Option<bool>,
     /// The URL of Jaeger's web interface, to which the console links traces; empty: no links.
     pub jaeger_url: String,
-    /// The host to which the mta-sts, autoconfig and autodiscover names point; unset: the MX host.
+    /// The default of `public.web`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
-    /// The IMAP host that mail clients are told; unset: `hostname`.
+    /// The default of `public.imap`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub imap_hostname: Option<String>,
-    /// The POP3 host that mail clients are told; unset: `hostname`.
+    /// The default of `public.pop3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pop3_hostname: Option<String>,
-    /// The submission host that mail clients are told; unset: `hostname`.
+    /// The default of `public.submission`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub submission_hostname: Option<String>,
     /// The MTA-STS policy.
@@ -91,7 +91,7 @@ pub struct MtaStsConfig {
     /// "testing": senders report TLS failures. "enforce": they also defer the message. "none": withdraws
     /// the policy.
     pub mode: MtaStsMode,
-    /// The MX hosts that senders may use, as mx.example.org or *.example.org; empty: `hostname`.
+    /// The MX hosts that senders may use, as mx.example.org or *.example.org; empty: `public.mx`.
     pub mx: Vec<String>,
     /// How long senders may cache the policy.
     pub max_age: Duration,
@@ -108,7 +108,8 @@ impl Default for MtaStsConfig {
 }
 
 /// Whether a text is a host name as a certificate has it, in any case.
-pub(crate) fn is_host(name: &str) -> bool {
+#[doc(hidden)]
+pub fn is_host(name: &str) -> bool {
     let host = name.parse::<Domain>();
     host.is_ok_and(|host| !host.is_literal() && host.as_str().eq_ignore_ascii_case(name))
 }

@@ -3,7 +3,7 @@
 use postino_types::{Domain, EmailAddress};
 use quick_xml::escape::escape;
 
-use crate::site::{HTTPS, IMAPS, SUBMISSIONS, Site};
+use crate::site::Site;
 
 pub(crate) const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 
@@ -16,10 +16,17 @@ pub(crate) fn profile(site: &Site, domain: &Domain, address: Option<&EmailAddres
     if address.is_some() {
         account += &text("EmailAddress", &name);
     }
-    for (server, host, port) in [
-        ("IncomingMailServer", &site.imap, IMAPS),
-        ("OutgoingMailServer", &site.submission, SUBMISSIONS),
+    let submission = site.submissions.as_ref().or(site.submission.as_ref());
+    for (server, endpoint) in [
+        (
+            "IncomingMailServer",
+            site.imaps.as_ref().or(site.imap.as_ref()),
+        ),
+        ("OutgoingMailServer", submission),
     ] {
+        let Some((host, port)) = endpoint else {
+            continue;
+        };
         account += &text(&format!("{server}HostName"), host);
         account += &entry(
             &format!("{server}PortNumber"),
@@ -33,8 +40,8 @@ pub(crate) fn profile(site: &Site, domain: &Domain, address: Option<&EmailAddres
     }
     account += &entry("OutgoingPasswordSameAsIncomingPassword", "<true/>");
     let mut accounts = vec![account];
-    if let Some(host) = &site.dav {
-        accounts.extend(["CalDAV", "CardDAV"].map(|protocol| dav(protocol, host, &name, address)));
+    if let Some(at) = &site.dav {
+        accounts.extend(["CalDAV", "CardDAV"].map(|protocol| dav(protocol, at, &name, address)));
     }
     let accounts = accounts.join("</dict><dict>\n");
     let content = entry(
@@ -52,13 +59,18 @@ pub(crate) fn profile(site: &Site, domain: &Domain, address: Option<&EmailAddres
 }
 
 /// The device finds the user's principal through /.well-known.
-fn dav(protocol: &str, host: &str, name: &str, address: Option<&EmailAddress>) -> String {
+fn dav(
+    protocol: &str,
+    (host, port): &(String, u16),
+    name: &str,
+    address: Option<&EmailAddress>,
+) -> String {
     let key = |suffix| format!("{protocol}{suffix}");
     let kind = format!("com.apple.{}.account", protocol.to_ascii_lowercase());
     let mut account = payload(&kind, name);
     account += &text(&key("AccountDescription"), name);
     account += &text(&key("HostName"), host);
-    account += &entry(&key("Port"), &format!("<integer>{HTTPS}</integer>"));
+    account += &entry(&key("Port"), &format!("<integer>{port}</integer>"));
     account += &entry(&key("UseSSL"), "<true/>");
     if address.is_some() {
         account += &text(&key("Username"), name);

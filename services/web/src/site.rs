@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use postino_client::{CallError, StoreClient};
 use postino_proto::admin::v1::WebSite;
+use postino_proto::routing::v1::PublicListener;
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
 use postino_proto::{WEB_CONSOLE, WEB_SITE};
 use postino_types::Domain;
@@ -13,11 +14,6 @@ use prost::Message as _;
 use crate::WebConfig;
 use crate::mta_sts::Policy;
 
-/// The ports that mail clients are told (RFC 8314 section 7).
-pub(crate) const IMAPS: u16 = 993;
-pub(crate) const POP3S: u16 = 995;
-pub(crate) const SUBMISSIONS: u16 = 465;
-pub(crate) const SUBMISSION: u16 = 587;
 pub(crate) const HTTPS: u16 = 443;
 
 /// How long the record outlives the last listener.
@@ -59,11 +55,13 @@ impl MailAccess {
 #[derive(Debug, Clone)]
 pub struct Site {
     pub(crate) policy: Policy,
-    pub(crate) imap: String,
-    pub(crate) pop3: String,
-    pub(crate) submission: String,
-    /// Unset if the listener serves no calendars and contacts.
-    pub(crate) dav: Option<String>,
+    /// The hosts and ports that mail clients are told. Unset: not offered.
+    pub(crate) imaps: Option<(String, u16)>,
+    pub(crate) imap: Option<(String, u16)>,
+    pub(crate) pop3s: Option<(String, u16)>,
+    pub(crate) submissions: Option<(String, u16)>,
+    pub(crate) submission: Option<(String, u16)>,
+    pub(crate) dav: Option<(String, u16)>,
     web: Option<String>,
     /// Unset if the listener's address is not known.
     mail: Option<MailAccess>,
@@ -79,16 +77,42 @@ impl Site {
         let host = |name| lower(name).unwrap_or_else(|| hostname.to_string());
         Self {
             policy: Policy::new(&config.mta_sts, hostname.as_str()),
-            imap: host(&config.imap_hostname),
-            pop3: host(&config.pop3_hostname),
-            submission: host(&config.submission_hostname),
-            dav: config.mail.then(|| host(&config.hostname)),
+            // RFC 8314 section 7
+            imaps: Some((host(&config.imap_hostname), 993)),
+            imap: Some((host(&config.imap_hostname), 143)),
+            pop3s: Some((host(&config.pop3_hostname), 995)),
+            submissions: Some((host(&config.submission_hostname), 465)),
+            submission: Some((host(&config.submission_hostname), 587)),
+            dav: config.mail.then(|| (host(&config.hostname), HTTPS)),
             web: lower(&config.hostname),
             mail: None,
             has_console: false,
             is_console_only: false,
             jaeger_url: config.jaeger_url.clone(),
         }
+    }
+
+    /// The same with the hosts and ports of `[public]`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn offering(mut self, listeners: &[PublicListener]) -> Self {
+        let find = |name: &str| listeners.iter().find(|it| it.name == name);
+        let own_host = |it: &PublicListener| (!it.host.is_empty()).then(|| it.host.clone());
+        for (name, endpoint) in [
+            ("imaps", &mut self.imaps),
+            ("imap", &mut self.imap),
+            ("pop3s", &mut self.pop3s),
+            ("submissions", &mut self.submissions),
+            ("submission", &mut self.submission),
+            ("web", &mut self.dav),
+        ] {
+            *endpoint = endpoint.take().zip(find(name)).map(|((host, port), it)| {
+                let own_port = u16::try_from(it.port).ok().filter(|port| *port != 0);
+                (own_host(it).unwrap_or(host), own_port.unwrap_or(port))
+            });
+        }
+        self.web = find("web").and_then(own_host).or(self.web);
+        self
     }
 
     /// The same with the addresses of `listen.web` and `listen.console`.

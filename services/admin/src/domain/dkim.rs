@@ -22,7 +22,7 @@ use crate::target::Target;
 use crate::{AdminError, output};
 
 /// The largest key file, in bytes. An 8192-bit key in UTF-16 has 13 KiB.
-const FILE_LIMIT: u64 = 64 << 10;
+pub(crate) const FILE_LIMIT: u64 = 64 << 10;
 /// Seconds to wait for the feature level, which rises just after `cluster init` returns.
 const LEVEL_RETRIES: u32 = 4;
 /// The next step after a refusal.
@@ -160,6 +160,12 @@ async fn act(action: DkimAction, target: &Target) -> Result<(), AdminError> {
             let rows: Vec<Row<'_>> = keys.iter().map(Row::from).collect();
             let columns = ["selector", "algorithm", "state", "since", "name"];
             output::rows(target.json, &columns, &rows);
+            if !target.json {
+                output::aside(&match keys.is_empty() {
+                    true => format!("postino domain dkim generate {domain} creates a key"),
+                    false => format!("postino domain dns {domain} prints the records to publish"),
+                });
+            }
             return Ok(());
         }
     };

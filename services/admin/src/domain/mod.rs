@@ -41,7 +41,10 @@ pub enum Action {
     },
     /// Print the DNS records that a domain needs.
     Dns(Box<DnsArgs>),
-    /// Compare those records with DNS and show what to change. Exits with 1 unless all are correct.
+    /// Check DNS, DKIM, certificates and the way out. Exits with 1 if a record is wrong.
+    ///
+    /// A queue process connects to the smart host, or else to Google's gmail-smtp-in.l.google.com:25. It
+    /// sends no message.
     Check(Box<CheckArgs>),
     /// Manage domain aliases: domains that share the addresses of another domain.
     Alias {
@@ -96,7 +99,7 @@ impl Action {
             Self::Rename { old, new } => rename::run(&target, &old, &new).await,
             Self::Show { domain } => show::show(&target, &domain).await,
             Self::Dns(arguments) => records::print(*arguments, &target).await,
-            Self::Check(arguments) => records::check(*arguments, &target).await,
+            Self::Check(arguments) => crate::setup::check::run(*arguments, &target).await,
         };
         done.map_err(|error| error.or_see(missing, existing))
     }

@@ -17,7 +17,7 @@ pub enum DomainCommand {
     Directory(DomainAction),
     /// Print the DNS records that a domain needs.
     Dns(Box<DnsArgs>),
-    /// Compare those records with DNS and show what to change. Exits with 1 unless all are correct.
+    /// Check DNS, DKIM, certificates and the way out. Exits with 1 if a record is wrong.
     Check(Box<CheckArgs>),
     /// Manage domain aliases: domains that share the addresses of another domain.
     Alias {

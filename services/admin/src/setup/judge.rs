@@ -1,78 +1,14 @@
 //! What the answers mean: pure decisions, each with what was seen and what to do.
 
-use std::fmt;
 use std::net::IpAddr;
 
 use postino_net::is_public;
 use postino_routing::records::Answer;
-use postino_routing::transport::NextHop;
+use postino_routing::setup::{Line, SpfFault};
 use postino_routing::zone::Data;
-use serde::Serialize;
 
 use super::Site;
-
-/// What a check has found.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum State {
-    Good,
-    Bad,
-    /// Nobody could say.
-    Unknown,
-}
-
-/// A check that was made.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Finding {
-    check: String,
-    state: State,
-    saw: String,
-    /// What to do; empty if it is good.
-    next: String,
-}
-
-impl Finding {
-    fn good(check: impl Into<String>, saw: impl Into<String>) -> Self {
-        Self {
-            check: check.into(),
-            state: State::Good,
-            saw: saw.into(),
-            next: String::new(),
-        }
-    }
-
-    fn bad(check: impl Into<String>, saw: impl Into<String>, next: impl Into<String>) -> Self {
-        Self {
-            state: State::Bad,
-            next: next.into(),
-            ..Self::good(check, saw)
-        }
-    }
-
-    /// No answer, which says nothing about the domain.
-    fn unanswered(check: impl Into<String>, why: &str) -> Self {
-        Self {
-            state: State::Unknown,
-            next: "try again, or select another name server with --dns".to_owned(),
-            ..Self::good(check, why)
-        }
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = match self.state {
-            State::Good => "good",
-            State::Bad => "BAD",
-            State::Unknown => "?",
-        };
-        write!(f, "{state:<5} {}: {}", self.check, self.saw)?;
-        match self.next.as_str() {
-            "" => Ok(()),
-            next => write!(f, "\n      -> {next}"),
-        }
-    }
-}
+use super::finding::{Finding, State};
 
 /// The last line of the report. `unset` counts the records that DNS does not have as they are printed.
 pub(super) fn verdict(findings: &[Finding], unset: usize) -> String {
@@ -143,11 +79,7 @@ pub(super) fn address(site: &Site, host: &str, answer: &Answer<IpAddr>) -> Findi
         Answer::Found(found) => found,
         Answer::Failed(why) => return Finding::unanswered(check, why),
         Answer::NoRecords | Answer::NoName => {
-            let next = match known.is_empty() {
-                true => "set its A or AAAA record",
-                false => "set the record below",
-            };
-            return Finding::bad(check, "none", next);
+            return Finding::bad(check, "none", "set its A or AAAA record");
         }
     };
     let texts: Vec<String> = found.iter().map(ToString::to_string).collect();
@@ -166,7 +98,7 @@ pub(super) fn address(site: &Site, host: &str, answer: &Answer<IpAddr>) -> Findi
         (None, Some(missing)) => Finding::bad(
             check,
             saw,
-            format!("set the record below: {missing} is missing"),
+            format!("set its A or AAAA record: {missing} is missing"),
         ),
         (None, None) => Finding::good(check, saw),
     }
@@ -207,9 +139,8 @@ pub(super) fn mail(site: &Site, answer: &Answer<Data>) -> Finding {
 
 /// The name of an address from which mail leaves: many servers take no mail from one without, or whose
 /// name does not lead back to it.
-pub(super) fn reverse(site: &Site, address: IpAddr, answer: &Answer<Data>) -> Finding {
+pub(super) fn reverse(host: &str, address: IpAddr, answer: &Answer<Data>) -> Finding {
     let check = format!("name of {address}");
-    let host = &site.outgoing;
     let next = || {
         format!(
             "ask the provider of the address to set its PTR record to {host}: other servers reject \
@@ -217,12 +148,26 @@ pub(super) fn reverse(site: &Site, address: IpAddr, answer: &Answer<Data>) -> Fi
         )
     };
     match answer {
-        Answer::Found(found) if found.contains(&Data::Pointer(host.clone())) => {
+        Answer::Found(found) if found.contains(&Data::Pointer(host.to_owned())) => {
             Finding::good(check, list(found))
         }
         Answer::Found(found) => Finding::bad(check, list(found), next()),
         Answer::NoRecords | Answer::NoName => Finding::bad(check, "none", next()),
         Answer::Failed(why) => Finding::unanswered(check, why),
+    }
+}
+
+/// Whether the name of a source pool's address leads back to it.
+pub(super) fn forward(host: &str, address: IpAddr, answer: &Answer<IpAddr>) -> Finding {
+    let check = format!("source {address}");
+    match answer {
+        Answer::Failed(why) => Finding::unanswered(check, why),
+        _ if answer.records().contains(&address) => Finding::good(check, host),
+        _ => Finding::bad(
+            check,
+            format!("{host} does not have this address"),
+            "give the source a helo name of its own, and publish that name's A or AAAA record",
+        ),
     }
 }
 
@@ -260,18 +205,13 @@ pub(super) fn name_of_server(site: &Site, greeting: &str) -> Finding {
     }
 }
 
-/// Whether other mail servers can be reached: the greeting of one, or why there was none.
-pub(super) fn outgoing(server: &NextHop, greeting: Result<String, String>) -> Finding {
-    let check = format!("way out to {server}");
-    match greeting {
-        Ok(greeting) => Finding::good(check, greeting),
-        Err(why) => Finding::bad(
-            check,
-            why,
-            "outgoing mail needs port 25, which many providers block: ask yours to open it, or use \
-             a smart host (routing.routes = [\"*=HOST:PORT\"]); if queue processes run on other \
-             machines, run this there with --check",
-        ),
+/// Why the published SPF record does not do the job of `wanted`.
+pub(super) fn spf(wanted: &Line, fault: &SpfFault) -> Finding {
+    let (check, saw) = (format!("SPF of {}", wanted.owner()), fault.to_string());
+    let next = format!("start from {}, and add only senders in use", wanted.data());
+    match fault {
+        SpfFault::Dns(_) => Finding::unanswered(check, &saw),
+        _ => Finding::bad(check, saw, next),
     }
 }
 
@@ -439,7 +379,7 @@ mod tests {
         );
         let named = |name: &str| {
             let answer = Answer::Found(vec![Data::Pointer(name.into())]);
-            reverse(&site(&[]), [192, 0, 2, 1].into(), &answer)
+            reverse(HOST, [192, 0, 2, 1].into(), &answer)
         };
         is(&named("mail.a.test"), State::Good, "mail.a.test.", "");
         is(

@@ -9,6 +9,7 @@ use postino_config::Duration;
 use postino_net::is_public;
 use postino_routing::dns::{Dns as _, Resolver};
 use postino_routing::records::Answer;
+use postino_routing::setup::Plan;
 use postino_routing::transport::NextHop;
 use postino_routing::zone::{Kind, reverse_name};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -16,7 +17,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Site;
-use super::judge::{self, Finding};
+use super::finding::Finding;
+use super::{judge, way_out};
 use crate::output::harmless;
 use crate::setup::SetupArgs;
 
@@ -25,35 +27,50 @@ const SMTP: u16 = 25;
 /// Octets of a greeting that are read (RFC 5321 section 4.5.3.1.5).
 const GREETING: u64 = 512;
 
-/// The domain with its hosts, and where the one is that takes the mail: as the user says, or the DNS, or
-/// this machine.
-pub(super) async fn site(resolver: &Resolver, arguments: &SetupArgs, hostname: String) -> Site {
-    let addresses = match arguments.addresses.as_slice() {
-        [] => {
-            let mut found = public_addresses(resolver, &hostname).await;
-            if found.is_empty() {
-                found.extend(own_address());
-            }
-            found
+/// Fills in the addresses that no flag gives: from DNS, or else this machine's.
+pub(super) async fn locate(resolver: &Resolver, plan: &mut Plan) {
+    let is_direct = plan.sending_hosts().contains(plan.site.outgoing.as_str());
+    let site = &mut plan.site;
+    if site.addresses.is_empty() {
+        site.addresses = public_addresses(resolver, &site.hostname).await;
+    }
+    if site.addresses.is_empty() {
+        site.addresses.extend(own_address());
+    }
+    if is_direct {
+        site.sources = addresses_of(resolver, site, &site.outgoing).await;
+    }
+}
+
+async fn addresses_of(resolver: &Resolver, site: &Site, host: &str) -> Vec<IpAddr> {
+    match host == site.hostname && !site.addresses.is_empty() {
+        true => site.addresses.clone(),
+        false => public_addresses(resolver, host).await,
+    }
+}
+
+/// Checks the address of each public name, and the PTR record of each sending address.
+pub(super) async fn hosts(resolver: &Resolver, plan: &Plan) -> Vec<Finding> {
+    let pooled = join_all(plan.pool_addresses().map(|(address, host)| async move {
+        judge::forward(host, address, &resolver.addresses(host).await.answer)
+    }));
+    let addresses = join_all(plan.hosts().into_iter().map(|host| async move {
+        judge::address(&plan.site, host, &resolver.addresses(host).await.answer)
+    }));
+    let pointers = async {
+        let mut sources = Vec::from_iter(plan.pool_addresses());
+        for host in plan.sending_hosts() {
+            let found = addresses_of(resolver, &plan.site, host).await;
+            sources.extend(found.into_iter().map(|address| (address, host)));
         }
-        given => given.to_vec(),
+        let pointers = sources.into_iter().map(|(address, host)| async move {
+            let answer = resolver.look_up(&reverse_name(address), Kind::Ptr).await;
+            judge::reverse(host, address, &answer)
+        });
+        join_all(pointers).await
     };
-    let mut site = Site::new(super::name(&arguments.domain), hostname, addresses);
-    let others = [
-        (&mut site.outgoing, &arguments.outgoing_hostname),
-        (&mut site.submission, &arguments.submission_hostname),
-        (&mut site.imap, &arguments.imap_hostname),
-        (&mut site.pop3, &arguments.pop3_hostname),
-    ];
-    for (host, given) in others {
-        if let Some(name) = given {
-            *host = name.to_string();
-        }
-    }
-    if site.outgoing != site.hostname {
-        site.sources = public_addresses(resolver, &site.outgoing).await;
-    }
-    site
+    let (addresses, pooled, pointers) = tokio::join!(addresses, pooled, pointers);
+    [addresses, pooled, pointers].concat()
 }
 
 /// Where a host is. What only its own network reaches is no address for the world, though /etc/hosts may
@@ -76,33 +93,26 @@ fn own_address() -> Option<IpAddr> {
 /// Every check, in the order to read them.
 pub(super) async fn findings(
     resolver: &Resolver,
-    site: &Site,
+    plan: &Plan,
     arguments: &SetupArgs,
 ) -> Vec<Finding> {
-    let patience = arguments.patience;
-    let (servers, mail, addresses, names, incoming, own, outgoing) = tokio::join!(
+    let (site, patience, admin) = (&plan.site, arguments.patience, super::system(arguments));
+    let from_here = greeting(resolver, &arguments.reach, patience);
+    let (servers, mail, addresses, incoming, own, outgoing) = tokio::join!(
         name_servers(resolver, &site.domain),
         resolver.look_up(&site.domain, Kind::Mx),
-        join_all(site.hosts().into_iter().map(|host| async move {
-            let answer = resolver.addresses(host).await.answer;
-            judge::address(site, host, &answer)
-        })),
-        join_all(site.sources.iter().map(|address| async move {
-            let answer = resolver.look_up(&reverse_name(*address), Kind::Ptr).await;
-            judge::reverse(site, *address, &answer)
-        })),
+        hosts(resolver, plan),
         first_greeting(site.addresses.clone(), SMTP, patience),
         own_greeting(arguments),
-        greeting(resolver, &arguments.reach, patience)
+        way_out::for_setup(admin.as_ref(), &site.domain, &arguments.reach, from_here)
     );
     let mut findings = vec![servers, judge::mail(site, &mail)];
     findings.extend(addresses);
-    findings.extend(names);
     findings.push(judge::incoming(site, &incoming));
     if let Some(greeting) = own.or(incoming.ok()) {
         findings.push(judge::name_of_server(site, &greeting));
     }
-    findings.push(judge::outgoing(&arguments.reach, outgoing));
+    findings.extend(outgoing);
     findings
 }
 

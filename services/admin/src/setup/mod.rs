@@ -2,14 +2,18 @@
 //!
 //! `account` makes the domain and somebody who gets its mail, `postino_routing::setup` knows the
 //! records that it needs, `look` asks what the world sees, `judge` says what that means. `records` is
-//! `postino domain dns` and `postino domain check`, which share them.
+//! `postino domain dns`, and `check` is `postino domain check`.
 
 mod account;
+mod certificates;
+pub(crate) mod check;
 pub(crate) mod console;
 mod dns_lists;
+pub(crate) mod finding;
 mod judge;
 mod look;
 pub mod records;
+mod way_out;
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Instant;
@@ -19,7 +23,7 @@ use postino_client::AdminClient;
 use postino_config::Duration;
 use postino_proto::admin::v1::{GetWebSiteResponse, PublicDkimKey};
 use postino_routing::dns::Resolver;
-use postino_routing::setup::{self as zone, Presence, Site, SpfIncludes, Wanted};
+use postino_routing::setup::{self as zone, Overrides, Plan, Presence, Site, Wanted};
 use postino_routing::transport::NextHop;
 use postino_routing::{Metrics, RoutingConfig};
 use postino_telemetry::Registry;
@@ -31,12 +35,12 @@ use serde_json::{Value, json};
 use super::target::Target;
 use crate::domain::dkim;
 use crate::{AdminError, organisation, output};
-use judge::Finding;
+use finding::Finding;
 
 /// The help text on the connections that `setup` opens.
-pub const CONNECTIONS: &str = "To test outbound port 25, setup connects to Google's \
-    gmail-smtp-in.l.google.com:25, or to the server given with --reach. It reads the greeting and sends \
-    only QUIT. It also queries DNS and connects to port 25 of your own mail host.";
+pub const CONNECTIONS: &str = "To test the way out, a queue process connects to the smart host, or \
+    else to Google's gmail-smtp-in.l.google.com:25. With --reach, or without a queue, setup connects from \
+    this machine. No message is sent. It also queries DNS and connects to port 25 of your own mail host.";
 
 const WEB_RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 const WEB_RECORD_POLL: std::time::Duration = std::time::Duration::from_millis(100);
@@ -51,21 +55,21 @@ pub struct SetupArgs {
     /// running system.
     #[arg(long, conflicts_with_all = ["account", "password_stdin"])]
     pub check: bool,
-    /// The host that receives mail [default: mail.DOMAIN]. Use the same name for the "hostname"
-    /// setting.
+    /// The host that receives mail [default: the cluster's, or mail.DOMAIN]. Use the same name for
+    /// the "hostname" setting.
     #[arg(long, value_name = "NAME")]
     pub hostname: Option<Domain>,
-    /// The host for mail submission [default: the hostname].
+    /// The host for mail submission [default: the cluster's, or the hostname].
     #[arg(long, value_name = "NAME")]
     pub submission_hostname: Option<Domain>,
-    /// The host for IMAP [default: the hostname].
+    /// The host for IMAP [default: the cluster's, or the hostname].
     #[arg(long, value_name = "NAME")]
     pub imap_hostname: Option<Domain>,
-    /// The host for POP3 [default: the hostname].
+    /// The host for POP3 [default: the cluster's, or the hostname].
     #[arg(long, value_name = "NAME")]
     pub pop3_hostname: Option<Domain>,
     /// The host name of the outgoing address, if it differs from the incoming one [default: the
-    /// hostname].
+    /// cluster's, or the hostname].
     #[arg(long, value_name = "NAME")]
     pub outgoing_hostname: Option<Domain>,
     /// A public address of the host that receives mail; can be repeated [default: from DNS, or this
@@ -80,13 +84,13 @@ pub struct SetupArgs {
     #[arg(long)]
     pub password_stdin: bool,
     /// The name server to query instead of the system's.
-    #[arg(long, value_name = "ADDR:PORT")]
+    #[arg(long, value_name = "ADDR[:PORT]", value_parser = postino_config::name_server::parse)]
     pub dns: Option<SocketAddr>,
-    /// An outside mail server to connect to, to test outbound port 25. Only its greeting is read.
+    /// An outside mail server to test from this machine, in place of the queue's test. Only its greeting is read.
     #[arg(
         long,
         value_name = "HOST:PORT",
-        default_value = "gmail-smtp-in.l.google.com:25"
+        default_value = way_out::DEFAULT_REACH
     )]
     pub reach: NextHop,
     /// The timeout of each check.
@@ -123,21 +127,21 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
         // Before the checks, which take their time: nobody else knows a password that was made up.
         output::line(&format_args!("{made}\n"));
     }
-    let hostname = match &arguments.hostname {
-        Some(name) => name.to_string(),
-        None => format!("mail.{}", arguments.domain),
-    };
-    let mut site = look::site(&resolver, &arguments, hostname).await;
-    site.dkim = dkim_keys(&arguments).await?;
-    let inputs = dns_inputs(&arguments).await.unwrap_or_default();
-    site.web = inputs.site;
-    let includes = SpfIncludes::of(&site.domain, &inputs.smart_hosts);
-    records::warn(&includes);
-    let (findings, records) = tokio::join!(
-        look::findings(&resolver, &site, &arguments),
-        zone::presence(&resolver, includes.add_to(zone::wanted(&site)))
+    let keys = dkim_keys(&arguments).await?;
+    let cluster = dns_inputs(&arguments).await.unwrap_or_default();
+    let mut plan = Plan::new(
+        &name(&arguments.domain),
+        keys,
+        &cluster,
+        &overrides(&arguments, &cluster),
     );
-    let clients = clients(&site);
+    look::locate(&resolver, &mut plan).await;
+    records::warn(&plan.includes);
+    let (findings, records) = tokio::join!(
+        look::findings(&resolver, &plan, &arguments),
+        plan.presence(&resolver, plan.records())
+    );
+    let (site, clients) = (&plan.site, clients(&plan));
     let spam = spam_protection(&arguments).await;
     let offers = match spam.as_ref().is_some_and(State::has_block_lists) {
         true => &[],
@@ -157,7 +161,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "checks": findings,
             "records": records,
             "clients": clients,
-            "web_mail": zone::web_mail_url(&site),
+            "web_mail": zone::web_mail_url(site),
             "spam": spam,
             "offered_dns_lists": offers,
             "unseparated_domains": unseparated,
@@ -165,7 +169,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
         output::done(true, "", &all);
         return Ok(());
     }
-    print(&site, &findings, &records, &clients);
+    print(&plan, &findings, &records, &clients);
     if let Some(advice) = organisation::advice(&unseparated) {
         output::line(&format_args!("\nOrganisations:\n\n{advice}"));
     }
@@ -185,6 +189,25 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     Ok(())
 }
 
+fn overrides(arguments: &SetupArgs, cluster: &GetWebSiteResponse) -> Overrides {
+    // Not the host of the MTA-STS policy: before `hostname` is set, that is the system's name.
+    let mut known = cluster
+        .deployment
+        .iter()
+        .flat_map(|it| [&it.mx, &it.hostname]);
+    let known = known.find(|it| !it.is_empty()).cloned();
+    let hostname = arguments.hostname.as_ref().map(name).or(known);
+    Overrides {
+        hostname: hostname.or_else(|| Some(format!("mail.{}", arguments.domain))),
+        submission: arguments.submission_hostname.as_ref().map(name),
+        imap: arguments.imap_hostname.as_ref().map(name),
+        pop3: arguments.pop3_hostname.as_ref().map(name),
+        outgoing: arguments.outgoing_hostname.as_ref().map(name),
+        addresses: arguments.addresses.clone(),
+        ..Overrides::default()
+    }
+}
+
 /// The domain's keys, of which one is made if there is none. `--check` asks only a system that the
 /// flags or variables name, and needs no answer.
 async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminError> {
@@ -198,14 +221,15 @@ async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminErr
     }
 }
 
-/// The web listeners and smart hosts.
+/// The public names, web listeners and smart hosts.
 async fn dns_inputs(arguments: &SetupArgs) -> Option<GetWebSiteResponse> {
     let (admin, begun) = (system(arguments)?, Instant::now());
     // A web listener stores its record only after `cluster init`.
     let has_web = arguments.target.listener("web").is_some();
     loop {
-        let inputs = admin.dns_inputs().await.ok()?;
+        let inputs = admin.deployment().await.ok()?;
         if inputs.site.is_some() || !has_web || begun.elapsed() > WEB_RECORD_TIMEOUT {
+            output::warnings(records::unknown_names(&inputs).as_slice());
             return Some(inputs);
         }
         tokio::time::sleep(WEB_RECORD_POLL).await;
@@ -246,8 +270,8 @@ fn resolver_at(dns: Option<SocketAddr>, timeout: Duration) -> Result<Resolver, A
     resolver.map_err(|error| AdminError::Input(format!("{error}; select a name server with --dns")))
 }
 
-fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clients: &[Client]) {
-    let domain = &site.domain;
+fn print(plan: &Plan, findings: &[Finding], records: &[(Wanted, Presence)], clients: &[Client]) {
+    let (site, domain) = (&plan.site, &plan.site.domain);
     output::line(&"DNS and connectivity, checked from this machine:\n");
     for finding in findings {
         output::line(finding);
@@ -255,7 +279,7 @@ fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clie
     output::line(&format_args!(
         "\nDNS records for {domain}, in zone file format:\n"
     ));
-    output::line(&zone::file(site, records));
+    output::line(&plan.file(records));
     output::line(&"\nMail client settings; the user name is the whole address:\n");
     output::rows(false, &["protocol", "host", "port", "security"], clients);
     if let Some(url) = zone::web_mail_url(site) {
@@ -267,22 +291,25 @@ fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clie
     }
 }
 
-/// The ports that everybody uses (RFC 8314 section 7), with TLS from the start wherever that is known.
-fn clients(site: &Site) -> Vec<Client> {
+/// The public ports, with TLS from the start wherever that is known (RFC 8314 section 7).
+fn clients(plan: &Plan) -> Vec<Client> {
     let all = [
-        ("IMAP", &site.imap, zone::IMAPS, "TLS"),
-        ("POP3", &site.pop3, zone::POP3S, "TLS"),
-        ("SMTP", &site.submission, zone::SUBMISSIONS, "TLS"),
-        ("SMTP", &site.submission, zone::SUBMISSION, "STARTTLS"),
+        ("IMAP", "imaps", "TLS"),
+        ("POP3", "pop3s", "TLS"),
+        ("SMTP", "submissions", "TLS"),
+        ("SMTP", "submission", "STARTTLS"),
     ];
-    let clients = all.map(|(protocol, host, port, security)| Client {
-        protocol,
-        host: host.clone(),
-        port,
-        security,
-        user: "the whole address",
-    });
-    clients.into()
+    let client = |(protocol, listener, security)| {
+        let (host, port) = plan.endpoint(listener)?;
+        Some(Client {
+            protocol,
+            host,
+            port,
+            security,
+            user: "the whole address",
+        })
+    };
+    all.into_iter().filter_map(client).collect()
 }
 
 /// A record for programs.

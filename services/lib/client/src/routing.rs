@@ -12,6 +12,7 @@ use postino_proto::account::v1::{
 };
 use postino_proto::admin::v1::SsoProvider;
 use postino_proto::routing::v1::authentication_client::AuthenticationClient;
+use postino_proto::routing::v1::deployments_client::DeploymentsClient;
 use postino_proto::routing::v1::forwarding_client::ForwardingClient;
 use postino_proto::routing::v1::group_expansion_client::GroupExpansionClient;
 use postino_proto::routing::v1::oidc_client::OidcClient;
@@ -26,6 +27,7 @@ use postino_proto::routing::v1::{
     PlanRequest, PlanResponse, ResolveRequest, ResolveResponse, RewriteRequest, RewriteResponse,
     VerifyRequest, VerifyResponse,
 };
+use postino_proto::routing::v1::{Deployment, GetDeploymentRequest};
 use postino_proto::routing::v1::{DescribeZoneRequest, ZoneDescription};
 use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
 use postino_proto::routing::v1::{ExplainAddressRequest, ExplainAddressResponse};
@@ -146,6 +148,9 @@ impl RoutingClient {
         /// Each step from an address to its recipients.
         #[doc(hidden)]
         Stub::explain_address(ExplainAddressRequest) -> ExplainAddressResponse;
+        /// The public names and sending addresses.
+        #[doc(hidden)]
+        DeploymentsClient::get_deployment(GetDeploymentRequest) -> Deployment;
         /// Hosts for a domain.
         Stub::plan(PlanRequest) -> PlanResponse;
         /// The TXT records of a DKIM selector; none if the lookup fails.

@@ -68,7 +68,7 @@ fn serves_as_text(wanted: &str, found: &[&str]) -> bool {
 }
 
 /// The terms of an SPF record that are evaluated: those before `all` (RFC 7208 section 5.1).
-fn mechanisms(record: &str) -> Vec<&str> {
+pub(super) fn mechanisms(record: &str) -> Vec<&str> {
     let terms = record.split(' ').map(|term| term.trim_start_matches('+'));
     terms
         .take_while(|term| term.trim_start_matches(['-', '~', '?']) != "all")

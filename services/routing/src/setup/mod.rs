@@ -1,10 +1,15 @@
 //! The DNS records that a hosted domain needs, and whether they are published: for `postino setup`,
 //! `postino domain dns`, `postino domain check` and the admin console.
 
+mod deployment;
 mod equivalent;
 mod line;
+mod notes;
+mod plan;
+mod senders;
 mod service;
 mod smart_hosts;
+mod spf;
 mod wanted;
 mod web;
 
@@ -24,6 +29,10 @@ pub use wanted::{
 #[doc(hidden)]
 pub use web::{is_optional, jmap_remark, web_mail_url};
 pub use web::{only_host, remark};
+#[doc(hidden)]
+pub use {
+    deployment::DeploymentService, plan::Overrides, plan::Plan, senders::Senders, spf::SpfFault,
+};
 
 /// A domain and its hosts: the one that takes its mail, and others if not all is there.
 #[derive(Debug, Clone)]
@@ -87,9 +96,7 @@ impl Site {
 
 /// A name server refuses a zone file with records of other zones, such as PTR.
 pub fn in_zone(site: &Site) -> Vec<Wanted> {
-    let mut all = wanted(site);
-    all.retain(|wanted| is_within(wanted.record.owner(), &site.domain));
-    all
+    Plan::from(site.clone()).in_zone()
 }
 
 /// Whether the domain lacks an active DKIM key.

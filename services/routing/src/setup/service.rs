@@ -1,18 +1,16 @@
 //! The `Zones` gRPC service: a hosted domain's records for the admin console.
 
 use postino_client::{AdminToken, ConsoleClient, StoreClient};
+use postino_proto::admin::v1::GetWebSiteResponse;
 use postino_proto::console::v1::Name;
 use postino_proto::routing::v1::zones_server::{Zones, ZonesServer};
 use postino_proto::routing::v1::{
-    DescribeZoneRequest, ZoneDescription, ZoneRecord, ZoneRecordState,
+    Deployment, DescribeZoneRequest, ZoneDescription, ZoneRecord, ZoneRecordState,
 };
-use postino_proto::store::v1::DkimKeyState;
 use postino_types::Domain;
 use tonic::{Request, Response, Status};
 
-use super::{
-    Presence, Site, SpfIncludes, Wanted, in_zone, is_unsigned, only_host, presence, remark,
-};
+use super::{Overrides, Plan, Presence, Wanted, is_unsigned, remark};
 use crate::config::RoutingConfig;
 use crate::dns::{Dns as _, DnsSetupError, Resolver};
 use crate::metrics::Metrics;
@@ -23,6 +21,7 @@ pub struct ZoneService {
     config: RoutingConfig,
     metrics: Metrics,
     store: StoreClient,
+    deployment: Option<Deployment>,
 }
 
 impl ZoneService {
@@ -32,7 +31,16 @@ impl ZoneService {
             config: config.clone(),
             metrics,
             store,
+            deployment: None,
         }
+    }
+
+    /// The same with the cluster's public names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_deployment(mut self, deployment: Deployment) -> Self {
+        self.deployment = Some(deployment);
+        self
     }
 
     /// The server to mount.
@@ -40,42 +48,37 @@ impl ZoneService {
         ZonesServer::new(self)
     }
 
-    async fn site(
-        &self,
-        token: AdminToken,
-        request: &DescribeZoneRequest,
-    ) -> Result<(Site, SpfIncludes), Status> {
+    async fn plan(&self, token: AdminToken, request: &DescribeZoneRequest) -> Result<Plan, Status> {
         let name = request.domain.clone();
         let console = ConsoleClient::new(self.store.clone(), token);
         let details = console.get_domain(Name { name }).await?;
         let domain = details.domain.unwrap_or_default().name;
         let hostname = match request.hostname.as_str() {
-            "" => details.site.as_ref().and_then(only_host),
+            "" => None,
             text => match text.parse::<Domain>() {
                 Ok(name) if !name.is_literal() => Some(name.to_string()),
                 _ => return Err(Status::invalid_argument("the host name is not valid")),
             },
         };
-        let hostname = hostname.unwrap_or_else(|| format!("mail.{domain}"));
-        let includes = SpfIncludes::of(&domain, &details.smart_hosts);
-        let site = Site {
-            dkim: details.keys,
-            web: details.site,
-            ..Site::new(domain, hostname, Vec::new())
+        let cluster = GetWebSiteResponse {
+            site: details.site,
+            smart_hosts: details.smart_hosts,
+            deployment: self.deployment.clone(),
+            ..GetWebSiteResponse::default()
         };
-        Ok((site, includes))
+        let flags = Overrides {
+            hostname,
+            ..Overrides::default()
+        };
+        Ok(Plan::new(&domain, details.keys, &cluster, &flags))
     }
 
     /// Each check has a new resolver, so that no cached answer hides a record that was just published.
-    async fn check(
-        &self,
-        site: &Site,
-        wanted: Vec<Wanted>,
-        zone: &mut ZoneDescription,
-    ) -> Result<(), DnsSetupError> {
+    async fn check(&self, plan: &Plan, zone: &mut ZoneDescription) -> Result<(), DnsSetupError> {
+        let site = &plan.site;
         let resolver = Resolver::new(&self.config, self.metrics.clone())?;
         let (found, addresses) = tokio::join!(
-            presence(&resolver, wanted),
+            plan.presence(&resolver, plan.in_zone()),
             resolver.addresses(&site.hostname)
         );
         zone.records = found.into_iter().map(checked).collect();
@@ -122,20 +125,20 @@ impl Zones for ZoneService {
     ) -> Result<Response<ZoneDescription>, Status> {
         let token = AdminToken::of(&request)?;
         let request = request.into_inner();
-        let (mut site, includes) = self.site(token, &request).await?;
+        let mut plan = self.plan(token, &request).await?;
         let mut zone = ZoneDescription {
-            hostname: site.hostname.clone(),
+            hostname: plan.site.hostname.clone(),
+            notes: plan.notes(),
             ..ZoneDescription::default()
         };
         if request.check {
-            site.dkim
-                .retain(|key| key.state() != DkimKeyState::Replaced);
-            let wanted = includes.add_to(in_zone(&site));
-            let done = self.check(&site, wanted, &mut zone).await;
+            plan = plan.without_replaced_keys();
+            let done = self.check(&plan, &mut zone).await;
             done.map_err(|error| Status::internal(error.to_string()))?;
         } else {
-            zone.records = includes.add_to(in_zone(&site)).iter().map(record).collect();
+            zone.records = plan.in_zone().iter().map(record).collect();
         }
+        let Plan { site, includes, .. } = plan;
         zone.warnings.extend(includes.warnings());
         if is_unsigned(&site) {
             let warning = format!("{} has no active DKIM key", site.domain);

@@ -1,11 +1,10 @@
 //! The smart hosts that send a domain's mail, for its SPF record.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-use postino_config::outbound::DomainPattern;
 use postino_proto::admin::v1::SmartHostSpf;
-use postino_types::Domain;
 
+use super::senders::chosen;
 use super::{Line, Wanted};
 use crate::zone::{Data, Record};
 
@@ -22,23 +21,12 @@ impl SpfIncludes {
     /// Considers the smart hosts that mail from `domain` can take: for each recipient pattern, the one
     /// with the most specific sender pattern.
     pub fn of(domain: &str, smart_hosts: &[SmartHostSpf]) -> Self {
-        let sender = domain.parse::<Domain>().ok();
-        let mut chosen = HashMap::new();
-        for host in smart_hosts {
-            let ranks = patterns(&host.senders).filter_map(|it| it.rank(sender.as_ref()));
-            let Some(rank) = ranks.max() else { continue };
-            for recipients in patterns(&host.recipients) {
-                let best = chosen.entry(recipients).or_insert((rank, host));
-                if rank > best.0 {
-                    *best = (rank, host);
-                }
-            }
-        }
+        let chosen = chosen(domain, smart_hosts, |it| (&it.senders, &it.recipients));
         let mut found = Self {
             domain: domain.to_owned(),
             ..Self::default()
         };
-        for (_, host) in chosen.into_values() {
+        for host in chosen.into_values() {
             match host.include.as_deref() {
                 Some("") => continue,
                 Some(include) => found.includes.insert(include.to_ascii_lowercase()),
@@ -75,13 +63,6 @@ impl SpfIncludes {
             )
         })
     }
-}
-
-/// An empty list matches every domain.
-fn patterns(texts: &[String]) -> impl Iterator<Item = DomainPattern> + '_ {
-    let any = texts.is_empty().then_some(DomainPattern::Any);
-    let given = texts.iter().filter_map(|text| DomainPattern::parse(text));
-    given.chain(any)
 }
 
 #[cfg(test)]

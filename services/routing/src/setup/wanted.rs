@@ -1,5 +1,6 @@
 //! The records that a domain needs for its mail, and which of them are there.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::records::{Answer, MxRecord};
@@ -10,7 +11,7 @@ use postino_proto::store::v1::DkimKeyState;
 use super::equivalent::{is_dkim, serves};
 use super::harmless;
 use super::line::Line;
-use super::{Site, is_within, web};
+use super::{Plan, Site, is_within, web};
 
 /// IMAP with TLS from the start (RFC 8314 section 7).
 pub const IMAPS: u16 = 993;
@@ -45,31 +46,54 @@ pub enum Presence {
 
 /// All records that a domain needs, in the order to read them.
 pub fn wanted(site: &Site) -> Vec<Wanted> {
-    let (domain, host) = (&site.domain, &site.hostname);
-    let mx = MxRecord {
-        preference: 10,
-        exchange: host.clone(),
-    };
-    let mut all = vec![want("the mail server (MX)", domain, Data::Mail(mx))];
-    let addresses = site.addresses.iter();
-    all.extend(addresses.map(|address| want("the host's address", host, Data::Address(*address))));
-    all.extend(policies(site));
-    all.extend(site.dkim.iter().map(|key| Wanted {
-        record: Line::Record(dkim_record(key)),
-        purpose: match key.state() {
-            DkimKeyState::Pending => "the next key, which signs once it is published (DKIM)",
-            DkimKeyState::Replaced => "a replaced key, for mail in transit (DKIM)",
-            _ => "the key that signs the domain's mail (DKIM)",
-        },
-    }));
-    all.extend(services(site));
-    all.extend(dav(site));
-    all.extend(web::wanted(site));
-    all.extend(site.sources.iter().map(|address| {
-        let name = Data::Pointer(site.outgoing.clone());
-        want("reverse DNS (PTR)", &reverse_name(*address), name)
-    }));
-    all
+    Plan::from(site.clone()).records()
+}
+
+impl Plan {
+    /// The records of the domain's own zone.
+    pub fn in_zone(&self) -> Vec<Wanted> {
+        let mut all = self.records();
+        all.retain(|wanted| is_within(wanted.record.owner(), &self.site.domain));
+        all
+    }
+
+    /// All records, in the order to read them. The commands and the console have no other source.
+    pub fn records(&self) -> Vec<Wanted> {
+        let site = &self.site;
+        let (domain, host) = (&site.domain, &site.hostname);
+        let mx = MxRecord {
+            preference: 10,
+            exchange: host.clone(),
+        };
+        let mut all = vec![want("the mail server (MX)", domain, Data::Mail(mx))];
+        let addresses = site.addresses.iter();
+        all.extend(
+            addresses.map(|address| want("the host's address", host, Data::Address(*address))),
+        );
+        let pooled = self.pool_addresses().filter(|(_, name)| name != host);
+        all.extend(
+            pooled.map(|(address, name)| want("a sending address", name, Data::Address(address))),
+        );
+        all.extend(policies(self));
+        all.extend(site.dkim.iter().map(|key| Wanted {
+            record: Line::Record(dkim_record(key)),
+            purpose: match key.state() {
+                DkimKeyState::Pending => "the next key, which signs once it is published (DKIM)",
+                DkimKeyState::Replaced => "a replaced key, for mail in transit (DKIM)",
+                _ => "the key that signs the domain's mail (DKIM)",
+            },
+        }));
+        all.extend(services(self));
+        all.extend(dav(self));
+        all.extend(web::wanted(site));
+        let direct = site.sources.iter().map(|it| (*it, site.outgoing.as_str()));
+        let sources = BTreeSet::from_iter(direct.chain(self.pool_addresses()));
+        all.extend(sources.into_iter().map(|(address, name)| {
+            let name = Data::Pointer(name.to_owned());
+            want("reverse DNS (PTR)", &reverse_name(address), name)
+        }));
+        self.includes.add_to(all)
+    }
 }
 
 /// The TXT record that publishes a key.
@@ -87,26 +111,19 @@ fn want(purpose: &'static str, owner: &str, data: Data) -> Wanted {
 }
 
 /// Who sends for the domain, and who is told when something fails.
-fn policies(site: &Site) -> Vec<Wanted> {
-    let (domain, host) = (&site.domain, &site.hostname);
+fn policies(plan: &Plan) -> Vec<Wanted> {
+    let domain = &plan.site.domain;
     let text = |purpose, owner: &str, text: &str| want(purpose, owner, Data::Text(text.to_owned()));
-    // Mostly, mail leaves from where it comes in.
-    let outgoing = match site.outgoing == *host {
-        true => String::new(),
-        false => format!(" a:{}", site.outgoing),
-    };
-    // Why a softfail: deploy/docs/install.md, DNS.
     let mut all = vec![text(
         "the hosts that may send for the domain (SPF)",
         domain,
-        &format!("v=spf1 mx{outgoing} ~all"),
+        &plan.domain_spf(),
     )];
-    if host != domain {
-        // Notifications have no sender but the host itself (RFC 7208 section 2.4).
+    for (name, record) in plan.helo_spf() {
         all.push(text(
             "the hosts that may use this HELO name (SPF)",
-            host,
-            &format!("v=spf1 a{outgoing} -all"),
+            name,
+            &record,
         ));
     }
     let reports = format!("mailto:postmaster@{domain}");
@@ -125,28 +142,27 @@ fn policies(site: &Site) -> Vec<Wanted> {
 
 /// Mail programs find their settings by these (RFC 6186, RFC 8314 section 5.1). The priority says what
 /// to use where there is a choice.
-fn services(site: &Site) -> Vec<Wanted> {
+fn services(plan: &Plan) -> Vec<Wanted> {
     let all = [
-        ("imaps", 0, IMAPS, &site.imap),
-        ("pop3s", 10, POP3S, &site.pop3),
-        ("submissions", 0, SUBMISSIONS, &site.submission),
-        ("submission", 10, SUBMISSION, &site.submission),
+        ("imaps", 0, plan.endpoint("imaps")),
+        ("pop3s", 10, plan.endpoint("pop3s")),
+        ("submissions", 0, plan.endpoint("submissions")),
+        ("submission", 10, plan.endpoint("submission")),
+        // RFC 5804 section 1.8
+        ("sieve", 0, plan.endpoint("managesieve")),
+        // RFC 8620 section 2.2
+        ("jmap", 0, plan.jmap.clone()),
     ];
-    // RFC 5804 section 1.8
-    let sieve = site.sieve.as_ref().map(|host| ("sieve", 0, 4190, host));
-    // RFC 8620 section 2.2
-    let jmap = web::jmap_host(site).map(|host| ("jmap", 0, 443, host));
     all.into_iter()
-        .chain(sieve)
-        .chain(jmap)
-        .map(|(service, priority, port, host)| {
+        .filter_map(|(service, priority, endpoint)| Some((service, priority, endpoint?)))
+        .map(|(service, priority, (target, port))| {
             let data = Data::Service(Service {
                 priority,
                 weight: 1,
                 port,
-                target: host.clone(),
+                target,
             });
-            let owner = format!("_{service}._tcp.{}", site.domain);
+            let owner = format!("_{service}._tcp.{}", plan.site.domain);
             want(
                 "service discovery for mail clients (RFC 6186)",
                 &owner,
@@ -157,16 +173,16 @@ fn services(site: &Site) -> Vec<Wanted> {
 }
 
 /// CalDAV and CardDAV are on the listener that serves JMAP (RFC 6764 sections 3 and 4).
-fn dav(site: &Site) -> Vec<Wanted> {
-    let Some(host) = web::jmap_host(site) else {
+fn dav(plan: &Plan) -> Vec<Wanted> {
+    let Some((host, port)) = &plan.jmap else {
         return Vec::new();
     };
     let records = |name| {
-        let owner = format!("_{name}._tcp.{}", site.domain);
+        let owner = format!("_{name}._tcp.{}", plan.site.domain);
         let service = Service {
             priority: 0,
             weight: 1,
-            port: 443,
+            port: *port,
             target: host.clone(),
         };
         let purpose = "service discovery for calendars and contacts (RFC 6764)";
@@ -209,42 +225,48 @@ pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
 
 /// The records as a part of a zone file, each with what the DNS says now.
 pub fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
-    let mut text = String::new();
-    let mut purpose = "";
-    for (wanted, presence) in records {
-        if wanted.purpose != purpose {
-            purpose = wanted.purpose;
-            let elsewhere = match is_within(wanted.record.owner(), &site.domain) {
-                true => "",
-                false if wanted.record.owner().ends_with(".arpa") => {
-                    "; set by the provider of the address"
-                }
-                false => "; in its own zone",
+    Plan::from(site.clone()).file(records)
+}
+
+impl Plan {
+    /// See [`file()`].
+    pub fn file(&self, records: &[(Wanted, Presence)]) -> String {
+        let site = &self.site;
+        let mut text = String::new();
+        let mut purpose = "";
+        for (wanted, presence) in records {
+            if wanted.purpose != purpose {
+                purpose = wanted.purpose;
+                let elsewhere = match is_within(wanted.record.owner(), &site.domain) {
+                    true => "",
+                    false if wanted.record.owner().ends_with(".arpa") => {
+                        "; set by the provider of the address"
+                    }
+                    false => "; in its own zone",
+                };
+                let _ = writeln!(text, "; {purpose}{elsewhere}");
+            }
+            let now = match presence {
+                Presence::Set => "is set".to_owned(),
+                Presence::Missing => "missing".to_owned(),
+                Presence::Others(others) => format!("now: {}", others.join(", ")),
+                Presence::Unknown => "no answer".to_owned(),
             };
-            let _ = writeln!(text, "; {purpose}{elsewhere}");
+            let _ = writeln!(text, "{}  ; {now}", wanted.record);
         }
-        let now = match presence {
-            Presence::Set => "is set".to_owned(),
-            Presence::Missing => "missing".to_owned(),
-            Presence::Others(others) => format!("now: {}", others.join(", ")),
-            Presence::Unknown => "no answer".to_owned(),
-        };
-        let _ = writeln!(text, "{}  ; {now}", wanted.record);
+        for note in self.address_notes() {
+            let _ = writeln!(text, "; {note}");
+        }
+        if site.dkim.is_empty() {
+            let domain = &site.domain;
+            let _ = writeln!(
+                text,
+                "; DKIM: no key is known here; see postino domain dns {domain}"
+            );
+        }
+        text.extend(self.remarks().map(|remark| remark + "\n"));
+        text.trim_end().to_owned()
     }
-    if site.addresses.is_empty() {
-        let host = &site.hostname;
-        let _ = writeln!(text, "; {host} needs an A record: --address adds it here");
-    }
-    if site.dkim.is_empty() {
-        let domain = &site.domain;
-        let _ = writeln!(
-            text,
-            "; DKIM: no key is known here; see postino domain dns {domain}"
-        );
-    }
-    text.extend(web::jmap_remark(site).map(|remark| remark + "\n"));
-    text.extend(web::remark(site));
-    text.trim_end().to_owned()
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ const CLIENTS: &str = "mail clients fetch their settings (autoconfig, autodiscov
 
 const HTTPS: u32 = 443;
 
-fn host<'a>(site: &'a Site, web: &'a WebSite) -> &'a String {
+pub(super) fn host<'a>(site: &'a Site, web: &'a WebSite) -> &'a String {
     match web.hostname.as_str() {
         "" => &site.hostname,
         _ => &web.hostname,
@@ -45,8 +45,8 @@ pub fn web_mail_url(site: &Site) -> Option<String> {
 pub fn jmap_remark(site: &Site) -> Option<String> {
     let url = web_mail_url(site).filter(|_| jmap_host(site).is_none())?;
     Some(format!(
-        "; JMAP, CalDAV and CardDAV listen at {}; if port 443 leads there, postino domain dns {} \
-         --jmap-hostname HOST prints their records",
+        "; JMAP, CalDAV and CardDAV listen at {}; for their records, set public.ports.web to the public \
+         port, or run postino domain dns {} --jmap-hostname HOST",
         harmless(&url),
         site.domain
     ))

@@ -101,6 +101,7 @@ pub struct AdminParts {
     pub spool: SpoolService,
     pub identity: IdentityService,
     pub filter: FilterService,
+    pub webhook_hosts: Arc<[postino_net::WebhookHost]>,
 }
 
 impl AdminServices {
@@ -133,6 +134,7 @@ impl AdminServices {
         let people = PeopleAdmin {
             directory: directory.clone(),
             sharing: sharing.clone(),
+            webhook_hosts: parts.webhook_hosts,
         };
         let retention = RetentionAdmin::new(directory.clone());
         Self {
@@ -149,6 +151,7 @@ impl AdminServices {
             },
             web: WebAdmin {
                 shards: shards.clone(),
+                identity: parts.identity.clone(),
             },
             directory,
             people,

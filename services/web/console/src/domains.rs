@@ -103,7 +103,7 @@ pub(crate) struct RetireQuery {
 pub(crate) struct ZoneQuery {
     /// Look each record up in DNS.
     check: bool,
-    /// The host that receives mail; by default the one in the MTA-STS policy, or mail.DOMAIN.
+    /// The host that receives mail; by default the cluster's.
     hostname: String,
 }
 
@@ -112,6 +112,7 @@ pub(crate) struct Zone {
     hostname: String,
     warnings: Vec<String>,
     records: Vec<Record>,
+    notes: Vec<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -263,6 +264,7 @@ pub(crate) async fn get_zone(
     Ok(Json(Zone {
         hostname: zone.hostname,
         warnings: zone.warnings,
+        notes: zone.notes,
         records: converted(zone.records),
     }))
 }

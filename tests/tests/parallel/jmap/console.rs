@@ -138,6 +138,7 @@ impl Bench {
             .arguments(["--web", "127.0.0.1:0", "--dns", &dns.address().to_string()])
             .arguments(["--route", &format!("remote.test={}", hop.address())])
             .set("web.jaeger_url", "https://jaeger.test/")
+            .set("public.imap", "imap.example.org")
             .start()
             .await?;
         postino.until_risen().await?;

@@ -34,6 +34,7 @@ async fn mail_clients_get_settings_for_hosted_domains_only() -> Result<()> {
     let _taken = TcpListener::bind("127.0.0.1:2480");
     let start = || {
         let postino = Postino::builder().arguments(HOSTNAME);
+        let postino = postino.set("public.ports.submission", 2587);
         postino.set("web.imap_hostname", "imap.example.org").start()
     };
     let mut postino = start().await?;
@@ -47,7 +48,7 @@ async fn mail_clients_get_settings_for_hosted_domains_only() -> Result<()> {
     assert_eq!(status, 200);
     let hosts = "imap.example.org mail.example.org mail.example.org mail.example.org";
     assert_eq!(texts(&file, "hostname").await?, hosts);
-    assert_eq!(texts(&file, "port").await?, "993 995 465 587");
+    assert_eq!(texts(&file, "port").await?, "993 995 465 2587");
     let well_known = format!("/.well-known/autoconfig{AUTOCONFIG}");
     assert_eq!(
         get("Example.org:443", &well_known).await?,

@@ -15,7 +15,23 @@ impl AdminClient {
 
     /// The same, and the smart hosts: what a domain's DNS records depend on.
     pub async fn dns_inputs(&self) -> Result<GetWebSiteResponse, CallError> {
-        match self.call_get_site(GetWebSiteRequest {}).await {
+        self.site_or_default(GetWebSiteRequest::default()).await
+    }
+
+    /// The same, and the public names, for which the store calls routing.
+    #[doc(hidden)]
+    pub async fn deployment(&self) -> Result<GetWebSiteResponse, CallError> {
+        let request = GetWebSiteRequest {
+            with_deployment: true,
+        };
+        self.site_or_default(request).await
+    }
+
+    async fn site_or_default(
+        &self,
+        request: GetWebSiteRequest,
+    ) -> Result<GetWebSiteResponse, CallError> {
+        match self.call_get_site(request).await {
             Err(error) if error.is_unknown_method() => Ok(GetWebSiteResponse::default()),
             found => found,
         }

@@ -1,5 +1,7 @@
 //! `Web` and `Acme`: operators learn what the web listeners serve, and have their certificate renewed.
 
+use std::time::Duration;
+
 use postino_client::Channel;
 use postino_proto::admin::v1::acme_client::AcmeClient;
 use postino_proto::admin::v1::acme_server::Acme;
@@ -9,21 +11,40 @@ use postino_proto::admin::v1::{
     GetWebSiteRequest, GetWebSiteResponse, RenewCertificateRequest, RenewCertificateResponse,
     SmartHostList, WebSite,
 };
+use postino_proto::routing::v1::{Deployment, GetDeploymentRequest};
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
 use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_CONSOLE, WEB_SITE};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, internal};
+use postino_store_identity::IdentityService;
 use postino_store_request::records::SharedRecords;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
+
+/// Without routing, the rest of the answer is still useful.
+const ROUTING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The handlers of `Web` and `Acme`.
 #[derive(Clone)]
 pub struct WebAdmin {
     pub shards: Shards,
+    pub identity: IdentityService,
 }
 
 impl WebAdmin {
+    /// Routing has these settings, so that a change restarts no store. `None`: routing before 0.5.0.
+    async fn deployment(&self) -> Result<Option<Deployment>, String> {
+        let routing = self.identity.routing();
+        let routing = routing.map_err(|status| status.message().to_owned())?;
+        let call = routing.get_deployment(GetDeploymentRequest {});
+        match tokio::time::timeout(ROUTING_TIMEOUT, call).await {
+            Ok(Ok(deployment)) => Ok(Some(deployment)),
+            Ok(Err(error)) if error.is_unknown_method() => Ok(None),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err("no routing process answered".to_owned()),
+        }
+    }
+
     fn acme_at(&self, endpoint: &str) -> Result<AcmeClient<Channel>, Status> {
         Ok(AcmeClient::new(self.shards.channel_to(endpoint)?))
     }
@@ -39,7 +60,7 @@ impl Web for WebAdmin {
         &self,
         request: Request<GetWebSiteRequest>,
     ) -> Result<Response<GetWebSiteResponse>, Status> {
-        control_or_forward!(self, request, web_at.get_site);
+        let (_, request) = control_or_forward!(self, request, web_at.get_site);
         let records = SharedRecords(self.shards.clone());
         let record = records.get(RecordKind::Web, WEB_SITE.to_owned()).await?;
         let site = record.map(|record| WebSite::decode(record.value));
@@ -48,10 +69,16 @@ impl Web for WebAdmin {
         let list = SmartHostList::decode(record.unwrap_or_default().value);
         let smart_hosts = list.map_err(internal)?.smart_hosts;
         let console = records.get(RecordKind::Web, WEB_CONSOLE.to_owned()).await?;
+        let deployment = match request.with_deployment {
+            true => self.deployment().await,
+            false => Ok(None),
+        };
         Ok(Response::new(GetWebSiteResponse {
             site,
             smart_hosts,
             has_console: Some(console.is_some()),
+            deployment_error: deployment.as_ref().err().cloned().unwrap_or_default(),
+            deployment: deployment.unwrap_or_default(),
         }))
     }
 }

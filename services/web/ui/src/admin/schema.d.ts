@@ -2107,6 +2107,7 @@ export interface components {
         };
         Zone: {
             hostname: string;
+            notes: string[];
             records: components["schemas"]["Record"][];
             warnings: string[];
         };

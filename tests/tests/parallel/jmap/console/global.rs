@@ -238,6 +238,7 @@ async fn domains_reports_nodes_and_backups_are_shown() -> Result<()> {
     let printed = ["domain", "dns", "new.test", "--json"];
     let printed: Value = serde_json::from_str(&bench.postino.done(&printed).await?)?;
     assert_eq!(records.collect::<Value>(), printed);
+    assert!(text(&zone["notes"][1])?.starts_with("imap.example.org needs an A record"));
     let check = "/domains/new.test/dns?check=true&hostname=mx.new.test";
     assert_eq!(api.get(check).await?["records"][0]["state"], "missing");
     let published = ["new.test. MX 10 mx.new.test.", "new.test. TXT v=spf1"];

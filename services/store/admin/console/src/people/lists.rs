@@ -207,7 +207,7 @@ impl Session {
         let domain = name.clone();
         let keys =
             Dkim::list_keys(&self.context.dkim, local(ListDkimKeysRequest { domain })).await?;
-        let site = Web::get_site(&self.context.web, local(GetWebSiteRequest {})).await?;
+        let site = Web::get_site(&self.context.web, local(GetWebSiteRequest::default())).await?;
         let site = site.into_inner();
         let limits = self.context.people.limits_of(&self.group, name.clone());
         let mut details = DomainDetails {

@@ -108,6 +108,12 @@ function Records({ name }: { name: string }): JSX.Element {
           />
         )}
       </Await>
+      {/* During an upgrade, an older server sends no notes. */}
+      {shown.data?.notes?.map((note) => (
+        <p key={note} class="muted">
+          {note}
+        </p>
+      ))}
     </>
   );
 }

@@ -1,0 +1,140 @@
+//! The certificates that the cluster serves for its public names. They come from the processes' reports:
+//! a store cannot reach the load balancers, and one connection would show only one process.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use postino_net::tls::served_for;
+use postino_proto::cluster::v1::ServedCertificates;
+use postino_proto::routing::v1::PublicListener;
+
+use super::finding::Finding;
+use crate::output;
+use crate::served::{self, Scope, UNREPORTED, judge};
+use crate::target::Target;
+
+/// Processes report every 3 s.
+const REPORTS: Duration = Duration::from_secs(4);
+
+/// The findings for each host of `listeners`.
+pub(super) async fn findings(target: &Target, listeners: &[PublicListener]) -> Vec<Finding> {
+    let overview = match served::overview(target, REPORTS).await {
+        Ok(overview) => overview,
+        Err(error) => {
+            let remedy = "see postino cluster status";
+            return vec![Finding::unknown("certificates", error.to_string(), remedy)];
+        }
+    };
+    let (findings, unchecked) = of_reports(&overview.certificates, listeners, SystemTime::now());
+    if !unchecked.is_empty() {
+        output::aside(&output::harmless(&format!(
+            "postino: no web listener serves HTTPS, so check the proxy's certificate for {}",
+            unchecked.join(", ")
+        )));
+    }
+    findings
+}
+
+/// Also returns the web hosts whose TLS ends outside the cluster.
+fn of_reports<'a>(
+    reports: &[ServedCertificates],
+    listeners: &'a [PublicListener],
+    now: SystemTime,
+) -> (Vec<Finding>, Vec<&'a str>) {
+    let unreported = served::unreported(reports);
+    let (mut findings, mut proxied) = (Vec::new(), Vec::new());
+    let mut hosts = BTreeMap::<&str, Vec<&ServedCertificates>>::new();
+    let mut closed = Vec::new();
+    for PublicListener { name, host, .. } in listeners {
+        // "imap" and "imaps" have one host, and either may be off.
+        let is_same = |other: &String| other.trim_end_matches('s') == name.trim_end_matches('s');
+        let serving = Vec::from_iter(reports.iter().filter(|it| it.listeners.iter().any(is_same)));
+        match serving.is_empty() {
+            false => hosts.entry(host).or_default().extend(serving),
+            true if unreported.is_some() => {}
+            true if name == "web" => proxied.push(host.as_str()),
+            true => closed.push(name.as_str()),
+        }
+    }
+    for (host, serving) in hosts {
+        findings.extend(of_host(host, &serving, now));
+    }
+    if !closed.is_empty() {
+        let why = format!("no process listens for {}", closed.join(", "));
+        let remedy =
+            "start ingress and access with these listeners, or set their public.ports to 0";
+        findings.push(Finding::unknown("certificates", why, remedy));
+    }
+    findings.extend(unreported.map(|why| Finding::unknown("certificates", why, UNREPORTED)));
+    (findings, proxied)
+}
+
+fn of_host(host: &str, serving: &[&ServedCertificates], now: SystemTime) -> Vec<Finding> {
+    let check = format!("certificate of {host}");
+    let faults = served::merged(serving.iter().copied(), |it| {
+        judge(it, Scope::Name(host), now)
+    });
+    if faults.is_empty() {
+        let all = serving.iter().flat_map(|it| served_for(it, host));
+        let end = all.map(|it| it.not_after).min().unwrap_or_default();
+        let end = output::time(end.saturating_mul(1000));
+        return vec![Finding::good(check, format!("covers the name until {end}"))];
+    }
+    let faults = faults.into_iter();
+    faults
+        .map(|it| Finding::bad(&check, it.problem, it.remedy))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::cluster::v1::ServedCertificate;
+
+    use super::super::finding::State::{Bad, Good, Unknown};
+    use super::*;
+
+    fn report(process: &str, listener: &str, name: &str) -> ServedCertificates {
+        ServedCertificates {
+            certificates: vec![ServedCertificate {
+                names: vec![name.to_owned()],
+                not_after: 10,
+                overdue_from: 9,
+                ..ServedCertificate::default()
+            }],
+            listeners: vec![listener.to_owned()],
+            processes: vec![process.to_owned()],
+            ..ServedCertificates::default()
+        }
+    }
+
+    #[test]
+    fn every_process_of_a_listener_needs_the_certificate_and_no_other_does() {
+        let listeners = ["imap", "smtp", "web"].map(|name| PublicListener {
+            name: name.to_owned(),
+            host: format!("{name}.test"),
+            port: 1,
+        });
+        let reports = [
+            report("a", "imap", "imap.test"),
+            report("b", "smtp", "smtp.test"),
+            report("stale", "smtp", "other.test"),
+            // A process of 0.4.0.
+            ServedCertificates::default(),
+        ];
+        for (count, states, is_proxied) in [
+            (0, vec![Unknown], false),
+            (1, vec![Good, Unknown], true),
+            (2, vec![Good, Good], true),
+            (3, vec![Good, Bad], true),
+            (4, vec![Good, Bad, Unknown], false),
+        ] {
+            let (found, proxied) =
+                of_reports(&reports[..count], &listeners, SystemTime::UNIX_EPOCH);
+            assert_eq!(Vec::from_iter(found.iter().map(|it| it.state)), states);
+            assert_eq!(proxied == ["web.test"], is_proxied);
+            for finding in found.iter().filter(|it| it.state == Bad) {
+                assert!(finding.saw.ends_with("(on stale)"), "{finding}");
+            }
+        }
+    }
+}
