@@ -48,7 +48,7 @@ metadata:
 spec:
   accessModes:
     {{- toYaml $backup.persistence.accessModes | nindent 4 }}
-  {{- with $backup.persistence.storageClassName }}
+  {{- with (include "postino.claimClasses" . | fromJson).backup }}
   storageClassName: {{ . }}
   {{- end }}
   resources:

@@ -6,9 +6,9 @@ The pod of a script that does the work of an operator. It runs where store pods 
   inline      true if it brings its script along: the ConfigMap is then that of another revision
   env         variables of the script, a map
   resources   those of the container; by default those of one that only asks
-  backups     true if it needs the backups: their volume or bucket, and the master keys
-  archive     true if it needs the log archive in the same way, and scratch space of any size
-  stores      claims of stores, mounted read-only at /stores/CLAIM, with scratch space of any size
+  backups     true if it needs the backups: their volume or bucket, the master keys, and scratch space of any size
+  archive     true if it needs the log archive in the same way
+  stores      claims of stores, mounted read-only at /stores/CLAIM
   sources     of a projected volume, mounted at /etc/postino/NAME
 */}}
 {{- define "postino.command" -}}
@@ -89,7 +89,7 @@ volumes:
       name: {{ include "postino.fullname" $ }}-scripts
   {{- end }}
   - name: tmp
-    {{- if or .archive .stores }}
+    {{- if $needs }}
     emptyDir: {}
     {{- else }}
     emptyDir:

@@ -57,6 +57,8 @@
 {{- include "postino.guards.kinds" . -}}
 {{- include "postino.guards.names" . -}}
 {{- include "postino.guards.storage" . -}}
+{{- /* Before the next guard, whose remedies delete the StatefulSet. */ -}}
+{{- $_ := include "postino.claimClasses" . -}}
 {{- include "postino.guards.upgrade" (dict
       "values" .Values "name" (printf "%s-store" $full) "namespace" .Release.Namespace "release" .Release.Name
       "revision" .Release.Revision "founded" (ne (include "postino.unfinished" .) "yes")
@@ -171,8 +173,9 @@ says whether the cluster has been made: before, no store can be ready.
 {{- fail (printf "\n\nstore.persistence.size: %s -> %s: a StatefulSet cannot resize its volumes. Expand them, if their storage class allows it:\n  kubectl -n %s get pvc -o name -l app.kubernetes.io/instance=%s,app.kubernetes.io/component=store | xargs -I{} kubectl -n %s patch {} -p '{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"%s\"}}}}'\n%s" $size $want.size .namespace .release .namespace $want.size $again) -}}
 {{- end -}}
 {{- /* Class, labels and annotations: the cluster or a post-renderer may have set what the values do not say. */ -}}
-{{- if and $want.storageClassName (ne $want.storageClassName (dig "storageClassName" "" $claim)) -}}
-{{- fail (printf "\n\nstore.persistence.storageClassName: %q -> %q is refused: a volume cannot change its storage class. Keep the old one" (dig "storageClassName" "" $claim) $want.storageClassName) -}}
+{{- $class := $want.storageClassName | default $values.storageClassName -}}
+{{- if and $class (ne $class (dig "storageClassName" "" $claim)) -}}
+{{- fail (printf "\n\n%sstorageClassName: %q -> %q is refused: a volume cannot change its storage class.\n%s" (ternary "" "store.persistence." (empty $want.storageClassName)) (dig "storageClassName" "" $claim) $class (include "postino.storeClass.steps" (list .namespace .name $replicas $values.config))) -}}
 {{- end -}}
 {{- if ne (toJson $want.accessModes) (toJson (dig "accessModes" (list) $claim)) -}}
 {{- fail (printf "\n\nstore.persistence.accessModes: a StatefulSet cannot change them. Keep %s, or\n%s" (toJson (dig "accessModes" (list) $claim)) $again) -}}

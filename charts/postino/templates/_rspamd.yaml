@@ -206,7 +206,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false
 spec:
   accessModes: [ReadWriteOnce]
-  {{- with .storageClassName }}
+  {{- with (include "postino.claimClasses" $ | fromJson).valkey }}
   storageClassName: {{ . | quote }}
   {{- end }}
   resources:
