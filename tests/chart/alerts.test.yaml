@@ -914,6 +914,18 @@ tests:
         alertname: PostinoProbeFails
         exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
 
+  - name: a load balancer hides the clients of one ingress pod for half an hour
+    interval: 1m
+    input_series:
+      - {series: 'postino_ingress_clients_hidden{namespace="post",pod="mail-postino-ingress-a"}', values: "1x30 0x10"}
+      - {series: 'postino_ingress_clients_hidden{namespace="post",pod="mail-postino-ingress-b"}', values: "0x40"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: PostinoClientsHidden}
+      - eval_time: 20m
+        alertname: PostinoClientsHidden
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 40m, alertname: PostinoClientsHidden}
+
   - name: no store is encrypted
     interval: 5m
     evaluation_interval: 30m

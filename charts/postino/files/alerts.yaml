@@ -528,6 +528,14 @@ groups:
           summary: 'DMARC ends in temperror for over a quarter of the incoming messages'
           description: 'Forged mail may be accepted, and genuine mail deferred. Check the resolver of the routing pods.'
           runbook_url: '{{ $runbooks }}/PostinoVerificationFails.md'
+      - alert: PostinoClientsHidden
+        expr: max by (namespace) (postino_ingress_clients_hidden{ {{- $pods -}} }) == 1
+        for: 15m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'outside mail keeps coming from private addresses'
+          description: 'SPF fails, and DMARC may refuse genuine mail. Use externalTrafficPolicy Local or the PROXY protocol.'
+          runbook_url: '{{ $runbooks }}/PostinoClientsHidden.md'
       - alert: PostinoRecipientLimitReached
         expr: sum by (namespace) (increase(postino_ingress_letters_limited_total{of="recipients", {{ $pods }}}[1h])) > 0
         labels: {severity: warning, release: {{ $release }}}

@@ -8,6 +8,7 @@
 mod checks;
 mod config;
 mod extensions;
+mod hidden_clients;
 mod inbound;
 mod metrics;
 mod private;
@@ -174,6 +175,13 @@ impl Ingress {
     /// Submission by gRPC. It shares the limits of the listeners.
     pub fn submission(&self) -> SubmissionService {
         SubmissionService(Arc::clone(&self.server))
+    }
+
+    /// Returns a function that tells whether outside mail keeps coming from private addresses.
+    #[doc(hidden)]
+    pub fn clients_hidden(&self) -> Box<dyn Fn() -> bool + Send + Sync> {
+        let clients = self.server.hidden_clients.clone();
+        Box::new(move || clients.are_hidden())
     }
 
     /// Like [`run`], but also serves `private`.

@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 
 use crate::checks::{Checks, DmarcCounts, protection};
 use crate::extensions::Offer;
+use crate::hidden_clients::HiddenClients;
 use crate::inbound::{Inbound, InboundConfig};
 use crate::metrics::Metrics;
 use crate::rates::Rates;
@@ -44,6 +45,7 @@ pub(crate) struct Server {
     pub(crate) metrics: Metrics,
     pub(crate) tracker: Tracker,
     pub(crate) rates: Rates,
+    pub(crate) hidden_clients: HiddenClients,
     pub(crate) checks: Checks,
     pub(crate) inbound: Arc<Inbound>,
     pub(crate) live: LiveModel,
@@ -99,6 +101,7 @@ impl Server {
             live,
             tracker: Tracker::new(postino_telemetry::Role::Ingress, &surroundings.registry),
             rates: Rates::new(&config.rates),
+            hidden_clients: HiddenClients::new(&surroundings.registry),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),
             config,
             clients,

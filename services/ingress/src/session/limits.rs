@@ -1,14 +1,14 @@
 //! Applies `inbound.limits` to the recipients and messages of an unauthenticated client.
 
-use std::net::IpAddr;
 use std::time::Instant;
 
-use postino_net::{customer, is_public, is_within};
+use postino_net::{customer, is_within};
 use postino_proto::mail::v1::Recipient as Target;
 use postino_proto::routing::v1::{LookUpClientRequest, NameStatus};
 use postino_types::{EnhancedStatus, Reply};
 
 use super::Session;
+use crate::hidden_clients::{REMEDY, may_hide_clients};
 use crate::inbound::Peer;
 use crate::rates::{Demand, Reservation};
 use crate::server::Port;
@@ -26,6 +26,15 @@ impl Session {
             && self.port != Port::Lmtp
             && self.server.inbound.peer(client, self.port) == Peer::Other
             && !is_within(&self.server.config.rates.exempt, client)
+    }
+
+    /// Notes the origin of a transaction, if it is outside mail.
+    pub(super) fn count_client(&self) {
+        let (client, config) = (self.peer.ip().to_canonical(), &self.server.config);
+        let exempt = [&config.authentication.exempt, &config.spam.allow_networks];
+        if self.is_stranger() && !exempt.iter().any(|it| is_within(it, client)) {
+            self.server.hidden_clients.count(client);
+        }
     }
 
     /// The reply to every `RCPT` of a network that is known to be over a limit. Routing is then not asked,
@@ -103,7 +112,7 @@ impl Session {
         let (client, rates) = (self.peer.ip().to_canonical(), &self.server.rates);
         if may_hide_clients(client) {
             if rates.takes_log_line(client, limit) {
-                tracing::warn!(%client, limit, "a private address is over an inbound limit and is not deferred: add it to net.proxy_protocol_from or inbound.gateways");
+                tracing::warn!(%client, limit, "a private address is over an inbound limit and is not deferred: {REMEDY}");
             }
             return Ok(Reservation::default());
         }
@@ -162,9 +171,4 @@ impl Session {
         };
         Reply::new(450, status, format!("{text} ({limit}), try again later"))
     }
-}
-
-/// Whether an address may be that of a load balancer, which all clients share.
-fn may_hide_clients(client: IpAddr) -> bool {
-    !is_public(client) && !client.is_loopback()
 }

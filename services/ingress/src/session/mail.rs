@@ -103,9 +103,8 @@ impl Session {
             span.record("mail.sender_domain", address.domain().as_str());
             mark::addresses(&span, "mail.sender", [address]);
         }
-        if self.is_probe() {
-            mark::probe(&span);
-        }
+        self.sample_probe(&span);
+        self.count_client();
         self.track_transaction(&span, &mail.reverse_path);
         let began = Instant::now();
         let account = self.user.as_ref().map(|user| user.account);

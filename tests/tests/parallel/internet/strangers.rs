@@ -4,6 +4,7 @@ use anyhow::Result;
 use postino_tests::cluster::Cluster;
 use postino_tests::dns::Dns;
 use postino_tests::letter::{fresh_id, letter};
+use postino_tests::load::cost::get;
 use postino_tests::smtp::Smtp;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB};
@@ -66,7 +67,15 @@ async fn strangers_are_limited_in_a_cluster_that_was_created_under_a_hold() -> R
         .set("upgrade.hold_level", 11)
         .set("routing.dns", dns.address())
         .set("net.proxy_protocol_from", "127.0.0.2/32")
-        .set("inbound.gateways", format!(r#"["{GATEWAY}/32"]"#))
+        .set(
+            "inbound.gateways",
+            format!(r#"["{GATEWAY}/32", "10.1.0.1/32"]"#),
+        )
+        .set("ingress.rates.exempt", r#"["127.0.0.0/8", "10.1.0.2/32"]"#)
+        .set(
+            "ingress.authentication.exempt",
+            r#"["127.0.0.0/8", "10.1.0.3/32"]"#,
+        )
         .set("inbound.mailbox_messages_per_hour", 30)
         .set("inbound.unknown_recipients_per_hour", 20)
         .set("inbound.mailbox_size_per_day", "500 KiB")
@@ -76,6 +85,7 @@ async fn strangers_are_limited_in_a_cluster_that_was_created_under_a_hold() -> R
         .command(&["alias", "add", "b@example.org", BOB])
         .await?
         .success()?;
+    refused_mail_from_a_private_address_is_reported(&cluster).await?;
     a_flood_defers_one_mailbox_for_one_network(&cluster).await?;
     sizes_count_without_being_announced(&cluster).await?;
     unknown_recipients_defer_the_network(&cluster).await?;
@@ -97,6 +107,29 @@ async fn strangers_are_limited_in_a_cluster_that_was_created_under_a_hold() -> R
     cluster.start(&leader).await?;
     cluster.start("ingress-2").await?;
     until_both_defer_bob(&cluster, FLOODER, "mailbox_messages").await
+}
+
+async fn refused_mail_from_a_private_address_is_reported(cluster: &Cluster) -> Result<()> {
+    let warning = "outside mail keeps coming from private addresses";
+    for (client, hidden) in [
+        ("10.1.0.1", 0),
+        ("10.1.0.2", 0),
+        ("10.1.0.3", 0),
+        ("10.42.0.1", 1),
+    ] {
+        for _ in 0..6 {
+            assert!(ask(cluster, 2, client, &[NOBODY]).await?[0].starts_with("550 "));
+        }
+        let (_, metrics) = get(cluster.address("ingress-2", "http")?, "/metrics").await?;
+        let gauge = format!("\npostino_ingress_clients_hidden {hidden}\n");
+        assert!(metrics.contains(&gauge), "{client}");
+        assert_eq!(cluster.log("ingress-2").matches(warning).count(), hidden);
+    }
+    until("the note in the status", seconds(60), async || {
+        let status = cluster.status_at("store-1").await.ok()?;
+        status["notes"].to_string().contains(warning).then_some(())
+    })
+    .await
 }
 
 async fn a_flood_defers_one_mailbox_for_one_network(cluster: &Cluster) -> Result<()> {
