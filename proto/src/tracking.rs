@@ -60,6 +60,12 @@ impl TraceContext {
         self.traceparent.split('-').nth(1).unwrap_or_default()
     }
 
+    /// Whether the trace was being exported when this context was stored.
+    #[doc(hidden)]
+    pub fn is_sampled(&self) -> bool {
+        self.traceparent.ends_with("-01")
+    }
+
     /// The page of a trace in Jaeger; `None` if either argument is empty.
     #[doc(hidden)]
     pub fn url(jaeger_url: &str, trace_id: &str) -> Option<String> {

@@ -46,6 +46,7 @@
 - {values: {prometheusRule: {backupAge: 2d}}, says: "at '/prometheusRule/backupAge'"}
 - {values: {patches: [{kind: Pod}]}, says: "at '/patches/0'"}
 - {values: {telemetry: {sampling: 2}}, says: "at '/telemetry/sampling'"}
+- {values: {telemetry: {readSampling: 2}}, says: "at '/telemetry/readSampling'"}
 - {values: {telemetry: {otlpEndpoint: "collector:4317"}}, says: "at '/telemetry/otlpEndpoint'"}
 # Settings of the binary: those it has, of their type, and not those that the chart sets.
 - {values: {config: {queue: {patience: 3d}}}, says: additional properties 'patience' not allowed}
@@ -67,6 +68,7 @@
 - {values: {provision: {accounts: [{address: a@example.org}, {address: A@example.org}]}}, says: A@example.org is declared twice}
 - {values: {provision: {accounts: [{address: a@example.org, password: secret}]}}, says: additional properties 'password' not allowed}
 - {values: {provision: {accounts: [{address: a@example.org, passwordKey: a}]}}, says: existingSecret}
+- {values: {image: {tag: 0.4.0}, provision: {groups: [{address: a@example.org}]}}, says: need an image of 0.5.0}
 - {values: {provision: {aliases: [{address: a@example.org, targets: []}]}}, says: "at '/provision/aliases/0/targets'"}
 - {values: {trial: true}, says: trial needs jaeger.enabled and two accounts}
 # The web listener and ACME.

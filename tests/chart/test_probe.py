@@ -47,6 +47,13 @@ class Probe(unittest.TestCase):
         for values in (standby, {"probe": {"periodic": False}}):
             self.assertNotIn("PostinoProbeFails", test_monitoring.alerts(**values))
 
+    def test_only_periodic_runs_are_sampled_as_reads(self) -> None:
+        for tag, is_new in (("0.5.0", True), ("0.4.0", False)):
+            objects = chart.rendered(BOTH | {"telemetry": {"readSampling": 0}, "image": {"tag": tag}})
+            self.assertNotIn("--periodic", arguments(objects))
+            self.assertEqual("--periodic" in str(chart.named(objects, "CronJob", "-probe")), is_new)
+            self.assertEqual("[telemetry_reads]\nsampling = 0" in chart.settings(objects, "ingress"), is_new)
+
     def test_it_uses_a_port_that_each_service_has(self) -> None:
         objects = chart.rendered(BOTH | {"services": {"imap": {"ports": {"imaps": None}}}})
         self.assertRegex(arguments(objects), r"^--submissions=mail-postino-submission\.\S+:465 --imap=\S+:143$")
@@ -58,6 +65,16 @@ class Probe(unittest.TestCase):
             self.assertEqual(peers(egress, "to", port), {role})
             ingress = chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["ingress"]
             self.assertIn("probe", peers(ingress, "from", port))
+
+    def test_a_store_pod_reaches_only_submission_and_imap(self) -> None:
+        objects = chart.rendered({"networkPolicy": {"clientsFrom": [{"ipBlock": {"cidr": "192.0.2.0/24"}}]}})
+        egress = chart.named(objects, "NetworkPolicy", "-store")["spec"]["egress"]
+        for role, ports, other in (("ingress", (2465, 2587), 2525), ("access", (2993, 2143), 2995)):
+            ingress = chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["ingress"]
+            for port in ports:
+                self.assertEqual(peers(egress, "to", port), {role})
+                self.assertIn("store", peers(ingress, "from", port))
+            self.assertEqual(peers(egress, "to", other), set())
 
     def test_rendered_scripts_need_no_other_file(self) -> None:
         objects = chart.rendered(BOTH | {"backup": {"enabled": True}})

@@ -1,6 +1,7 @@
 {{- if include "postino.probe.enabled" . }}
 {{- $full := include "postino.fullname" . -}}
 {{- $arguments := list -}}
+{{- /* Without these flags, the probe would connect to pods, and not test the Services. */ -}}
 {{- range $name := list "submission" "imap" -}}
 {{- $service := index $.Values.services $name -}}
 {{- /* Each port has a flag of its name. */ -}}
@@ -11,18 +12,21 @@
 {{- $arguments = append $arguments (printf "--%s=%s-%s.%s:%d" $port $full $name (include "postino.domain" $) (int (index $service.ports $port))) -}}
 {{- end -}}
 {{- with dig "web" "jaeger_url" "" .Values.config }}{{- $arguments = append $arguments (printf "--jaeger-url=%s" .) }}{{- end -}}
-{{- $pod := include "postino.command" (dict "at" . "name" "probe" "restart" "Never" "inline" true "env" (dict
+{{- $command := dict "at" . "name" "probe" "restart" "Never" "inline" true "env" (dict
       "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")
-      "ARGUMENTS" (join " " $arguments))) -}}
+      "ARGUMENTS" (join " " $arguments)) -}}
 {{- if .Values.probe.test }}
 apiVersion: v1
 kind: Pod
 metadata:
   {{- include "postino.hookMetadata" (list . (printf "%s-probe" $full) "probe" (dict "helm.sh/hook" "test")) | nindent 2 }}
 spec:
-  {{- $pod | nindent 2 }}
+  {{- include "postino.command" $command | nindent 2 }}
 {{- end }}
 {{- if .Values.probe.periodic }}
+{{- if not (or (kindIs "invalid" .Values.telemetry.readSampling) (include "postino.olderImage" .)) }}
+{{- $_ := set $command.env "ARGUMENTS" (append $arguments "--periodic" | join " ") }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -44,7 +48,7 @@ spec:
         metadata:
           {{- include "postino.jobMetadata" (list . "probe") | nindent 10 }}
         spec:
-          {{- $pod | nindent 10 }}
+          {{- include "postino.command" $command | nindent 10 }}
 {{- end }}
 {{- end }}
 

@@ -11,6 +11,7 @@ mod treatment;
 use std::collections::{HashSet, VecDeque};
 
 use clap::Args;
+use postino_client::Tracker;
 use postino_proto::admin::v1::{TraceLetterRequest, TraceLetterResponse};
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::store::v1::{LetterFate, RecipientStatus};
@@ -85,6 +86,12 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
         ))
     })?;
     let tracked = outcomes::timelines(id, &target).await.unwrap_or_default();
+    if story.trace_id.is_empty() {
+        // A message that was delivered directly has no queue record.
+        let mut events = tracked.iter().flat_map(|timeline| &timeline.events);
+        let traced = events.find(|it| it.queue_id == story.queue_id && Tracker::is_traced(it));
+        story.trace_id = traced.map(|it| it.trace_id.clone()).unwrap_or_default();
+    }
     story.outcomes = tracked.iter().flat_map(outcomes::of).collect();
     let continued = outcomes::elsewhere(&known, &tracked, &target).await;
     story.outcomes.extend(continued);

@@ -1,8 +1,10 @@
 //! The message of `postino probe`. Mail flow rules skip it, so its account may write only to itself.
 
 use postino_proto::mail::v1::Recipient as Target;
-use postino_proto::probe::{ADDRESS, is_only_recipient};
+use postino_proto::probe::{ADDRESS, PERIODIC_EHLO, is_only_recipient};
+use postino_telemetry::mark;
 use postino_types::{EnhancedStatus, Reply};
+use tracing::Span;
 
 use super::Session;
 
@@ -11,6 +13,17 @@ impl Session {
     pub(super) fn is_probe(&self) -> bool {
         let user = self.user.as_ref();
         user.is_some_and(|user| user.address.folded() == ADDRESS)
+    }
+
+    /// Exports the trace of a probe's transaction. That of a periodic probe is sampled as a read.
+    pub(super) fn sample_probe(&self, span: &Span) {
+        if !self.is_probe() {
+            return;
+        }
+        match self.machine.hello().map(|hello| hello.name().as_str()) {
+            Some(PERIODIC_EHLO) => mark::periodic_probe(span),
+            _ => mark::probe(span),
+        }
     }
 }
 

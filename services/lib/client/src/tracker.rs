@@ -63,6 +63,12 @@ impl Tracker {
         line::prepare(event);
     }
 
+    /// Whether an event's trace id names a trace. A process that exports no spans makes one up.
+    #[doc(hidden)]
+    pub fn is_traced(event: &TrackingEvent) -> bool {
+        !event.trace_id.is_empty() && event.trace_id != line::stand_in(&event.queue_id)
+    }
+
     /// Writes the log line of a prepared event.
     #[doc(hidden)]
     pub fn log(event: &TrackingEvent) {

@@ -34,6 +34,8 @@ pub(crate) struct Record {
     status: Status,
     /// See [`crate::mark::discard`].
     pub(crate) is_discarded: bool,
+    /// See [`crate::mark::periodic_probe`].
+    pub(crate) is_periodic: bool,
 }
 
 impl Record {
@@ -51,6 +53,7 @@ impl Record {
             events: Vec::new(),
             status: Status::Unset,
             is_discarded: false,
+            is_periodic: false,
         }
     }
 
@@ -139,6 +142,7 @@ impl Record {
             events: Vec::new(),
             status: Status::Unset,
             is_discarded: false,
+            is_periodic: false,
         })
     }
 

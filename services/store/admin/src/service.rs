@@ -455,6 +455,7 @@ impl Admin for GeneralAdmin {
         let ended = probe::end(&self.people.directory, &group, request).await;
         // Without a message or its history there is no trace, which is no failure of the probe.
         let trace = trace::trace_of(&self.queue, &queue_id).await.ok().flatten();
+        let trace = trace.filter(|it| it.is_sampled());
         self.placer.record_probe(ProbeOverview {
             passed: passed && ended.is_ok(),
             queue_id,

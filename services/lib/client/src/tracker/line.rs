@@ -39,7 +39,7 @@ pub(super) fn prepare(event: &mut TrackingEvent) {
 }
 
 /// A trace id for a process that exports no spans. All events of a message get the same one.
-fn stand_in(queue_id: &str) -> String {
+pub(super) fn stand_in(queue_id: &str) -> String {
     match queue_id {
         "" => format!("{:032x}", fastrand::u128(1..)),
         id => blake3::hash(id.as_bytes()).to_hex()[..32].to_owned(),

@@ -74,10 +74,14 @@ impl Process {
     }
 
     fn with(roles: &[Role], config: &TelemetryConfig) -> Self {
+        Self::sampling(Share::new(config.sampling, None), roles, config)
+    }
+
+    fn sampling(share: Share, roles: &[Role], config: &TelemetryConfig) -> Self {
         let seen = Seen::default();
         let exporter = |_: &Arc<Health>| Ok::<_, Infallible>(seen.clone());
         let exporters = Exporters::through(exporter, roles, config).expect("it cannot fail");
-        let recorder = exporters.recorder(config.sampling, config);
+        let recorder = exporters.recorder(share, config);
         let log = Log::default();
         let writer = log.clone();
         let layer = fmt::layer()
@@ -270,6 +274,25 @@ fn a_link_leads_to_a_trace_that_is_exported_too() {
         .map(|span| (span.parent_span_id, span.links[0].span_context.span_id()))
         .collect();
     assert_eq!(links, [(from.span_id(), to.span_id())]);
+}
+
+#[test]
+fn a_read_rate_drops_the_periodic_probe_and_its_session_but_no_other_probe() {
+    let whole = ["link", "smtp.session", "smtp.transaction"];
+    let periodic: fn(&Span) = mark::periodic_probe;
+    for (share, mark, expected) in [
+        (Share::new(1.0, Some(0.0)), periodic, &whole[..0]),
+        (Share::new(1.0, Some(0.0)), mark::probe, &whole[..]),
+        (Share::new(0.0, None), periodic, &whole[..]),
+    ] {
+        let process = Process::sampling(share, &[Role::Ingress], &TelemetryConfig::default());
+        let session = root("smtp.session");
+        let message = tracing::info_span!(parent: None, "smtp.transaction", otel.kind = "server");
+        message.follows_from(&session);
+        mark(&message);
+        drop((message, session));
+        assert_eq!(process.exported(), expected);
+    }
 }
 
 #[test]
