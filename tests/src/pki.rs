@@ -1,6 +1,7 @@
 //! A CA of the tests' own, and the server certificates that it issues.
 
 use std::fs;
+use std::ops::Range;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
@@ -26,6 +27,13 @@ pub struct Issued {
     pub chain: PathBuf,
     /// The private key.
     pub key: PathBuf,
+}
+
+/// A time in the format of `openssl ca`.
+async fn time_in(hours: i64) -> Result<String> {
+    let when = format!("--date={hours} hours");
+    let printed = run("date", &["--utc", &when, "+%Y%m%d%H%M%SZ"]).await?;
+    Ok(printed.success()?.trim().to_owned())
 }
 
 impl Ca {
@@ -62,6 +70,27 @@ impl Ca {
             chain: path("pem"),
             key: path("key"),
         })
+    }
+
+    /// Issues a certificate that is valid in these hours from now. The file also has its key.
+    pub async fn issue_dated(&self, hosts: &[&str], hours: Range<i64>) -> Result<PathBuf> {
+        // In OpenSSL 3.0, only `ca` sets the start.
+        const SETTINGS: &str = "[own]\ndatabase = index\nserial = serial\npolicy = policy\n\
+            copy_extensions = copy\nx509_extensions = leaf\n\
+            [policy]\ncommonName = supplied\n[leaf]\nbasicConstraints = CA:FALSE\n";
+        let Issued { chain, key } = self.issue(hosts).await?;
+        fs::write(self.directory.path().join("ca.cnf"), SETTINGS)?;
+        fs::write(self.directory.path().join("index"), "")?;
+        let (start, end) = (time_in(hours.start).await?, time_in(hours.end).await?);
+        let sign = format!(
+            "ca -batch -config ca.cnf -name own -cert ca.pem -keyfile ca.key -md sha256 -outdir . \
+             -rand_serial -notext -in csr -startdate {start} -enddate {end}"
+        );
+        fs::write(
+            &chain,
+            self.openssl(&sign).await? + &fs::read_to_string(key)?,
+        )?;
+        Ok(chain)
     }
 
     /// The data of a TLSA record for the first certificate in a file: the SHA-256 of its public key.

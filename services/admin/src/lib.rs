@@ -36,6 +36,8 @@ pub mod reports;
 pub mod retention;
 #[doc(hidden)]
 pub mod rule;
+#[doc(hidden)]
+pub mod served;
 pub mod setup;
 pub mod share;
 pub mod sieve;

@@ -32,14 +32,14 @@ fn is_awaited(subject: &str, own: &BeginProbeResponse) -> bool {
 }
 
 impl Inbox {
-    pub(super) async fn open(listener: &Listener, password: &str) -> io::Result<Self> {
-        let (lines, greeting) = Lines::open(listener).await?;
+    pub(super) async fn open(listeners: &[Listener], password: &str) -> io::Result<Self> {
+        let (lines, greeting) = Lines::open(listeners).await?;
         if !greeting.starts_with("* OK") {
             return Err(io::Error::other(format!("greeting: {greeting}")));
         }
         let mut inbox = Self { lines, tag: 0 };
         // Without TLS, the server decides whether it takes a password.
-        if !listener.has_implicit_tls && inbox.ask("STARTTLS").await.is_ok() {
+        if !inbox.lines.has_tls() && inbox.ask("STARTTLS").await.is_ok() {
             inbox.lines = inbox.lines.start_tls().await?;
         }
         let login = format!("LOGIN {ADDRESS} \"{password}\"");

@@ -6,11 +6,15 @@ use std::time::Duration;
 use postino_net::{ClientTls, Connection, Verification};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 const HANDSHAKE: Duration = Duration::from_secs(10);
+/// How long a connection may take while another listener is left to try.
+const CONNECT: Duration = Duration::from_secs(5);
 const LONGEST_LINE: u64 = 64 << 10;
 
 /// Where a protocol is served.
+#[derive(PartialEq)]
 pub(super) struct Listener {
     /// `HOST:PORT`.
     pub(super) address: String,
@@ -28,21 +32,45 @@ async fn encrypt(connection: Connection) -> io::Result<Connection> {
     encrypted.map_err(io::Error::other)
 }
 
+/// Connects to the first listener that accepts.
+async fn connect(listeners: &[Listener]) -> io::Result<(&Listener, TcpStream)> {
+    let mut failures = Vec::new();
+    for listener in listeners {
+        let connecting = TcpStream::connect(listener.address.as_str());
+        let connected = match listeners.last() == Some(listener) {
+            true => connecting.await,
+            false => timeout(CONNECT, connecting)
+                .await
+                .unwrap_or_else(|late| Err(late.into())),
+        };
+        match connected {
+            Ok(stream) => return Ok((listener, stream)),
+            Err(error) => failures.push(format!("{}: {error}", listener.address)),
+        }
+    }
+    Err(io::Error::other(failures.join("; ")))
+}
+
 impl Lines {
     /// Connects, and reads the greeting. Without one, it tries again with a PROXY header, which the
     /// listener expects if this host is in `net.proxy_protocol_from`.
-    pub(super) async fn open(listener: &Listener) -> io::Result<(Self, String)> {
-        match Self::open_with(listener, b"").await {
+    pub(super) async fn open(listeners: &[Listener]) -> io::Result<(Self, String)> {
+        let (listener, stream) = connect(listeners).await?;
+        match Self::open_with(listener, stream, b"").await {
             Err(error) => {
-                let again = Self::open_with(listener, b"PROXY UNKNOWN\r\n").await;
+                let (_, stream) = connect(std::slice::from_ref(listener)).await?;
+                let again = Self::open_with(listener, stream, b"PROXY UNKNOWN\r\n").await;
                 again.map_err(|_| io::Error::other(format!("{}: {error}", listener.address)))
             }
             opened => opened,
         }
     }
 
-    async fn open_with(listener: &Listener, header: &[u8]) -> io::Result<(Self, String)> {
-        let mut stream = TcpStream::connect(listener.address.as_str()).await?;
+    async fn open_with(
+        listener: &Listener,
+        mut stream: TcpStream,
+        header: &[u8],
+    ) -> io::Result<(Self, String)> {
         stream.set_nodelay(true)?;
         stream.write_all(header).await?;
         let mut connection = Connection::plain(stream)?;
@@ -52,6 +80,10 @@ impl Lines {
         let mut lines = Self(BufReader::new(connection));
         let greeting = lines.read().await?;
         Ok((lines, greeting))
+    }
+
+    pub(super) fn has_tls(&self) -> bool {
+        self.0.get_ref().tls().is_some()
     }
 
     pub(super) async fn start_tls(self) -> io::Result<Self> {

@@ -1,5 +1,6 @@
 //! `postino probe`: one message through ingress, the queue and IMAP, with the time of each step.
 
+mod cluster;
 mod imap;
 mod line;
 mod smtp;
@@ -11,6 +12,7 @@ use clap::Args;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{BeginProbeRequest, BeginProbeResponse, EndProbeRequest};
 use postino_proto::mail::v1::TraceContext;
+use postino_proto::probe::{DOMAIN, PERIODIC_EHLO};
 use serde::Serialize;
 use tokio::time::{Instant, timeout};
 
@@ -30,13 +32,13 @@ const LOCAL_JAEGER: &str = "http://localhost:16686";
 /// The arguments of `postino probe`.
 #[derive(Debug, Args)]
 pub struct ProbeArgs {
-    /// Submit at this port with implicit TLS [default: a listener of the process in --data].
+    /// Submit at this port with implicit TLS [default: a listener of an ingress process].
     #[arg(long, value_name = "HOST:PORT")]
     submissions: Option<String>,
     /// Submit at this port with STARTTLS.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "submissions")]
     submission: Option<String>,
-    /// Read at this IMAP port with implicit TLS [default: a listener of the process in --data].
+    /// Read at this IMAP port with implicit TLS [default: a listener of an access process].
     #[arg(long, value_name = "HOST:PORT")]
     imaps: Option<String>,
     /// Read at this IMAP port with STARTTLS.
@@ -48,6 +50,12 @@ pub struct ProbeArgs {
     /// Jaeger's address, for the trace's URL [default: web.jaeger_url, or http://localhost:16686].
     #[arg(long, value_name = "URL")]
     jaeger_url: Option<String>,
+    /// Sample the trace by telemetry_reads.sampling, if that is set, instead of always exporting it.
+    #[arg(long)]
+    periodic: bool,
+    /// Also fail if there is a warning about a certificate.
+    #[arg(long)]
+    strict: bool,
     #[command(flatten)]
     pub target: Target,
 }
@@ -68,6 +76,7 @@ struct Report {
     queue_id: Option<String>,
     trace_id: Option<String>,
     trace_url: Option<String>,
+    warnings: Vec<String>,
 }
 
 impl Report {
@@ -108,35 +117,13 @@ impl Report {
     }
 }
 
-/// The listener that a flag names, or else the process in the data directory. Each choice has the name of
-/// its flag and listener; the first has implicit TLS.
-fn listener(target: &Target, choices: [(&str, Option<&str>); 2]) -> Result<Listener, AdminError> {
-    let given = choices.map(|(_, address)| address.map(str::to_owned));
-    let addresses = match given.iter().any(Option::is_some) {
-        true => given,
-        false => choices.map(|(name, _)| target.listener(name).map(|it| it.to_string())),
-    };
-    let (address, has_implicit_tls) = match addresses {
-        [Some(address), _] => (address, true),
-        [None, Some(address)] => (address, false),
-        [None, None] => {
-            let [(implicit, _), (starttls, _)] = choices;
-            return Err(AdminError::Input(format!(
-                "no {starttls} listener is known; pass --{implicit} HOST:PORT or --{starttls} HOST:PORT"
-            )));
-        }
-    };
-    Ok(Listener {
-        address,
-        has_implicit_tls,
-    })
-}
-
 /// What a run sends its message through.
 struct Route {
-    submission: Listener,
-    imap: Listener,
+    submission: Vec<Listener>,
+    imap: Vec<Listener>,
     delivery: Duration,
+    /// Ingress recognises a periodic run by this name.
+    ehlo: &'static str,
 }
 
 impl Route {
@@ -147,7 +134,7 @@ impl Route {
         run: &BeginProbeResponse,
         inbox: &mut Inbox,
     ) -> Option<()> {
-        let submitting = smtp::submit(&self.submission, run);
+        let submitting = smtp::submit(&self.submission, self.ehlo, run);
         let queue_id = report.step("ingress", STEP, submitting).await?;
         report.queue_id = Some(queue_id);
         let uid = report.step("queue", self.delivery, inbox.wait(run)).await?;
@@ -200,12 +187,24 @@ pub async fn run(arguments: ProbeArgs) -> Result<(), AdminError> {
         ("imap", arguments.imap.as_deref()),
     ];
     let route = Route {
-        submission: listener(target, submission)?,
-        imap: listener(target, imap)?,
+        submission: cluster::listeners(target, submission).await?,
+        imap: cluster::listeners(target, imap).await?,
         delivery,
+        ehlo: match arguments.periodic {
+            true => PERIODIC_EHLO,
+            false => DOMAIN,
+        },
     };
     let mut report = Report::default();
     route.probe(&mut report, &admin).await;
+    // After a failure, the stores may not answer.
+    if report.failed_step.is_none() {
+        report.warnings = cluster::certificate_warnings(target).await;
+    }
+    if arguments.strict && !report.warnings.is_empty() {
+        let failure = async { Err::<(), _>("--strict accepts no warning") };
+        report.step("tls", STEP, failure).await;
+    }
     report.passed = report.failed_step.is_none();
     if let Some(id) = &report.trace_id {
         let jaeger = match &arguments.jaeger_url {
@@ -218,6 +217,7 @@ pub async fn run(arguments: ProbeArgs) -> Result<(), AdminError> {
         output::bad_news();
     }
     output::done(target.json, &report.text(), &report);
+    output::warnings(&report.warnings);
     match report.passed {
         true => Ok(()),
         false => Err(AdminError::Shown),

@@ -4,7 +4,7 @@ use std::io;
 
 use data_encoding::BASE64;
 use postino_proto::admin::v1::BeginProbeResponse;
-use postino_proto::probe::{ADDRESS, DOMAIN};
+use postino_proto::probe::ADDRESS;
 
 use super::line::{Lines, Listener};
 
@@ -36,13 +36,17 @@ fn positive(stage: &str, reply: String) -> io::Result<String> {
 }
 
 /// Submits the message, and returns its queue id.
-pub(super) async fn submit(listener: &Listener, run: &BeginProbeResponse) -> io::Result<String> {
-    let (mut lines, greeting) = Lines::open(listener).await?;
+pub(super) async fn submit(
+    listeners: &[Listener],
+    ehlo: &str,
+    run: &BeginProbeResponse,
+) -> io::Result<String> {
+    let (mut lines, greeting) = Lines::open(listeners).await?;
     positive("greeting", greeting)?;
-    let hello = format!("EHLO {DOMAIN}");
+    let hello = format!("EHLO {ehlo}");
     positive("EHLO", ask(&mut lines, &hello).await?)?;
     // Without TLS, the server decides whether it takes a password.
-    if !listener.has_implicit_tls && ask(&mut lines, "STARTTLS").await?.starts_with('2') {
+    if !lines.has_tls() && ask(&mut lines, "STARTTLS").await?.starts_with('2') {
         lines = lines.start_tls().await?;
         positive("EHLO", ask(&mut lines, &hello).await?)?;
     }

@@ -2,6 +2,6 @@
 
 mod identity;
 mod outcomes;
-mod probe;
+pub(crate) mod probe;
 mod processes;
 mod spans;

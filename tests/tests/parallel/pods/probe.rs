@@ -10,10 +10,12 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, Postino};
 use serde_json::{Value, json};
 
+use crate::operator::certificates::{Served, the_probe_warns};
+
 const PROBE: &str = "probe@postino-probe.invalid";
 
 /// The JSON of a run, whose exit code must agree with it.
-fn report(output: &Output) -> Result<Value> {
+pub(crate) fn report(output: &Output) -> Result<Value> {
     let report: Value = serde_json::from_slice(&output.stdout).context(output.stderr.clone())?;
     assert_eq!(report["passed"], json!(output.code == 0), "{report}");
     Ok(report)
@@ -52,7 +54,7 @@ async fn two_probes_pass_the_queue_and_leave_only_their_traces() -> Result<()> {
         format!("--imap={imap}"),
     ];
     let starttls = ["probe", "--json", ports[0].as_str(), ports[1].as_str()];
-    let implicit = ["probe", "--json"];
+    let implicit = ["probe", "--json", "--strict"];
     let (first, second) = tokio::join!(postino.command(&implicit), postino.command(&starttls));
     for output in [first?, second?] {
         let report = report(&output)?;
@@ -113,34 +115,77 @@ async fn the_probes_account_exchanges_mail_only_with_itself() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_probe_names_a_stopped_queue_and_the_next_one_clears_its_message() -> Result<()> {
-    let cluster = Cluster::builder().stores(3).tls().start().await?;
+    let traces = Receiver::start().await?;
+    let certificate = Served::new().await?;
+    let cluster = certificate
+        .configure(Cluster::builder())
+        .stores(3)
+        .tls()
+        .set("store.shards", 2)
+        .set("telemetry.otlp_endpoint", traces.endpoint())
+        .set("telemetry_reads.sampling", 0)
+        .start()
+        .await?;
     let submissions = cluster.address("ingress-1", "submissions")?;
     let imaps = cluster.address("access-1", "imaps")?;
     let ports = [
         format!("--submissions={submissions}"),
         format!("--imaps={imaps}"),
     ];
-    let probe = async |timeout: &str| -> Result<Value> {
-        let words = [
-            "probe",
-            "--json",
-            ports[0].as_str(),
-            ports[1].as_str(),
-            timeout,
-        ];
-        report(&cluster.command(&words).await?)
-    };
     let mut queues = cluster.nodes()?;
     queues.retain(|node| node.name.starts_with("queue-"));
     for queue in &queues {
         cluster.stop(&queue.name).await?;
     }
-    let failed = probe("--timeout=1s").await?;
+    let words = [
+        "probe",
+        "--json",
+        "--periodic",
+        "--timeout=1s",
+        &ports[0],
+        &ports[1],
+    ];
+    let failed = report(&cluster.command(&words).await?)?;
     assert_eq!(failed["failed_step"], "queue", "{failed}");
+    // Without a queue, `domain check` does not test the way out, which would leave a trace.
+    certificate.check_and_expire(&cluster).await?;
 
     cluster.start("queue-1").await?;
     cluster.until_queue_is_empty(seconds(60)).await?;
-    let passed = probe("--timeout=60s").await?;
+    // This run finds the listeners by itself.
+    let words = ["probe", "--json", "--periodic", "--timeout=60s"];
+    let passed = report(&cluster.command(&words).await?)?;
     assert_eq!(passed["failed_step"], Value::Null, "{passed}");
-    assert_no_mail(async |words: &[&str]| cluster.command(words).await, PROBE).await
+    assert_no_mail(async |words: &[&str]| cluster.command(words).await, PROBE).await?;
+    assert_eq!(passed["trace_id"], Value::Null, "{passed}");
+    the_probe_warns(&cluster, &passed).await?;
+    only_a_delivery_leaves_traces(&cluster, &traces).await
+}
+
+/// With a read rate of 0, after periodic probes. Stops the cluster, which exports all spans.
+async fn only_a_delivery_leaves_traces(cluster: &Cluster, traces: &Receiver) -> Result<()> {
+    let message = b"From: alice@example.org\r\n\r\nx\r\n";
+    let submission = cluster.address("ingress-1", "submission")?;
+    let id = smtp::submit(submission, ALICE, PASSWORD, &[BOB], message).await?;
+    let trace_id = until("the trace id", seconds(30), async || {
+        let shown = cluster.command(&["trace", &id, "--json"]).await.ok()?;
+        let shown: Value = serde_json::from_slice(&shown.stdout).ok()?;
+        assert_eq!(shown["state"], "filed");
+        u128::from_str_radix(shown["trace_id"].as_str()?, 16).ok()
+    });
+    let trace = trace_id.await?.to_be_bytes();
+    cluster.down().await?;
+    assert_eq!(traces.trace_of(&id), Some(trace.to_vec()));
+    assert!(traces.services_in(&trace).contains("postino-store"));
+    // The message links to its session.
+    let spans = traces.spans();
+    let session = spans.iter().find(|it| it.name == "smtp.session");
+    let session = session.context("no session")?;
+    for span in &spans {
+        assert!(
+            span.trace == trace || span.trace == session.trace,
+            "{span:?}"
+        );
+    }
+    Ok(())
 }

@@ -9,6 +9,7 @@ use postino_tls::{Expiry, FileError, Reloaded, files};
 use rustls::ServerConfig;
 use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 
+use super::served::Issuance;
 use super::{CertificateFiles, certificate};
 
 pub(super) struct Identity {
@@ -18,6 +19,7 @@ pub(super) struct Identity {
     /// The DNS names, including wildcards.
     pub(super) names: Vec<String>,
     pub(super) expiry: Option<Expiry>,
+    pub(super) issuance: Issuance,
     pub(super) file: PathBuf,
 }
 
@@ -72,6 +74,7 @@ impl Identity {
             key: Arc::clone(&certified.key),
             names: names.unwrap_or_default(),
             expiry: Expiry::of(own),
+            issuance: Issuance::of(own).unwrap_or_default(),
             file: paths.certificate.clone(),
             server: Arc::new(
                 builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified))),

@@ -4,6 +4,7 @@ mod certificate;
 mod config;
 mod identity;
 mod offer;
+mod served;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,6 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_config::TlsConfig;
+use postino_proto::cluster::v1::ServedCertificate;
+use postino_proto::cluster::v1::served_certificate::Source;
 use postino_seal::Keyring;
 use postino_tls::{Expiry, FileError, Reloaded};
 use rustls::ServerConfig;
@@ -23,6 +26,8 @@ use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 pub use self::config::{CertificateFiles, TlsExtraConfig};
 use self::identity::Identity;
 use self::offer::Offer;
+#[doc(hidden)]
+pub use self::served::served_for;
 use crate::Connection;
 
 /// Why TLS does not work.
@@ -141,10 +146,30 @@ impl TlsAcceptor {
         Ok(Self { extra, ..self })
     }
 
-    /// Whether these files could be served.
+    /// Describes the certificate in these files. Fails unless it could be served.
     #[doc(hidden)]
-    pub fn check(paths: &CertificateFiles) -> Result<(), FileError> {
-        Identity::follow(paths.clone(), Duration::MAX, None).map(drop)
+    pub fn describe(
+        paths: &CertificateFiles,
+        source: Source,
+    ) -> Result<ServedCertificate, FileError> {
+        let identity = Identity::follow(paths.clone(), Duration::MAX, None)?;
+        Ok(served::describe(&identity.get(), source))
+    }
+
+    /// The certificates in use, the main one first. The self-signed RSA one is left out.
+    #[doc(hidden)]
+    pub fn served(&self) -> Vec<ServedCertificate> {
+        let Replacements { main, rsa } = self.replacements().clone();
+        let main = match (main, &self.main.generated_rsa) {
+            (Some(main), _) => (main, Source::Acme),
+            (None, Some(_)) => (self.main.files.get(), Source::Generated),
+            (None, None) => (self.main.files.get(), Source::MainFile),
+        };
+        let rsa = rsa.map(|it| (it, Source::Acme));
+        let extra = self.extra.iter().map(|it| (it.get(), Source::ExtraFile));
+        let all = [main].into_iter().chain(rsa).chain(extra);
+        all.map(|(it, source)| served::describe(&it, source))
+            .collect()
     }
 
     /// Uses the chain and the private key in `pem` from the next handshake on, instead of the files.

@@ -18,7 +18,7 @@ pub(super) struct Offer {
 
 /// How a certificate covers a name, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Match {
+pub(super) enum Match {
     Exact,
     Wildcard,
     Absent,
@@ -65,10 +65,8 @@ impl Offer {
     /// equals the main one wins, which is the first: another key type must not break pins or TLSA records.
     pub(super) fn choose(&self, all: &[Arc<Identity>], hostname: &str) -> Option<Arc<Identity>> {
         let usable = all.iter().enumerate().filter(|(_, it)| self.accepts(it));
-        let best = usable.min_by_key(|&(place, it)| {
-            let requested = self.name.as_ref().map(|name| covers(&it.names, name));
-            (requested, place > 0, covers(&it.names, hostname))
-        });
+        let requested = self.name.as_deref();
+        let best = usable.min_by_key(|&(place, it)| rank(place, &it.names, requested, hostname));
         best.map(|(_, it)| Arc::clone(it))
     }
 
@@ -107,8 +105,19 @@ impl Offer {
     }
 }
 
+/// Of the certificate at `place` with these names. The lowest rank is served.
+pub(super) fn rank(
+    place: usize,
+    names: &[String],
+    requested: Option<&str>,
+    hostname: &str,
+) -> (Option<Match>, bool, Match) {
+    let requested = requested.map(|name| covers(names, name));
+    (requested, place > 0, covers(names, hostname))
+}
+
 /// RFC 9525 section 6.3: a wildcard stands for exactly one label.
-fn covers(names: &[String], name: &str) -> Match {
+pub(super) fn covers(names: &[String], name: &str) -> Match {
     let name = name.trim_end_matches('.');
     let parent = name.split_once('.').map(|(_, parent)| parent);
     let each = names.iter().map(|own| match own.strip_prefix("*.") {
