@@ -10,14 +10,14 @@
 #   --pods     instead: installs the chart in a Kubernetes of three nodes that it starts on this machine. Where that
 #              cannot run, podman runs the pods; where neither can, they are processes in network namespaces. Kills
 #              each, backs up and restores, scales and replaces them, empties nodes, all under load, and counts the
-#              letters; half an hour, as root, with the binary. PART: trial (values-trial.yaml and the
-#              commands of its notes), or a function of STORY in pods/run.py. Exits with 3 if nothing failed, but the
+#              letters; half an hour, as root, with the binary. PART: trial, tutorial, or
+#              another function of ALONE or STORY in pods/run.py. Exits with 3 if nothing failed, but the
 #              part "scale" was inconclusive, as it is on a full machine. After a failed part, the others still run
 #   --compose  instead: runs deploy/compose.yaml in podman, and kills a node; two minutes, as root
 # What it needs is kept in $POSTINO_CHART_TOOLS (~/.cache/postino-chart); promtool comes with
 # deploy/packages.sh test. The programs of Kubernetes come from conda-forge, where there is a micromamba, and are kept
-# in $POSTINO_KUBERNETES (~/.cache/postino-kubernetes); others on the PATH win. The trial of --pods builds Jaeger once,
-# with Go (tests/jaeger/build.sh).
+# in $POSTINO_KUBERNETES (~/.cache/postino-kubernetes); others on the PATH win. --pods builds Jaeger once,
+# with Go (tests/jaeger/build.sh), and the latest release (tests/upgrade.sh), unless $POSTINO_OLDER_BUILD names its binary.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -84,11 +84,16 @@ if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespace
     rm -rf "$scratch"
 fi
 export PATH=$PATH:$kubernetes/bin:$kubernetes/lib/cni:/usr/lib/cni:/opt/cni/bin
-# Only the trial has a Jaeger, and only Kubernetes runs the trial.
+# Only the trial and the tutorial have a Jaeger, and only Kubernetes runs them.
 if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespaces ]] && command -v kubelet >/dev/null &&
-    [[ $* != *--only* || $* == *trial* ]]; then
+    [[ $* != *--only* || $* == *trial* || $* == *tutorial* ]]; then
     POSTINO_JAEGER=$(tests/jaeger/build.sh)
     export POSTINO_JAEGER
+fi
+if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespaces ]] && command -v kubelet >/dev/null &&
+    [[ $* != *--only* || $* == *from_release* ]]; then
+    POSTINO_OLDER_BUILD=${POSTINO_OLDER_BUILD:-$(tests/upgrade.sh --build | tail -n 1)}
+    export POSTINO_OLDER_BUILD
 fi
 
 export UPDATE=$update

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # Stores of an older build and of this one side by side, upgraded, rolled back and upgraded again under load:
 # tests/tests/heavy/upgrade.rs, where otherwise this build stands in for the older one.
-# usage: upgrade.sh [COMMIT]      the older build; left out, the latest release
+# usage: upgrade.sh [--build] [COMMIT]      the older build; left out, the latest release
+# --build only builds both binaries, and prints the path of the older one last.
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 read -r _ released <"$top/tests/releases/latest"
 place=${HOME:-/tmp}/.cache/postino-older
+only_build=
+[ "${1:-}" != --build ] || { only_build=yes; shift; }
 [ $# -le 1 ] || { sed -n '4s/^# //p' "$0" >&2; exit 2; }
 
 commit=${1:-$released}
@@ -36,5 +39,6 @@ fi
 
 # The same target folder: this puts today's binary back in its place there. With the test, the store is compiled once.
 "$top/tests/cargo.sh" build --bin postino --test=heavy
+[ -z "$only_build" ] || { echo "$build"; exit; }
 export POSTINO_OLDER_BUILD=$build
 exec "$top/tests/cargo.sh" test --test heavy upgrade:: -- --nocapture

@@ -89,6 +89,7 @@ class Running(unittest.TestCase):
         self.what_scales_exists()
         backups = self.backups_are_taken()
         self.the_hook_notices_a_stopped_store()
+        self.one_store_judges_a_rollback()
         self.assertEqual(set(these.stop().values()), {0})
         self.a_new_cluster_begins_with(backups)
 
@@ -97,7 +98,8 @@ class Running(unittest.TestCase):
         declared = {"domains": ["example.net"], "accounts": [{"address": "new@example.net", "existingSecret": "new", "quota": "1GiB"}],
                     "aliases": [{"address": "info@example.net", "targets": ["new@example.net"]}]}
         declared["administrators"] = [{"address": "new@example.net", "global": True}, {"address": "local@example.net", "domains": ["example.net"]}]
-        declared["accounts"].append({"address": "local@example.net"})
+        declared["accounts"].append({"address": "local@example.net", "name": "Local"})
+        declared["groups"] = [{"address": "team@example.net", "members": ["local@example.net"]}]
         root, objects = self.processes.scratch.name, chart.rendered({"provision": declared})
         for path, text in test_provision.mounted(objects, {"new": {"password": PASSWORD}}).items():
             os.makedirs(os.path.dirname(root + path), exist_ok=True)
@@ -105,7 +107,7 @@ class Running(unittest.TestCase):
                 file.write(text.replace('"/etc/', f'"{root}/etc/'))
         for _ in range(2):
             self.script("provision", self.processes, STORES=stores, FILE=f"{root}/etc/postino/provision/provision.toml",
-                        ADMINISTRATORS=test_provision.environment(objects)["ADMINISTRATORS"])
+                        **{name: test_provision.environment(objects)[name] for name in ("ADMINISTRATORS", "LEVEL")})
         listed = subprocess.run([binary.PATH, "admin", "list", "--json", "--endpoint", stores.split()[0]], check=True, timeout=60,
                                 env=processes.identity(self.processes.certificates), stdout=subprocess.PIPE).stdout
         self.assertEqual({one["address"]: (one["scope"], one["domains"]) for one in json.loads(listed)},
@@ -114,6 +116,7 @@ class Running(unittest.TestCase):
             smtp.login("new@example.net", PASSWORD)
             smtp.mail("new@example.net")
             self.assertEqual(smtp.rcpt("info@example.net")[0], 250)
+            self.assertEqual(smtp.rcpt("team@example.net")[0], 250)
 
     def the_hook_notices_a_stopped_store(self):
         these = self.processes
@@ -126,6 +129,16 @@ class Running(unittest.TestCase):
         processes.until("a store may stop", lambda: logged(1) == "")
         self.assertEqual(processes.end(these.running.pop("store-0")), 0)
         processes.until("another one may not", lambda: any("would lose quorum" in logged(number) for number in range(1, 5)))
+
+    def one_store_judges_a_rollback(self):
+        these = self.processes
+        for number in (2, 3, 4):
+            store = these.running.pop(f"store-{number}")
+            store.kill()
+            store.wait()
+        self.assertIn("no obstacle", self.script("guard", these, STORES=" ".join(these.stores), BACK="yes"))
+        with self.assertRaisesRegex(AssertionError, "would be removed, but is a member"):
+            self.script("guard", these, STORES=these.stores[1], BACK="yes")
 
     def postino(self, *arguments, says=""):
         """An administrative command, as by `kubectl exec` in the last store's pod."""

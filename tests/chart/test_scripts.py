@@ -14,10 +14,12 @@ import ports
 
 # Answers `cluster status --json` of each endpoint from a file of its name, which may be there from the second call on
 # (NAME.later); `upgrade check` from another one; and notes any other call.
+# It has `upgrade check-rollback` only with $NEW.
 # The subcommand named in $FAILING fails. After `restore`, store a answers from a.restored, if that exists.
 PLAYED = """#!/usr/bin/env bash
 case "$1 $2" in
     "cluster status") cat "$PLAY/$5" && exit; mv "$PLAY/$5.later" "$PLAY/$5"; exit 1 ;;
+    "upgrade check-rollback") [ -n "$NEW" ] || exit 2; [ "$3" != --help ] || exit 0 ;;
     "upgrade check") cat "$PLAY/upgrade"; ! grep -q '"what":' "$PLAY/upgrade"; exit ;;
 esac
 echo "$*" >>"$PLAY/calls"
@@ -191,7 +193,7 @@ class Guard(Played):
         obstacles = [{"next": "see to it", "what": obstacle}] if obstacle else []
         with open(f"{self.scratch}/upgrade", "w") as file:
             file.write(printed({"obstacles": obstacles, "order": order, "ready": not obstacles}))
-        done, _ = self.run_script("guard", answers, PATIENCE="0", BACK=back)
+        done, _ = self.run_script("guard", answers, PATIENCE="0", BACK=back, REPAIR="7")
         return done.returncode, done.stdout
 
     def test_a_cluster_that_can_take_it_gets_it(self):
@@ -210,17 +212,32 @@ class Guard(Played):
                     code, said = self.guard({"a": member("c1", 1)}, obstacle=obstacle, back=back)
                     self.assertEqual(code, refused, said)
                     self.assertEqual(obstacle in said, bool(refused))
+                    self.assertEqual("--set store.repairRevision=7" in said, back == "no" and not refused_back)
+                    self.assertNotIn("--no-hooks", said)
+
+    def test_a_new_binary_judges_a_rollback_itself(self):
+        for more, code, flag in (({}, 0, ""), ({"FAILING": "check-rollback"}, 1, ""), ({"WHEN_SCALED": "Delete"}, 0, " --require-quorum")):
+            done, calls = self.run_script("guard", {"a": "", "b": ""}, BACK="yes", NEW="yes", **more)
+            self.assertEqual((done.returncode, calls.splitlines()[-1]), (code, f"upgrade check-rollback a b{flag}"))
+
+    def test_an_older_binary_rolls_back_without_a_quorum_unless_volumes_could_be_deleted(self):
+        self.run_script("guard", {"a": member("c1", 1)}, BACK="yes")
+        for stores in ("a b c", "b c"):
+            for policy, code, word in (("Retain", 0, "warning:"), ("Delete", 1, "REFUSED:")):
+                done = script("guard", self.scratch, PLAY=self.scratch, STORES=stores, PATIENCE="0", BACK="yes", WHEN_SCALED=policy)
+                self.assertEqual((done.returncode, done.stdout.split()[0]), (code, word))
 
     def test_no_node_is_taken_away_that_belongs_to_the_cluster(self):
         for back in ("yes", "no"):
             code, said = self.guard({"a": member("c1", 1)}, "ab", back=back)
             self.assertEqual(code, 1)
             self.assertIn("REFUSED: b would be removed", said)
+            self.assertNotIn("repairRevision", said)
 
     def test_only_silence_is_taken_for_danger(self):
         code, said = self.guard({"a": NOWHERE, "b": NOWHERE})
         self.assertEqual(code, 0, said)
-        done = script("guard", self.scratch, PLAY=self.scratch, STORES="a b c", PATIENCE="0")
+        done = script("guard", self.scratch, PLAY=self.scratch, STORES="a b c", PATIENCE="0", REPAIR="7")
         self.assertEqual(done.returncode, 1)
         self.assertIn("c does not answer", done.stdout)
 

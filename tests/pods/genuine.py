@@ -25,6 +25,8 @@ class Kubernetes:
 
     # Where pods reach this machine.
     gateway = CONTROL
+    # The directory that `deploy` installs.
+    chart = chart.CHART
 
     def __init__(self, cluster, secrets):
         self.cluster, self.nodes, self.release = cluster, list(cluster.nodes), chart.RELEASE
@@ -52,7 +54,7 @@ class Kubernetes:
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
             yaml.safe_dump(values, file)
             file.flush()
-            self.helm("upgrade", "--install", self.release, chart.CHART, "--values", file.name, "--wait", "--timeout", "10m", *options)
+            self.helm("upgrade", "--install", self.release, self.chart, "--values", file.name, "--wait", "--timeout", "10m", *options)
         until("old pods are gone", lambda: not any("deletionTimestamp" in one["metadata"] for one in self.found()))
 
     def remove(self):

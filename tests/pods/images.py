@@ -5,10 +5,13 @@ import shutil
 
 import chart
 import engine
+import tutorial_page
 from shell import run, write
 
 # What holds a pod's namespaces.
 PAUSE = "#include <unistd.h>\nint main(void) { for (;;) pause(); }\n"
+# The image of the latest release.
+RELEASED = "localhost/postino:released"
 
 
 class Images:
@@ -27,9 +30,13 @@ class Images:
         # The chart's default image, for the trial.
         defaults = chart.pods(chart.objects(chart.template(f"{chart.CHART}/values-trial.yaml")))
         images = {name.rpartition("-")[2]: pod["containers"][0]["image"] for name, pod in defaults}
-        run("buildah", "tag", tag, images["store"], env=self.environment)
         self.save(tag)
-        self.save(images["store"])
+        for alias in (images["store"], tutorial_page.image()):
+            run("buildah", "tag", tag, alias, env=self.environment)
+            self.save(alias)
+        if older := os.environ.get("POSTINO_OLDER_BUILD"):
+            engine.image("--tool", "buildah", "--tag", RELEASED, environment=self.environment | {"POSTINO_BIN": older})
+            self.save(RELEASED)
         if jaeger := os.environ.get("POSTINO_JAEGER"):
             self.build_of("jaeger", jaeger, images["jaeger"])
         engine.layer(f"{self.scratch}/layer", tag)
@@ -51,5 +58,5 @@ class Images:
         self.save(tag)
 
     def save(self, tag):
-        name = tag.rpartition("/")[2].replace(":", "-")
+        name = tag.replace("/", "-").replace(":", "-")
         run("buildah", "push", tag, f"docker-archive:{self.folder}/{name}.tar:{tag}", env=self.environment)

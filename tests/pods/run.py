@@ -1,5 +1,6 @@
 """Installs the chart, and does to it what operators and accidents do, under load."""
 import argparse
+import contextlib
 import fcntl
 import functools
 import glob
@@ -17,12 +18,15 @@ import chart
 import engine
 import genuine
 import idle
+import images
 import imitation
 import letters
 import namespaces
+import rollback
 import scaling
 import sink
 import trial
+import tutorial
 from cluster import Cluster
 from shell import run, say, uninterrupted, until
 from story import Story
@@ -105,9 +109,9 @@ def secrets(scratch):
             for party in (*chart.ROLES, "admin")}
 
 
-def install(cluster):
+def install(cluster, **values):
     say("installing")
-    deploy(cluster)
+    deploy(cluster, **values)
     until("every Service leads somewhere", cluster.all_served)
     say(cluster.test().strip().replace("\n", "\n         "))
     postino(cluster, "domain", "add", "example.org")
@@ -307,8 +311,28 @@ def lose(cluster, load):
     say(f"{node} is back after {time.monotonic() - before:.0f} s")
 
 
-STORY = (kill_each, roll_degraded, back_up, scale, autoscale, resize, upgrade, maintain, lose)
-NEED_KUBERNETES = (roll_degraded, back_up, autoscale, resize, maintain, lose)
+def from_release(cluster: genuine.Kubernetes) -> None:
+    """A cluster of its own, from the chart and the image of the latest release."""
+    older = cluster.beside("older")
+    with contextlib.ExitStack() as stack:
+        older.chart = stack.enter_context(rollback.released_chart())
+        stack.callback(older.remove)
+        install(older, image={"tag": images.RELEASED.partition(":")[2]}, backup={"enabled": False})
+        far = stack.enter_context(sink.Sink(older.gateway))
+        stack.callback(far.shutdown)
+        load = letters.Letters(older.service("-smtp"), TURNS, SENDERS)
+        stack.callback(load.stop)
+        rollback.hold_and_return(older, load, IMAGE.partition(":")[2])
+        load.stop()
+        judge(older, load, far)
+
+
+# The parts that install a release of their own.
+ALONE = (trial.trial, tutorial.tutorial, tutorial.tutorial_k3s, from_release)
+
+
+STORY = (kill_each, roll_degraded, back_up, scale, autoscale, resize, upgrade, rollback.mistype, rollback.roll_back, maintain, lose)
+NEED_KUBERNETES = (roll_degraded, back_up, autoscale, resize, rollback.mistype, rollback.roll_back, maintain, lose)
 
 
 def judge(cluster, load, far):
@@ -393,7 +417,7 @@ def choose(scratch, wanted):
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runtime", nargs="?", choices=RUNTIMES, help="what runs the pods [default: the first of them that can]")
-    parser.add_argument("--only", action="append", choices=["trial", *(part.__name__ for part in STORY)],
+    parser.add_argument("--only", action="append", choices=[part.__name__ for part in (*ALONE, *STORY)],
                         help="a part of the story; can be repeated")
     return parser.parse_args()
 
@@ -411,11 +435,11 @@ def main():
             cluster = kind(runtime, secrets(scratch))
             story = Story(functools.partial(report, cluster))
             try:
-                if not wanted.only or "trial" in wanted.only:
+                for part in [part for part in ALONE if not wanted.only or part.__name__ in wanted.only]:
                     if cluster.nodes:
-                        story.run(trial.trial, cluster)
+                        story.run(part, cluster)
                     else:
-                        say("!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: trial")
+                        say(f"!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: {part.__name__}")
                 if parts := [part for part in STORY if not wanted.only or part.__name__ in wanted.only]:
                     under_load(cluster, parts, story)
             except BaseException:
@@ -433,4 +457,5 @@ def main():
     sys.exit(story.exit_code())
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -3,40 +3,72 @@
 # cluster. It is the build of the revision that is to come, and knows its settings.
 #
 # STORES   the gRPC endpoints of that revision's stores, separated by spaces
-# BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+# BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
+# REPAIR   the number of the next revision. A refused upgrade uses up its own.
+# WHEN_SCALED  Delete: a store pod that is removed loses its volume
 # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
 set -uo pipefail
 refuse() {
     echo "REFUSED: $*"
-    echo "To skip this check: --no-hooks"
+    if [ "${BACK:-}" = yes ]; then
+        echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+    elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
+        echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
+    fi
     exit 1
 }
 
 # shellcheck source=charts/postino/files/member.sh
 source "${BASH_SOURCE[0]%/*}/member.sh"
-find_member --wait-for-answers
-if [ -z "$member" ]; then
-    [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
-    echo "ok: there is no cluster yet"
-    exit 0
-fi
 
-# Whether the cluster can take this build; "answer" names the nodes that belong to it.
-takes_it() {
-    answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
-    # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
-    [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+# Pods that are taken away take their votes with them. "answer" is that of `upgrade check --json`.
+check_members() {
+    for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+        [[ " $STORES " == *" $node "* ]] ||
+            refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+    done
+    echo "ok: the cluster is ready for this revision"
 }
-SECONDS=0
-until takes_it; do
-    [ $SECONDS -lt "${PATIENCE:-60}" ] ||
-        refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
-    sleep 1
-done
 
-# Pods that are taken away take their votes with them.
-for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
-    [[ " $STORES " == *" $node "* ]] ||
-        refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
-done
-echo "ok: the cluster is ready for this revision"
+upgrade() {
+    find_member --wait-for-answers
+    if [ -z "$member" ]; then
+        [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+        echo "ok: there is no cluster yet"
+        return
+    fi
+    SECONDS=0
+    until answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null); do
+        [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+            refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+        sleep 1
+    done
+    check_members
+}
+
+refuse_known_harm() {
+    postino upgrade check-rollback --help >/dev/null 2>&1 || { refuse_known_harm_with_older_image; return; }
+    read -r -a arguments <<<"${STORES:?}"
+    [ "${WHEN_SCALED:-}" != Delete ] || arguments+=(--require-quorum)
+    postino upgrade check-rollback "${arguments[@]}" 2>&1 || refuse "this rollback could harm the cluster"
+}
+
+# A binary before 0.5.0 needs a quorum, and names an unreadable level only in words.
+refuse_known_harm_with_older_image() {
+    PATIENCE=${PATIENCE:-5} find_member --wait-for-answers
+    [ -z "$member" ] || answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null)
+    if [[ $answer == *'"order":'* ]]; then
+        [[ $answer != *' this build"'* ]] || refuse "$(postino upgrade check --endpoint "$member" 2>&1)"
+        check_members
+    elif [ "${WHEN_SCALED:-}" = Delete ] && [ -n "$member$silent" ]; then
+        refuse "no quorum confirms that these are all members"
+    else
+        echo "warning: there is no quorum, so nothing was checked. A store refuses data that it cannot read"
+    fi
+}
+
+if [ "${BACK:-}" = yes ]; then
+    refuse_known_harm
+else
+    upgrade
+fi

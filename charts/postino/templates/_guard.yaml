@@ -20,9 +20,23 @@ metadata:
   {{- /* The network policies that are there before the upgrade let the component "check" through. */}}
   {{- include "postino.hookMetadata" (list $ (printf "%s-guard-%s" $full $event) "check" (dict
         "helm.sh/hook" (print "pre-" $event)
-        "helm.sh/hook-output-log-policy" "hook-failed")) | nindent 2 }}
+        "helm.sh/hook-output-log-policy" (ternary "hook-failed,hook-succeeded" "hook-failed" (eq $event "rollback")))) | nindent 2 }}
 spec:
   {{- include "postino.command" (dict "at" $ "name" "guard" "restart" "Never" "inline" true "env" (dict
         "STORES" (include "postino.storeEndpoints" $ | fromJsonArray | join " ")
+        "REPAIR" (add1 $.Release.Revision)
+        "WHEN_SCALED" $.Values.store.persistence.whenScaled
         "BACK" (ternary "yes" "no" (eq $event "rollback")))) | nindent 2 }}
 {{- end }}
+---
+# Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "postino.metadata" (list . (printf "%s-rollback" $full) "rollback") | nindent 2 }}
+  annotations:
+    helm.sh/hook: {{ ternary "pre-rollback,pre-upgrade" "pre-rollback" $repairs }}
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  {{ get .SettingsNames "store" }}: {{ int .Values.store.replicas | quote }}

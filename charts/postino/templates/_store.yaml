@@ -14,7 +14,7 @@ spec:
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
 ---
-# The store pods that are ready and not terminating. The preStop hook looks this name up.
+# The store pods that are ready and not terminating. The preStop hook and the readiness probe look this name up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -70,7 +70,7 @@ spec:
       spec:
         accessModes:
           {{- toYaml .Values.store.persistence.accessModes | nindent 10 }}
-        {{- with .Values.store.persistence.storageClassName }}
+        {{- with include "postino.storeClass" . }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
