@@ -60,7 +60,7 @@ grpc:
 
 # ---- Mail -------------------------------------------------------------------------------------
 
-# Your mail domains, for the DNS records in the notes and the names of services.web. provision.domains creates domains.
+# Your mail domains, for the commands in the notes and the names of services.web. provision.domains creates domains.
 domains: []
 # The address that receives mail for <postmaster>, and for postmaster@DOMAIN if no such account exists. Empty: the
 # oldest account.
@@ -69,12 +69,21 @@ postmaster: ""
 # A Job applies these at every install and upgrade. Removing an entry deletes nothing.
 provision:
   domains: []
+  # Existing DKIM keys, from Secrets. A new domain without one gets a generated key.
+  dkimKeys: []
+  #  - {domain: example.org, selector: mail, existingSecret: dkim, key: mail.private}
   accounts: []
   #  - address: alice@example.org
+  #    name: Alice Example
   #    existingSecret: alice    # Without it, the chart generates a password into the Secret NAME-passwords.
   #    passwordKey: password
   #    updatePassword: false    # true: reset the password at every upgrade. false: set it at creation only.
   #    quota: 1GiB
+  groups: []
+  #  - address: team@example.org
+  #    name: Team
+  #    members: [alice@example.org]    # Exactly these. Without the key, the members stay as they are.
+  #    senders: [anyone]               # Or internal (the default), members, or addresses.
   aliases: []
   #  - address: info@example.org
   #    targets: [alice@example.org]
@@ -225,6 +234,8 @@ network:
 nameOverride: ""
 fullnameOverride: ""
 clusterDomain: cluster.local
+# The storage class of every claim that names none: stores, backups and Valkey. Empty: the cluster's default class.
+storageClassName: ""
 
 image:
   repository: localhost/postino
@@ -288,7 +299,7 @@ store:
     # The percentage of `size` that a store keeps free, and at least 512 MiB. With less, it refuses new data.
     # config.store.database.reserve wins. null: 1 in a new cluster, and unchanged in an existing one.
     reservePercent: null
-    # Empty: the cluster's default class.
+    # Empty: the top-level storageClassName.
     storageClassName: ""
     accessModes: [ReadWriteOnce]
     annotations: {}
@@ -694,9 +705,10 @@ networkPolicy:
   # Egress rules for DNS. Empty: port 53 anywhere, since many clusters use node-local or cloud resolvers, and the
   # cluster's DNS pods at their ports. Routing may also reach config.routing.dns.
   dns: []
-  # Where the queue may deliver. Smart hosts and config.routing.routes are added by address, or by port only if they
-  # have a host name. In the same networks, routing may reach port 443 (MTA-STS), access port 443 (Web Push) and the
-  # port of the ACME CA, and rspamd ports 443 and 11335.
+  # Where the queue may deliver. In the same networks, routing may reach port 443 (MTA-STS), access port 443
+  # (Web Push), and rspamd ports 443 and 11335. Smart hosts, routes, webhooks and the ACME CA are added for the tiers
+  # that call them: by address, or by port in these networks if they have a host name. NAME.NAMESPACE.svc also opens
+  # the port in that namespace; a different target port needs the tier's networkPolicy.extraEgress.
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]
@@ -733,6 +745,8 @@ telemetry:
   # usually without the ingress spans if the message was already accepted. For complete traces of failures, keep 1 and
   # use tail sampling in a collector, on spans with an error status.
   sampling: 1
+  # The same for mailbox access, logins and the periodic probe, which far outnumber messages. null: as `sampling`.
+  readSampling: null
   # text or json. JSON lines carry the trace ID when spans are exported.
   logFormat: json
   log: info,openraft=error

@@ -75,6 +75,24 @@ spec:
     - from:
       - podSelector:
           matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2143
+        protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2993
+        protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
             app: bastion
       ports:
       - port: 2481
@@ -418,6 +436,24 @@ spec:
       - port: 2525
         protocol: TCP
       - port: 2587
+        protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2587
+        protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2465
         protocol: TCP
     - from:
       - namespaceSelector: {}
@@ -779,6 +815,15 @@ spec:
       ports:
       - port: 2080
         protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2080
+        protocol: TCP
   egress:
     - ports:
       - port: 53
@@ -807,6 +852,42 @@ spec:
           matchLabels:
             kubernetes.io/metadata.name: openshift-dns
     - ports:
+      - port: 2587
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2465
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2143
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2993
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
       - port: 2090
         protocol: TCP
       to:
@@ -823,6 +904,15 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2080
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
     - ports:
@@ -1164,6 +1254,721 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: mail-postino-store-b2789903ed
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+    shards = 64
+  
+    [store.database]
+    block_cache = "256 MiB"
+    reserve = "5242880 KiB"
+    write_buffer = "64 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store.tracking]
+    refusals_size = "91022 KiB"
+    size = "728176 KiB"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-routing-e37073f8ea
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    cached_domains = 100000
+    own_addresses = ["192.0.2.25"]
+    postmaster = "postmaster@example.org"
+  
+    [routing_client]
+    call_timeout = "25s"
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-queue-3f65cd7a1b
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-ingress-20fb0f54cf
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    letter_memory = "256 MiB"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-access-170dc09004
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "158 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [ingress_client]
+    endpoints = ["http://mail-postino-submit.post.svc.cluster.example:2090"]
+  
+    [jmap]
+    index_memory = "158 MiB"
+  
+    [listen]
+    account = "[::]:2443"
+    admin = "off"
+    console = "[::]:2481"
+    http = "[::]:2080"
+    imap = "[::]:2143"
+    imaps = "[::]:2993"
+    managesieve = "[::]:2190"
+    pop3 = "[::]:2110"
+    pop3s = "[::]:2995"
+    web = "[::]:2480"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  
+    [web]
+    hostname = "web.mail.example.org"
+    imap_hostname = "mail.example.org"
+    pop3_hostname = "mail.example.org"
+    proxies = ["10.244.0.0/16"]
+    submission_hostname = "mail.example.org"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: mail-postino-config
   namespace: post
   labels:
@@ -1181,447 +1986,66 @@ metadata:
     postino/tracking-percent: "10"
     postino/reserve-percent: "1"
     postino/grpc: spiffe://mail.example
+# For pods from the chart of 0.4.0. While Helm sees one, these stay as they are.
 data:
-  store.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [access.training]
-    password = "file:/etc/postino/rspamd/password"
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
-    
-    [auth]
-    cache_entries = 50000
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    max_streams = 10000
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    reload = "30s"
-    trust_domain = "mail.example"
-    
-    [ingress]
-    from_check = "owned"
-    max_size = "80 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.rspamd]
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "30s"
-    per_address = 50
-    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
-    
-    [queue]
-    delay_notice = "4h"
-    jitter = 0.5
-    lifetime = "20d"
-    
-    [queue.remote]
-    site_limit = 10
-    
-    [routing]
-    own_addresses = ["192.0.2.25"]
-    
-    [routing_client]
-    call_timeout = "25s"
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
-    
-    [store]
-    filed_ttl = "30d"
-    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    message_limit = "100 MiB"
-    quota_size = "10 GiB"
-    shards = 64
-    
-    [store.database]
-    block_cache = "256 MiB"
-    reserve = "5242880 KiB"
-    write_buffer = "64 MiB"
-    
-    [store.raft]
-    heartbeat = "200ms"
-    
-    [store.tracking]
-    refusals_size = "91022 KiB"
-    size = "728176 KiB"
-    
-    [store_client]
-    call_timeout = "20s"
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    
-    [telemetry]
-    export_queue = 4096
-    format = "text"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
-    sampling = 0.1
-    
-  routing.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [access.training]
-    password = "file:/etc/postino/rspamd/password"
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
-    
-    [auth]
-    cache_entries = 50000
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    max_streams = 10000
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    reload = "30s"
-    trust_domain = "mail.example"
-    
-    [ingress]
-    from_check = "owned"
-    max_size = "80 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.rspamd]
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "30s"
-    per_address = 50
-    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
-    
-    [queue]
-    delay_notice = "4h"
-    jitter = 0.5
-    lifetime = "20d"
-    
-    [queue.remote]
-    site_limit = 10
-    
-    [routing]
-    cached_domains = 100000
-    own_addresses = ["192.0.2.25"]
-    postmaster = "postmaster@example.org"
-    
-    [routing_client]
-    call_timeout = "25s"
-    
-    [store]
-    filed_ttl = "30d"
-    message_limit = "100 MiB"
-    quota_size = "10 GiB"
-    
-    [store.database]
-    block_cache = "256 MiB"
-    
-    [store.raft]
-    heartbeat = "200ms"
-    
-    [store_client]
-    call_timeout = "20s"
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    
-    [telemetry]
-    export_queue = 4096
-    format = "text"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
-    sampling = 0.1
-    
-  queue.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [access.training]
-    password = "file:/etc/postino/rspamd/password"
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
-    
-    [auth]
-    cache_entries = 50000
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    max_streams = 10000
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    reload = "30s"
-    trust_domain = "mail.example"
-    
-    [ingress]
-    from_check = "owned"
-    max_size = "80 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.rspamd]
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "30s"
-    per_address = 50
-    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
-    
-    [queue]
-    delay_notice = "4h"
-    jitter = 0.5
-    lifetime = "20d"
-    local_memory = "8 MiB"
-    waiting_letters = 20000
-    
-    [queue.remote]
-    site_limit = 10
-    
-    [routing]
-    own_addresses = ["192.0.2.25"]
-    
-    [routing_client]
-    call_timeout = "25s"
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
-    
-    [store]
-    filed_ttl = "30d"
-    message_limit = "100 MiB"
-    quota_size = "10 GiB"
-    
-    [store.database]
-    block_cache = "256 MiB"
-    
-    [store.raft]
-    heartbeat = "200ms"
-    
-    [store_client]
-    call_timeout = "20s"
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    
-    [telemetry]
-    export_queue = 4096
-    format = "text"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
-    sampling = 0.1
-    
-  ingress.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [access.training]
-    password = "file:/etc/postino/rspamd/password"
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
-    
-    [auth]
-    cache_entries = 50000
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    max_streams = 10000
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    reload = "30s"
-    trust_domain = "mail.example"
-    
-    [ingress]
-    from_check = "owned"
-    letter_memory = "256 MiB"
-    max_size = "80 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.rspamd]
-    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    admin = "off"
-    http = "[::]:2080"
-    smtp = "[::]:2525"
-    submission = "[::]:2587"
-    submissions = "[::]:2465"
-    
-    [net]
-    drain = "30s"
-    per_address = 50
-    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
-    
-    [queue]
-    delay_notice = "4h"
-    jitter = 0.5
-    lifetime = "20d"
-    
-    [queue.remote]
-    site_limit = 10
-    
-    [routing]
-    own_addresses = ["192.0.2.25"]
-    
-    [routing_client]
-    call_timeout = "25s"
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
-    
-    [store]
-    filed_ttl = "30d"
-    message_limit = "100 MiB"
-    quota_size = "10 GiB"
-    
-    [store.database]
-    block_cache = "256 MiB"
-    
-    [store.raft]
-    heartbeat = "200ms"
-    
-    [store_client]
-    call_timeout = "20s"
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    
-    [telemetry]
-    export_queue = 4096
-    format = "text"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
-    sampling = 0.1
-    
-    [tls]
-    certificate = "/etc/postino/tls/tls.crt"
-    key = "/etc/postino/tls/tls.key"
-    
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
-    
+  
     [access]
     letter_memory = "192 MiB"
-    
+  
     [access.imap]
     cache = "158 MiB"
-    
+  
     [access.rates]
     exempt = []
-    
+  
     [access.training]
     password = "file:/etc/postino/rspamd/password"
     url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
-    
+  
     [auth]
     cache_entries = 50000
     concurrency = 8
     plaintext = "never"
-    
+  
     [auth.throttle]
     exempt = []
-    
+  
     [grpc]
     insecure = false
     max_streams = 10000
-    
+  
     [grpc.tls]
     authorities = "/etc/postino/grpc/ca.crt"
     certificate = "/etc/postino/grpc/tls.crt"
     key = "/etc/postino/grpc/tls.key"
     reload = "30s"
     trust_domain = "mail.example"
-    
+  
     [ingress]
     from_check = "owned"
     max_size = "80 MiB"
-    
+  
     [ingress.authentication]
     exempt = []
-    
+  
     [ingress.rates]
     exempt = []
-    
+  
     [ingress.rspamd]
     url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
-    
+  
     [ingress.spam]
     allow_networks = []
-    
+  
     [ingress_client]
     endpoints = ["http://mail-postino-submit.post.svc.cluster.example:2090"]
-    
+  
     [jmap]
     index_memory = "158 MiB"
-    
+  
     [listen]
     account = "[::]:2443"
     admin = "off"
@@ -1633,59 +2057,437 @@ data:
     pop3 = "[::]:2110"
     pop3s = "[::]:2995"
     web = "[::]:2480"
-    
+  
     [net]
     drain = "30s"
     per_address = 50
     proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
-    
+  
     [queue]
     delay_notice = "4h"
     jitter = 0.5
     lifetime = "20d"
-    
+  
     [queue.remote]
     site_limit = 10
-    
+  
     [routing]
     own_addresses = ["192.0.2.25"]
-    
+  
     [routing_client]
     call_timeout = "25s"
     endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
-    
+  
     [store]
     filed_ttl = "30d"
     message_limit = "100 MiB"
     quota_size = "10 GiB"
-    
+  
     [store.database]
     block_cache = "256 MiB"
-    
+  
     [store.raft]
     heartbeat = "200ms"
-    
+  
     [store_client]
     call_timeout = "20s"
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
-    
+  
     [telemetry]
     export_queue = 4096
     format = "text"
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
-    
+  
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
-    
+  
     [web]
     hostname = "web.mail.example.org"
     imap_hostname = "mail.example.org"
     pop3_hostname = "mail.example.org"
     proxies = ["10.244.0.0/16"]
     submission_hostname = "mail.example.org"
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    letter_memory = "256 MiB"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    cached_domains = 100000
+    own_addresses = ["192.0.2.25"]
+    postmaster = "postmaster@example.org"
+  
+    [routing_client]
+    call_timeout = "25s"
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+    shards = 64
+  
+    [store.database]
+    block_cache = "256 MiB"
+    reserve = "5242880 KiB"
+    write_buffer = "64 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store.tracking]
+    refusals_size = "91022 KiB"
+    size = "728176 KiB"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -2537,7 +3339,7 @@ spec:
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
-# The store pods that are ready and not terminating. The preStop hook looks this name up.
+# The store pods that are ready and not terminating. The preStop hook and the readiness probe look this name up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -2951,7 +3753,7 @@ spec:
         app.kubernetes.io/version: 0.5.0
         team: mail
       annotations:
-        checksum/config: 077aa5bd0b7076256f3747500e3c35bb3390a24ea1c764a0994aae7b5fd00864
+        checksum/config: ef81cea343514d93f9c9edc838ed3a1c1fe9f60b6cb120056c6b3265d54a1804
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3062,7 +3864,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-routing-e37073f8ea
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3109,7 +3911,7 @@ spec:
         app.kubernetes.io/version: 0.5.0
         team: mail
       annotations:
-        checksum/config: 9f083c99fb97aa8411adf3137b414a6b1e40efb1e853fee2d18f7ee8b3a47574
+        checksum/config: c7e981035d4439390943179bb000ba95c446f86b000ef68c2d628b5d309c87af
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3220,7 +4022,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-queue-3f65cd7a1b
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3270,7 +4072,7 @@ spec:
         app.kubernetes.io/version: 0.5.0
         team: mail
       annotations:
-        checksum/config: 732cbacae3814c65ee55e319e96d3a424ff0a7f4e23e9901b495d4c6efac2a18
+        checksum/config: 0b623eed7ca367d49bbe416e0d8e9f3976cba262549d4ef8f5b3bb6c683a29b8
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3391,7 +4193,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-ingress-20fb0f54cf
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3445,7 +4247,7 @@ spec:
         app.kubernetes.io/version: 0.5.0
         team: mail
       annotations:
-        checksum/config: a00dd2087d203debb42e487d3c5941653a2f4612479c70dad07ee8b21ea24e02
+        checksum/config: 231c207be5b1396f9f632a074a346ce3b08557e9fb3aa83517ce22afd7f19f2e
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3561,7 +4363,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-access-170dc09004
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3923,7 +4725,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: fcd2285cfb2737dd945860572a94e6e024cd6b13c4e6fda44106cca7077b5dc0
+        checksum/config: 15fe0a0a1f2ce25b1b43a620300296333783449ba51b1ee6ef602dd0f0f929a3
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
         example.org/team: mail
       labels:
@@ -4122,10 +4924,54 @@ spec:
         - containerPort: 2090
           name: grpc
         readinessProbe:
+          exec:
+            command:
+            - bash
+            - -c
+            - |
+              #!/usr/bin/env bash
+              # The readiness probe of a store pod: /readyz, with one exception. Kubernetes replaces the next pod only when this one
+              # is ready, which needs a quorum. So a pod that a rollback has repaired also passes while two other stores do not serve.
+              #
+              # usage: ready.sh PORT REPAIR IDENTITY READY
+              #   PORT      the HTTP port of the stores
+              #   REPAIR    a file with the number of stores; it exists if this pod's revision is the target of a rollback or repair
+              #   IDENTITY  a file that exists if this store belongs to a cluster
+              #   READY     the DNS name of the store pods that are ready
+              set -u
+              port=$1 repair=$2 identity=$3 ready=$4
+
+              # Sets "code" to the HTTP status at an address, and "page" to the response. Fails the probe if there is none.
+              ask() {
+                  exec 3<>"/dev/tcp/$1/$port" || exit 1
+                  printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+                  read -r -t 30 _ code _ <&3 || exit 1
+                  read -r -t 30 -d '' page <&3
+              }
+
+              ask "${POD_IP:?}"
+              [ "$code" != 200 ] || exit 0
+              echo "${page#*$'\r\n\r\n'}"
+              # No pod waits for pod 0. It stays unready, so that `helm --wait` and the upgrade checks see the outage.
+              [[ -e $repair && -e $identity && ${POD_NAME:?} != *-0 ]] || exit 1
+
+              # A DNS outage gives neither NXDOMAIN nor addresses.
+              found=$(nslookup "$ready" 2>&1)
+              addresses=$(awk '$1 == "Name:" { named = 1 } named && $1 == "Address:" { print $2 }' <<<"$found")
+              [[ -n $addresses || $found == *NXDOMAIN* ]] || exit 1
+              # A leader that has lost its quorum still answers 200, so a larger cluster may have some.
+              serving=0 stores=$(<"$repair")
+              for address in $addresses; do
+                  ask "$address"
+                  [ "$code" = 503 ] || serving=$((serving + 1))
+              done
+              ((serving == 0 || stores - 1 - serving >= 2))
+            - ready.sh
+            - "2080"
+            - /etc/postino/rollback/mail-postino-store-b2789903ed
+            - /var/lib/postino/postino-data/store/identity
+            - mail-postino-store-ready.post.svc.cluster.example.
           failureThreshold: 2
-          grpc:
-            port: 2080
-            service: ready
           periodSeconds: 5
           timeoutSeconds: 3
         resources:
@@ -4155,6 +5001,9 @@ spec:
           subPath: postino.toml
         - mountPath: /var/lib/postino/postino-data
           name: data
+        - mountPath: /etc/postino/rollback
+          name: postino-rollback
+          readOnly: true
         - mountPath: /tmp
           name: postino-tmp
         - mountPath: /etc/postino/admin
@@ -4203,8 +5052,12 @@ spec:
           items:
           - key: store.toml
             path: postino.toml
-          name: mail-postino-config
+          name: mail-postino-store-b2789903ed
         name: config
+      - configMap:
+          name: mail-postino-rollback
+          optional: true
+        name: postino-rollback
       - emptyDir: {}
         name: postino-tmp
       - name: admin
@@ -4525,8 +5378,7 @@ spec:
               configMap:
                 name: mail-postino-scripts
             - name: tmp
-              emptyDir:
-                sizeLimit: 64Mi
+              emptyDir: {}
             - name: admin
               secret:
                 secretName: mail-postino-grpc-admin
@@ -5385,6 +6237,14 @@ spec:
             summary: 'DMARC ends in temperror for over a quarter of the incoming messages'
             description: 'Forged mail may be accepted, and genuine mail deferred. Check the resolver of the routing pods.'
             runbook_url: 'deploy/runbooks/PostinoVerificationFails.md'
+        - alert: PostinoClientsHidden
+          expr: max by (namespace) (postino_ingress_clients_hidden{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 1
+          for: 15m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'outside mail keeps coming from private addresses'
+            description: 'SPF fails, and DMARC may refuse genuine mail. Use externalTrafficPolicy Local or the PROXY protocol.'
+            runbook_url: 'deploy/runbooks/PostinoClientsHidden.md'
         - alert: PostinoRecipientLimitReached
           expr: sum by (namespace) (increase(postino_ingress_letters_limited_total{of="recipients", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 0
           labels: {severity: warning, release: "mail"}
@@ -5903,6 +6763,682 @@ spec:
         - {name: mail-postino-submission, port: 465}
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "158 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [ingress_client]
+    endpoints = ["http://mail-postino-submit.post.svc.cluster.example:2090"]
+  
+    [jmap]
+    index_memory = "158 MiB"
+  
+    [listen]
+    account = "[::]:2443"
+    admin = "off"
+    console = "[::]:2481"
+    http = "[::]:2080"
+    imap = "[::]:2143"
+    imaps = "[::]:2993"
+    managesieve = "[::]:2190"
+    pop3 = "[::]:2110"
+    pop3s = "[::]:2995"
+    web = "[::]:2480"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  
+    [web]
+    hostname = "web.mail.example.org"
+    imap_hostname = "mail.example.org"
+    pop3_hostname = "mail.example.org"
+    proxies = ["10.244.0.0/16"]
+    submission_hostname = "mail.example.org"
+  check-settings.sh: |
+    #!/usr/bin/env bash
+    # Fails if a role would not start with ROLE.toml, which is beside this script.
+    # usage: check-settings.sh ROLE [PREFIX…]
+    # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
+    set -uo pipefail
+    role=$1
+    if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
+        echo "ok: $role: $answer"
+        exit 0
+    fi
+    for prefix in "${@:2}"; do
+        if [ -z "$(compgen -e -- "$prefix")" ]; then
+            echo "warning: $role was not checked, because a Secret or ConfigMap of its variables is missing. Without it: $answer"
+            exit 0
+        fi
+    done
+    echo "REFUSED: $role would not start: $answer"
+    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
+    postino config readers >/dev/null 2>&1 ||
+        echo "The image is older than the chart. Use the chart's version, or let image.tag begin with the image's, such as 0.4.0."
+    exit 1
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    letter_memory = "256 MiB"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    cached_domains = 100000
+    own_addresses = ["192.0.2.25"]
+    postmaster = "postmaster@example.org"
+  
+    [routing_client]
+    call_timeout = "25s"
+  
+    [store]
+    filed_ttl = "30d"
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+  
+    [store.database]
+    block_cache = "256 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+  
+    [auth]
+    cache_entries = 50000
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+    max_streams = 10000
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    reload = "30s"
+    trust_domain = "mail.example"
+  
+    [ingress]
+    from_check = "owned"
+    max_size = "80 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "30s"
+    per_address = 50
+    proxy_protocol_from = ["192.0.2.0/24","2001:db8::/32"]
+  
+    [public]
+    account = "account.example.org"
+    imap = "mail.example.org"
+    managesieve = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "mail.example.org"
+    submission = "mail.example.org"
+    web = "web.mail.example.org"
+  
+    [public.ports]
+    account = 443
+    imap = 143
+    imaps = 993
+    managesieve = 4190
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 443
+  
+    [queue]
+    delay_notice = "4h"
+    jitter = 0.5
+    lifetime = "20d"
+  
+    [queue.remote]
+    site_limit = 10
+  
+    [routing]
+    own_addresses = ["192.0.2.25"]
+  
+    [routing_client]
+    call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
+  
+    [store]
+    filed_ttl = "30d"
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+    message_limit = "100 MiB"
+    quota_size = "10 GiB"
+    shards = 64
+  
+    [store.database]
+    block_cache = "256 MiB"
+    reserve = "5242880 KiB"
+    write_buffer = "64 MiB"
+  
+    [store.raft]
+    heartbeat = "200ms"
+  
+    [store.tracking]
+    refusals_size = "91022 KiB"
+    size = "728176 KiB"
+  
+    [store_client]
+    call_timeout = "20s"
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090","http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"]
+  
+    [telemetry]
+    export_queue = 4096
+    format = "text"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
+    sampling = 0.1
+---
+# Source: postino/templates/objects.yaml
+# _guard.yaml
+# Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rollback
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  mail-postino-store-b2789903ed: "5"
+---
+# Source: postino/templates/objects.yaml
 # _check.yaml
 apiVersion: v1
 kind: Pod
@@ -5995,6 +7531,188 @@ spec:
         defaultMode: 0440
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: postino-0.5.0
+    team: mail
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-weight: "-1"
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: default
+  automountServiceAccountToken: false
+  dnsConfig:
+    options:
+    - name: ndots
+      value: "3"
+  enableServiceLinks: false
+  imagePullSecrets:
+  - name: pull
+  nodeSelector:
+    disk: nvme
+  securityContext:
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 10001
+    runAsNonRoot: true
+    runAsUser: 10001
+    seccompProfile:
+      type: RuntimeDefault
+  tolerations:
+  - key: mail
+    operator: Exists
+  - key: store
+    operator: Exists
+  containers:
+    - name: store
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","store"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POSTINO__GRPC__ADVERTISE
+          value: $(POD_NAME).mail-postino-store.post.svc.cluster.example:2090
+        - name: POSTINO__STORE__ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: POSTINO_CERTIFICATE
+          value: /etc/postino/admin/tls.crt
+        - name: POSTINO_KEY
+          value: /etc/postino/admin/tls.key
+        - name: POSTINO_AUTHORITIES
+          value: /etc/postino/admin/ca.crt
+        - name: POSTINO_TRUST_DOMAIN
+          value: mail.example
+        - name: TZ
+          value: Europe/Vienna
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: routing
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","routing"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: TZ
+          value: UTC
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: queue
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","queue"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: TZ
+          value: UTC
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: ingress
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","ingress"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: TZ
+          value: UTC
+      envFrom:
+        - secretRef:
+            name: more
+            optional: true
+        - prefix: SOURCE_0_
+          secretRef:
+            name: more
+            optional: true
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: access
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","access"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: TZ
+          value: UTC
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+  volumes:
+    - {name: settings, configMap: {name: mail-postino-check-settings}}
+---
+# Source: postino/templates/objects.yaml
 # _guard.yaml
 apiVersion: v1
 kind: Pod
@@ -6013,7 +7731,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -6053,12 +7771,18 @@ spec:
           # cluster. It is the build of the revision that is to come, and knows its settings.
           #
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
-          # BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+          # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
+          # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
-              echo "To skip this check: --no-hooks"
+              if [ "${BACK:-}" = yes ]; then
+                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+              elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
+                  echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
+              fi
               exit 1
           }
           
@@ -6088,32 +7812,58 @@ spec:
                   sleep 1
               done
           }
-          find_member --wait-for-answers
-          if [ -z "$member" ]; then
-              [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
-              echo "ok: there is no cluster yet"
-              exit 0
-          fi
           
-          # Whether the cluster can take this build; "answer" names the nodes that belong to it.
-          takes_it() {
-              answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
-              # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
-              [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+          # Pods that are taken away take their votes with them. "answer" is that of `upgrade check --json`.
+          check_members() {
+              for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+                  [[ " $STORES " == *" $node "* ]] ||
+                      refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+              done
+              echo "ok: the cluster is ready for this revision"
           }
-          SECONDS=0
-          until takes_it; do
-              [ $SECONDS -lt "${PATIENCE:-60}" ] ||
-                  refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
-              sleep 1
-          done
           
-          # Pods that are taken away take their votes with them.
-          for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
-              [[ " $STORES " == *" $node "* ]] ||
-                  refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
-          done
-          echo "ok: the cluster is ready for this revision"
+          upgrade() {
+              find_member --wait-for-answers
+              if [ -z "$member" ]; then
+                  [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+                  echo "ok: there is no cluster yet"
+                  return
+              fi
+              SECONDS=0
+              until answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null); do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+                      refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+                  sleep 1
+              done
+              check_members
+          }
+          
+          refuse_known_harm() {
+              postino upgrade check-rollback --help >/dev/null 2>&1 || { refuse_known_harm_with_older_image; return; }
+              read -r -a arguments <<<"${STORES:?}"
+              [ "${WHEN_SCALED:-}" != Delete ] || arguments+=(--require-quorum)
+              postino upgrade check-rollback "${arguments[@]}" 2>&1 || refuse "this rollback could harm the cluster"
+          }
+          
+          # A binary before 0.5.0 needs a quorum, and names an unreadable level only in words.
+          refuse_known_harm_with_older_image() {
+              PATIENCE=${PATIENCE:-5} find_member --wait-for-answers
+              [ -z "$member" ] || answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null)
+              if [[ $answer == *'"order":'* ]]; then
+                  [[ $answer != *' this build"'* ]] || refuse "$(postino upgrade check --endpoint "$member" 2>&1)"
+                  check_members
+              elif [ "${WHEN_SCALED:-}" = Delete ] && [ -n "$member$silent" ]; then
+                  refuse "no quorum confirms that these are all members"
+              else
+                  echo "warning: there is no quorum, so nothing was checked. A store refuses data that it cannot read"
+              fi
+          }
+          
+          if [ "${BACK:-}" = yes ]; then
+              refuse_known_harm
+          else
+              upgrade
+          fi
           
       securityContext:
         allowPrivilegeEscalation: false
@@ -6123,8 +7873,12 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REPAIR
+          value: "2"
         - name: STORES
           value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"
+        - name: WHEN_SCALED
+          value: "Retain"
         - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
         - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
         - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}

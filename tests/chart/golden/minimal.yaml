@@ -559,6 +559,15 @@ spec:
       ports:
       - port: 2090
         protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2080
+        protocol: TCP
   egress:
     - ports:
       - port: 53
@@ -587,6 +596,42 @@ spec:
           matchLabels:
             kubernetes.io/metadata.name: openshift-dns
     - ports:
+      - port: 2587
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2465
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2143
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2993
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
       - port: 2090
         protocol: TCP
       to:
@@ -603,6 +648,15 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2080
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
 ---
@@ -751,6 +805,484 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: mail-postino-store-305d351688
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-routing-0bd7a497e8
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-queue-068a9ff7ed
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-ingress-7d2fcf4d1a
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-access-ad327c2051
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    imap = "0.0.0.0:2143"
+    imaps = "0.0.0.0:2993"
+    pop3 = "0.0.0.0:2110"
+    pop3s = "0.0.0.0:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: mail-postino-config
   namespace: post
   labels:
@@ -768,265 +1300,46 @@ metadata:
     postino/tracking-percent: "10"
     postino/reserve-percent: "1"
     postino/grpc: spiffe://postino.internal
+# For pods from the chart of 0.4.0. While Helm sees one, these stay as they are.
 data:
-  store.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
-    
-    [store]
-    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    shards = 64
-    
-    [store.database]
-    block_cache = "128 MiB"
-    write_buffer = "64 MiB"
-    
-    [store.tracking]
-    refusals_size = "3640 KiB"
-    size = "29120 KiB"
-    
-    [store_client]
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  routing.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing]
-    cached_domains = 100000
-    
-    [store_client]
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  queue.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [queue]
-    local_memory = "8 MiB"
-    waiting_letters = 20000
-    
-    [routing_client]
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  ingress.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress]
-    letter_memory = "256 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    admin = "off"
-    http = "0.0.0.0:2080"
-    smtp = "0.0.0.0:2525"
-    submission = "0.0.0.0:2587"
-    submissions = "0.0.0.0:2465"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-    [tls]
-    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
-    
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
-    
+  
     [access]
     letter_memory = "192 MiB"
-    
+  
     [access.imap]
     cache = "256 MiB"
-    
+  
     [access.rates]
     exempt = []
-    
+  
     [auth]
     concurrency = 8
     plaintext = "never"
-    
+  
     [auth.throttle]
     exempt = []
-    
+  
     [grpc]
     insecure = false
-    
+  
     [grpc.tls]
     authorities = "/etc/postino/grpc/ca.crt"
     certificate = "/etc/postino/grpc/tls.crt"
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
-    
+  
     [ingress.authentication]
     exempt = []
-    
+  
     [ingress.rates]
     exempt = []
-    
+  
     [ingress.spam]
     allow_networks = []
-    
+  
     [listen]
     admin = "off"
     http = "0.0.0.0:2080"
@@ -1034,23 +1347,239 @@ data:
     imaps = "0.0.0.0:2993"
     pop3 = "0.0.0.0:2110"
     pop3s = "0.0.0.0:2995"
-    
+  
     [net]
     drain = "20s"
-    
+  
     [routing_client]
     endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
-    
+  
     [store_client]
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
-    
+  
     [telemetry]
     format = "json"
     log = "info,openraft=error"
     sampling = 1
-    
+  
     [tls]
     names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1317,7 +1846,7 @@ spec:
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
-# The store pods that are ready and not terminating. The preStop hook looks this name up.
+# The store pods that are ready and not terminating. The preStop hook and the readiness probe look this name up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -1516,7 +2045,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: fda4dae67a46f8e57c484e1473eb6cec83df80850324d0c409ac79813f253663
+        checksum/config: 974f1b70593106e7fe0aeaff03be348f3490e02bf43f0b008beee47dbe672272
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1618,7 +2147,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-routing-0bd7a497e8
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1665,7 +2194,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 24bf7fcd9a59d0457e3ae07aaa4b2753f5b733ffde8f9c8e824ef818062544f7
+        checksum/config: b612b1ff98befd19a2037d87e0e5de7924a80b37cb237f7948901adc12fc089a
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1767,7 +2296,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-queue-068a9ff7ed
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1814,7 +2343,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 916909253298d33008a7c19860f37e42b8af63262a338dceb557390e3fc65254
+        checksum/config: 58fa674c0f2297789e6fcf0ddeb84b0b5009df613b25a8e2e89d83aaf8020093
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1911,7 +2440,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-ingress-7d2fcf4d1a
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1958,7 +2487,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: bfa56370d93bb5c333a160740a7bd878af93ec7218ff1d0e1552148e02c7ab03
+        checksum/config: 8bbf85cf65b8d8ade8c598f8baecec50df08a589d5749e1b0c4b39cc25802b2b
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -2056,7 +2585,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-access-ad327c2051
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2113,7 +2642,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 9d8f2c68c4afa65c2f59c7b2b98205782948e6f73c13779dfabfdf240490cd52
+        checksum/config: aa432eed727da811d3404e5fcd132b6bad078e333e00b8f95aa3d08250ab3aef
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-postino
@@ -2207,7 +2736,53 @@ spec:
             terminationGracePeriodSeconds: 60
           # Ready is a store that knows leaders of all shards, and any other that has reached the store.
           readinessProbe:
-            grpc: {port: 2080, service: ready}
+            exec:
+              command:
+                - bash
+                - -c
+                - |
+                  #!/usr/bin/env bash
+                  # The readiness probe of a store pod: /readyz, with one exception. Kubernetes replaces the next pod only when this one
+                  # is ready, which needs a quorum. So a pod that a rollback has repaired also passes while two other stores do not serve.
+                  #
+                  # usage: ready.sh PORT REPAIR IDENTITY READY
+                  #   PORT      the HTTP port of the stores
+                  #   REPAIR    a file with the number of stores; it exists if this pod's revision is the target of a rollback or repair
+                  #   IDENTITY  a file that exists if this store belongs to a cluster
+                  #   READY     the DNS name of the store pods that are ready
+                  set -u
+                  port=$1 repair=$2 identity=$3 ready=$4
+                  
+                  # Sets "code" to the HTTP status at an address, and "page" to the response. Fails the probe if there is none.
+                  ask() {
+                      exec 3<>"/dev/tcp/$1/$port" || exit 1
+                      printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+                      read -r -t 30 _ code _ <&3 || exit 1
+                      read -r -t 30 -d '' page <&3
+                  }
+                  
+                  ask "${POD_IP:?}"
+                  [ "$code" != 200 ] || exit 0
+                  echo "${page#*$'\r\n\r\n'}"
+                  # No pod waits for pod 0. It stays unready, so that `helm --wait` and the upgrade checks see the outage.
+                  [[ -e $repair && -e $identity && ${POD_NAME:?} != *-0 ]] || exit 1
+                  
+                  # A DNS outage gives neither NXDOMAIN nor addresses.
+                  found=$(nslookup "$ready" 2>&1)
+                  addresses=$(awk '$1 == "Name:" { named = 1 } named && $1 == "Address:" { print $2 }' <<<"$found")
+                  [[ -n $addresses || $found == *NXDOMAIN* ]] || exit 1
+                  # A leader that has lost its quorum still answers 200, so a larger cluster may have some.
+                  serving=0 stores=$(<"$repair")
+                  for address in $addresses; do
+                      ask "$address"
+                      [ "$code" = 503 ] || serving=$((serving + 1))
+                  done
+                  ((serving == 0 || stores - 1 - serving >= 2))
+                - ready.sh
+                - "2080"
+                - /etc/postino/rollback/mail-postino-store-305d351688
+                - /var/lib/postino/postino-data/store/identity
+                - mail-postino-store-ready.post.svc.cluster.local.
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
@@ -2350,6 +2925,7 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-rollback, mountPath: /etc/postino/rollback, readOnly: true}
             - {name: postino-tmp, mountPath: /tmp}
             - name: admin
               mountPath: /etc/postino/admin
@@ -2360,9 +2936,10 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-config
+            name: mail-postino-store-305d351688
             items:
               - {key: store.toml, path: postino.toml}
+        - {name: postino-rollback, configMap: {name: mail-postino-rollback, optional: true}}
         # No sizeLimit: exceeding it would evict the store.
         - {name: postino-tmp, emptyDir: {}}
         - name: admin
@@ -2741,6 +3318,445 @@ spec:
     secretName: mail-postino-grpc-authority
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    imap = "0.0.0.0:2143"
+    imaps = "0.0.0.0:2993"
+    pop3 = "0.0.0.0:2110"
+    pop3s = "0.0.0.0:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+  check-settings.sh: |
+    #!/usr/bin/env bash
+    # Fails if a role would not start with ROLE.toml, which is beside this script.
+    # usage: check-settings.sh ROLE [PREFIX…]
+    # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
+    set -uo pipefail
+    role=$1
+    if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
+        echo "ok: $role: $answer"
+        exit 0
+    fi
+    for prefix in "${@:2}"; do
+        if [ -z "$(compgen -e -- "$prefix")" ]; then
+            echo "warning: $role was not checked, because a Secret or ConfigMap of its variables is missing. Without it: $answer"
+            exit 0
+        fi
+    done
+    echo "REFUSED: $role would not start: $answer"
+    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
+    postino config readers >/dev/null 2>&1 ||
+        echo "The image is older than the chart. Use the chart's version, or let image.tag begin with the image's, such as 0.4.0."
+    exit 1
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "imap.mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    pop3 = "pop3.mail.example.org"
+    submission = "submission.mail.example.org"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 110
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _guard.yaml
+# Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rollback
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  mail-postino-store-305d351688: "3"
+---
+# Source: postino/templates/objects.yaml
 # _check.yaml
 apiVersion: v1
 kind: Pod
@@ -2823,6 +3839,152 @@ spec:
         defaultMode: 0440
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-weight: "-1"
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: default
+  automountServiceAccountToken: false
+  dnsConfig:
+    options:
+    - name: ndots
+      value: "3"
+  enableServiceLinks: false
+  securityContext:
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 10001
+    runAsNonRoot: true
+    runAsUser: 10001
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: store
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","store"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POSTINO__GRPC__ADVERTISE
+          value: $(POD_NAME).mail-postino-store.post.svc.cluster.local:2090
+        - name: POSTINO__STORE__ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: POSTINO_CERTIFICATE
+          value: /etc/postino/admin/tls.crt
+        - name: POSTINO_KEY
+          value: /etc/postino/admin/tls.key
+        - name: POSTINO_AUTHORITIES
+          value: /etc/postino/admin/ca.crt
+        - name: POSTINO_TRUST_DOMAIN
+          value: postino.internal
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: routing
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","routing"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: queue
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","queue"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: ingress
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","ingress"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: access
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","access"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+  volumes:
+    - {name: settings, configMap: {name: mail-postino-check-settings}}
+---
+# Source: postino/templates/objects.yaml
 # _guard.yaml
 apiVersion: v1
 kind: Pod
@@ -2840,7 +4002,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -2871,12 +4033,18 @@ spec:
           # cluster. It is the build of the revision that is to come, and knows its settings.
           #
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
-          # BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+          # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
+          # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
-              echo "To skip this check: --no-hooks"
+              if [ "${BACK:-}" = yes ]; then
+                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+              elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
+                  echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
+              fi
               exit 1
           }
           
@@ -2906,32 +4074,58 @@ spec:
                   sleep 1
               done
           }
-          find_member --wait-for-answers
-          if [ -z "$member" ]; then
-              [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
-              echo "ok: there is no cluster yet"
-              exit 0
-          fi
           
-          # Whether the cluster can take this build; "answer" names the nodes that belong to it.
-          takes_it() {
-              answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
-              # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
-              [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+          # Pods that are taken away take their votes with them. "answer" is that of `upgrade check --json`.
+          check_members() {
+              for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+                  [[ " $STORES " == *" $node "* ]] ||
+                      refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+              done
+              echo "ok: the cluster is ready for this revision"
           }
-          SECONDS=0
-          until takes_it; do
-              [ $SECONDS -lt "${PATIENCE:-60}" ] ||
-                  refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
-              sleep 1
-          done
           
-          # Pods that are taken away take their votes with them.
-          for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
-              [[ " $STORES " == *" $node "* ]] ||
-                  refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
-          done
-          echo "ok: the cluster is ready for this revision"
+          upgrade() {
+              find_member --wait-for-answers
+              if [ -z "$member" ]; then
+                  [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+                  echo "ok: there is no cluster yet"
+                  return
+              fi
+              SECONDS=0
+              until answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null); do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+                      refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+                  sleep 1
+              done
+              check_members
+          }
+          
+          refuse_known_harm() {
+              postino upgrade check-rollback --help >/dev/null 2>&1 || { refuse_known_harm_with_older_image; return; }
+              read -r -a arguments <<<"${STORES:?}"
+              [ "${WHEN_SCALED:-}" != Delete ] || arguments+=(--require-quorum)
+              postino upgrade check-rollback "${arguments[@]}" 2>&1 || refuse "this rollback could harm the cluster"
+          }
+          
+          # A binary before 0.5.0 needs a quorum, and names an unreadable level only in words.
+          refuse_known_harm_with_older_image() {
+              PATIENCE=${PATIENCE:-5} find_member --wait-for-answers
+              [ -z "$member" ] || answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null)
+              if [[ $answer == *'"order":'* ]]; then
+                  [[ $answer != *' this build"'* ]] || refuse "$(postino upgrade check --endpoint "$member" 2>&1)"
+                  check_members
+              elif [ "${WHEN_SCALED:-}" = Delete ] && [ -n "$member$silent" ]; then
+                  refuse "no quorum confirms that these are all members"
+              else
+                  echo "warning: there is no quorum, so nothing was checked. A store refuses data that it cannot read"
+              fi
+          }
+          
+          if [ "${BACK:-}" = yes ]; then
+              refuse_known_harm
+          else
+              upgrade
+          fi
           
       securityContext:
         allowPrivilegeEscalation: false
@@ -2941,8 +4135,12 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REPAIR
+          value: "2"
         - name: STORES
           value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"
+        - name: WHEN_SCALED
+          value: "Retain"
         - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
         - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
         - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}

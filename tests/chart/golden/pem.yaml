@@ -560,6 +560,15 @@ spec:
       ports:
       - port: 2080
         protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+      ports:
+      - port: 2080
+        protocol: TCP
   egress:
     - ports:
       - port: 53
@@ -569,6 +578,42 @@ spec:
       to:
       - ipBlock:
           cidr: 169.254.20.10/32
+    - ports:
+      - port: 2587
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+    - ports:
+      - port: 2465
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+    - ports:
+      - port: 2143
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+    - ports:
+      - port: 2993
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
     - ports:
       - port: 2090
         protocol: TCP
@@ -586,6 +631,15 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+    - ports:
+      - port: 2080
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
     - ports:
@@ -767,6 +821,491 @@ stringData:
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: mail-mta-store-cf1e239f17
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-routing-9d3362a348
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-queue-6e411d0d96
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-ingress-d4fb976ec4
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-access-e5b43c1a1e
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    imap = "0.0.0.0:2143"
+    imaps = "0.0.0.0:2993"
+    pop3 = "0.0.0.0:2110"
+    pop3s = "0.0.0.0:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: mail-mta-config
   namespace: post
   labels:
@@ -784,270 +1323,46 @@ metadata:
     postino/tracking-percent: "10"
     postino/reserve-percent: "1"
     postino/grpc: spiffe://postino.internal
+# For pods from the chart of 0.4.0. While Helm sees one, these stay as they are.
 data:
-  store.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mx.example.net"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
-    
-    [store]
-    join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    shards = 64
-    
-    [store.database]
-    block_cache = "128 MiB"
-    write_buffer = "64 MiB"
-    
-    [store.tracking]
-    refusals_size = "3640 KiB"
-    size = "29120 KiB"
-    
-    [store_client]
-    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://collector.tracing:4317"
-    sampling = 1
-    
-  routing.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mx.example.net"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing]
-    cached_domains = 100000
-    
-    [store_client]
-    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://collector.tracing:4317"
-    sampling = 1
-    
-  queue.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mx.example.net"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "0.0.0.0:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [queue]
-    local_memory = "8 MiB"
-    waiting_letters = 20000
-    
-    [routing_client]
-    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://collector.tracing:4317"
-    sampling = 1
-    
-  ingress.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mx.example.net"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = false
-    
-    [grpc.tls]
-    authorities = "/etc/postino/grpc/ca.crt"
-    certificate = "/etc/postino/grpc/tls.crt"
-    key = "/etc/postino/grpc/tls.key"
-    trust_domain = "postino.internal"
-    
-    [ingress]
-    letter_memory = "256 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    admin = "off"
-    http = "0.0.0.0:2080"
-    smtp = "0.0.0.0:2525"
-    submission = "0.0.0.0:2587"
-    submissions = "0.0.0.0:2465"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    otlp_endpoint = "http://collector.tracing:4317"
-    sampling = 1
-    
-    [tls]
-    certificate = "/etc/postino/tls/tls.crt"
-    key = "/etc/postino/tls/tls.key"
-    
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mx.example.net"
-    
+  
     [access]
     letter_memory = "192 MiB"
-    
+  
     [access.imap]
     cache = "256 MiB"
-    
+  
     [access.rates]
     exempt = []
-    
+  
     [auth]
     concurrency = 8
     plaintext = "never"
-    
+  
     [auth.throttle]
     exempt = []
-    
+  
     [grpc]
     insecure = false
-    
+  
     [grpc.tls]
     authorities = "/etc/postino/grpc/ca.crt"
     certificate = "/etc/postino/grpc/tls.crt"
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
-    
+  
     [ingress.authentication]
     exempt = []
-    
+  
     [ingress.rates]
     exempt = []
-    
+  
     [ingress.spam]
     allow_networks = []
-    
+  
     [listen]
     admin = "off"
     http = "0.0.0.0:2080"
@@ -1055,25 +1370,246 @@ data:
     imaps = "0.0.0.0:2993"
     pop3 = "0.0.0.0:2110"
     pop3s = "0.0.0.0:2995"
-    
+  
     [net]
     drain = "20s"
-    
+  
     [routing_client]
     endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
-    
+  
     [store_client]
     endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
-    
+  
     [telemetry]
     format = "json"
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
-    
+  
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1340,7 +1876,7 @@ spec:
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
-# The store pods that are ready and not terminating. The preStop hook looks this name up.
+# The store pods that are ready and not terminating. The preStop hook and the readiness probe look this name up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -1539,7 +2075,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: e76ab26547a5e48b1fd3373746696ec92a4e2b02b7823a512db5e30ebc7c6898
+        checksum/config: 73a2cb5385cb2327018d76495976fd8566eb410e60b6411ec10fbf4bf6b18d41
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
@@ -1641,7 +2177,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-config
+            name: mail-mta-routing-9d3362a348
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1687,7 +2223,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 095e831dd37ab442e81d452cd3aa3ab6deabde9eba2da7e21470cee381a18ff5
+        checksum/config: e305e47b228cffa3e3ae645bd615e419c7355bc544b18e93a75513c2a52f2cd4
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
@@ -1789,7 +2325,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-config
+            name: mail-mta-queue-6e411d0d96
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1836,7 +2372,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: d639444f50ec2a525cd3156d3474c2eb685d12b2030bc4f4ac0a072988ffc24c
+        checksum/config: ba4f5978d7f792ca193c4d000c9298d747c25ed9a65eb20fc8c9ad77b805f0fa
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta
@@ -1937,7 +2473,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-config
+            name: mail-mta-ingress-d4fb976ec4
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1988,7 +2524,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 64593faa0b80a3e9d60d94b4be7d9fa021e6abdd8613e0d06dc3f4e05bff2e03
+        checksum/config: 153f42decf93ba86cee4331911b8f2e95fe56c37b1f92cebc4390afdf1214126
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta
@@ -2090,7 +2626,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-config
+            name: mail-mta-access-e5b43c1a1e
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2197,7 +2733,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: a319f8225d580e1946c6320e73c30503b29435d5b383f3f45dadf81335d26691
+        checksum/config: cd3e69d6136eb9a873188db6f8833297f28aae96b1c05e5f3b10fa4ccfdde059
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-mta
@@ -2291,7 +2827,53 @@ spec:
             terminationGracePeriodSeconds: 60
           # Ready is a store that knows leaders of all shards, and any other that has reached the store.
           readinessProbe:
-            grpc: {port: 2080, service: ready}
+            exec:
+              command:
+                - bash
+                - -c
+                - |
+                  #!/usr/bin/env bash
+                  # The readiness probe of a store pod: /readyz, with one exception. Kubernetes replaces the next pod only when this one
+                  # is ready, which needs a quorum. So a pod that a rollback has repaired also passes while two other stores do not serve.
+                  #
+                  # usage: ready.sh PORT REPAIR IDENTITY READY
+                  #   PORT      the HTTP port of the stores
+                  #   REPAIR    a file with the number of stores; it exists if this pod's revision is the target of a rollback or repair
+                  #   IDENTITY  a file that exists if this store belongs to a cluster
+                  #   READY     the DNS name of the store pods that are ready
+                  set -u
+                  port=$1 repair=$2 identity=$3 ready=$4
+                  
+                  # Sets "code" to the HTTP status at an address, and "page" to the response. Fails the probe if there is none.
+                  ask() {
+                      exec 3<>"/dev/tcp/$1/$port" || exit 1
+                      printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+                      read -r -t 30 _ code _ <&3 || exit 1
+                      read -r -t 30 -d '' page <&3
+                  }
+                  
+                  ask "${POD_IP:?}"
+                  [ "$code" != 200 ] || exit 0
+                  echo "${page#*$'\r\n\r\n'}"
+                  # No pod waits for pod 0. It stays unready, so that `helm --wait` and the upgrade checks see the outage.
+                  [[ -e $repair && -e $identity && ${POD_NAME:?} != *-0 ]] || exit 1
+                  
+                  # A DNS outage gives neither NXDOMAIN nor addresses.
+                  found=$(nslookup "$ready" 2>&1)
+                  addresses=$(awk '$1 == "Name:" { named = 1 } named && $1 == "Address:" { print $2 }' <<<"$found")
+                  [[ -n $addresses || $found == *NXDOMAIN* ]] || exit 1
+                  # A leader that has lost its quorum still answers 200, so a larger cluster may have some.
+                  serving=0 stores=$(<"$repair")
+                  for address in $addresses; do
+                      ask "$address"
+                      [ "$code" = 503 ] || serving=$((serving + 1))
+                  done
+                  ((serving == 0 || stores - 1 - serving >= 2))
+                - ready.sh
+                - "2080"
+                - /etc/postino/rollback/mail-mta-store-cf1e239f17
+                - /var/lib/postino/postino-data/store/identity
+                - mail-mta-store-ready.post.svc.cluster.local.
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
@@ -2434,6 +3016,7 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-rollback, mountPath: /etc/postino/rollback, readOnly: true}
             - {name: postino-tmp, mountPath: /tmp}
             - name: admin
               mountPath: /etc/postino/admin
@@ -2444,9 +3027,10 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-config
+            name: mail-mta-store-cf1e239f17
             items:
               - {key: store.toml, path: postino.toml}
+        - {name: postino-rollback, configMap: {name: mail-mta-rollback, optional: true}}
         # No sizeLimit: exceeding it would evict the store.
         - {name: postino-tmp, emptyDir: {}}
         - name: admin
@@ -2478,7 +3062,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-mta-cluster-init-44134b73
+  name: mail-mta-cluster-init-dc8a29b1
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -2562,8 +3146,7 @@ spec:
           configMap:
             name: mail-mta-scripts
         - name: tmp
-          emptyDir:
-            sizeLimit: 64Mi
+          emptyDir: {}
         - name: admin
           secret:
             secretName: mail-grpc-admin
@@ -2676,8 +3259,7 @@ spec:
               configMap:
                 name: mail-mta-scripts
             - name: tmp
-              emptyDir:
-                sizeLimit: 64Mi
+              emptyDir: {}
             - name: admin
               secret:
                 secretName: mail-grpc-admin
@@ -2685,6 +3267,452 @@ spec:
             - name: backups
               persistentVolumeClaim:
                 claimName: old-backups
+---
+# Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    imap = "0.0.0.0:2143"
+    imaps = "0.0.0.0:2993"
+    pop3 = "0.0.0.0:2110"
+    pop3s = "0.0.0.0:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  check-settings.sh: |
+    #!/usr/bin/env bash
+    # Fails if a role would not start with ROLE.toml, which is beside this script.
+    # usage: check-settings.sh ROLE [PREFIX…]
+    # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
+    set -uo pipefail
+    role=$1
+    if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
+        echo "ok: $role: $answer"
+        exit 0
+    fi
+    for prefix in "${@:2}"; do
+        if [ -z "$(compgen -e -- "$prefix")" ]; then
+            echo "warning: $role was not checked, because a Secret or ConfigMap of its variables is missing. Without it: $answer"
+            exit 0
+        fi
+    done
+    echo "REFUSED: $role would not start: $answer"
+    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
+    postino config readers >/dev/null 2>&1 ||
+        echo "The image is older than the chart. Use the chart's version, or let image.tag begin with the image's, such as 0.4.0."
+    exit 1
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mx.example.net"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = false
+  
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "0.0.0.0:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    imap = "mx.example.net"
+    mx = "mx.example.net"
+    outgoing = "out.mx.example.net"
+    pop3 = "mx.example.net"
+    submission = "mx.example.net"
+  
+    [public.ports]
+    account = 0
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 995
+    smtp = 25
+    submission = 587
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+    shards = 64
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    otlp_endpoint = "http://collector.tracing:4317"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _guard.yaml
+# Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-mta-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rollback
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  mail-mta-store-cf1e239f17: "3"
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -2769,6 +3797,152 @@ spec:
         defaultMode: 0440
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-mta-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-weight: "-1"
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: default
+  automountServiceAccountToken: false
+  dnsConfig:
+    options:
+    - name: ndots
+      value: "3"
+  enableServiceLinks: false
+  securityContext:
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 10001
+    runAsNonRoot: true
+    runAsUser: 10001
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: store
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command: ["bash","/settings/check-settings.sh","store"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POSTINO__GRPC__ADVERTISE
+          value: $(POD_NAME).mail-mta-store.post.svc.cluster.local:2090
+        - name: POSTINO__STORE__ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: POSTINO_CERTIFICATE
+          value: /etc/postino/admin/tls.crt
+        - name: POSTINO_KEY
+          value: /etc/postino/admin/tls.key
+        - name: POSTINO_AUTHORITIES
+          value: /etc/postino/admin/ca.crt
+        - name: POSTINO_TRUST_DOMAIN
+          value: postino.internal
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: routing
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command: ["bash","/settings/check-settings.sh","routing"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: queue
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command: ["bash","/settings/check-settings.sh","queue"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: $(POD_IP):2090
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: ingress
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command: ["bash","/settings/check-settings.sh","ingress"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: access
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command: ["bash","/settings/check-settings.sh","access"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+  volumes:
+    - {name: settings, configMap: {name: mail-mta-check-settings}}
+---
+# Source: postino/templates/objects.yaml
 # _guard.yaml
 apiVersion: v1
 kind: Pod
@@ -2786,7 +3960,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -2817,12 +3991,18 @@ spec:
           # cluster. It is the build of the revision that is to come, and knows its settings.
           #
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
-          # BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+          # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
+          # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
-              echo "To skip this check: --no-hooks"
+              if [ "${BACK:-}" = yes ]; then
+                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+              elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
+                  echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
+              fi
               exit 1
           }
           
@@ -2852,32 +4032,58 @@ spec:
                   sleep 1
               done
           }
-          find_member --wait-for-answers
-          if [ -z "$member" ]; then
-              [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
-              echo "ok: there is no cluster yet"
-              exit 0
-          fi
           
-          # Whether the cluster can take this build; "answer" names the nodes that belong to it.
-          takes_it() {
-              answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
-              # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
-              [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+          # Pods that are taken away take their votes with them. "answer" is that of `upgrade check --json`.
+          check_members() {
+              for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+                  [[ " $STORES " == *" $node "* ]] ||
+                      refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+              done
+              echo "ok: the cluster is ready for this revision"
           }
-          SECONDS=0
-          until takes_it; do
-              [ $SECONDS -lt "${PATIENCE:-60}" ] ||
-                  refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
-              sleep 1
-          done
           
-          # Pods that are taken away take their votes with them.
-          for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
-              [[ " $STORES " == *" $node "* ]] ||
-                  refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
-          done
-          echo "ok: the cluster is ready for this revision"
+          upgrade() {
+              find_member --wait-for-answers
+              if [ -z "$member" ]; then
+                  [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+                  echo "ok: there is no cluster yet"
+                  return
+              fi
+              SECONDS=0
+              until answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null); do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+                      refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+                  sleep 1
+              done
+              check_members
+          }
+          
+          refuse_known_harm() {
+              postino upgrade check-rollback --help >/dev/null 2>&1 || { refuse_known_harm_with_older_image; return; }
+              read -r -a arguments <<<"${STORES:?}"
+              [ "${WHEN_SCALED:-}" != Delete ] || arguments+=(--require-quorum)
+              postino upgrade check-rollback "${arguments[@]}" 2>&1 || refuse "this rollback could harm the cluster"
+          }
+          
+          # A binary before 0.5.0 needs a quorum, and names an unreadable level only in words.
+          refuse_known_harm_with_older_image() {
+              PATIENCE=${PATIENCE:-5} find_member --wait-for-answers
+              [ -z "$member" ] || answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null)
+              if [[ $answer == *'"order":'* ]]; then
+                  [[ $answer != *' this build"'* ]] || refuse "$(postino upgrade check --endpoint "$member" 2>&1)"
+                  check_members
+              elif [ "${WHEN_SCALED:-}" = Delete ] && [ -n "$member$silent" ]; then
+                  refuse "no quorum confirms that these are all members"
+              else
+                  echo "warning: there is no quorum, so nothing was checked. A store refuses data that it cannot read"
+              fi
+          }
+          
+          if [ "${BACK:-}" = yes ]; then
+              refuse_known_harm
+          else
+              upgrade
+          fi
           
       securityContext:
         allowPrivilegeEscalation: false
@@ -2887,8 +4093,12 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REPAIR
+          value: "2"
         - name: STORES
           value: "http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090 http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090 http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"
+        - name: WHEN_SCALED
+          value: "Retain"
         - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
         - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
         - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}

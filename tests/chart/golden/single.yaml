@@ -4,6 +4,457 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: mail-store-05908e2e5d
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+    shards = 16
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-routing-18dd636d9b
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-queue-5856ba8696
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-ingress-98d3b25ff4
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-access-6c9699ccf1
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    account = "[::]:2443"
+    admin = "off"
+    http = "[::]:2080"
+    imap = "[::]:2143"
+    imaps = "[::]:2993"
+    pop3 = "[::]:2110"
+    pop3s = "[::]:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: mail-config
   namespace: post
   labels:
@@ -21,236 +472,40 @@ metadata:
     postino/tracking-percent: "10"
     postino/reserve-percent: "1"
     postino/grpc: insecure
+# For pods from the chart of 0.4.0. While Helm sees one, these stay as they are.
 data:
-  store.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = true
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
-    
-    [store]
-    join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    shards = 16
-    
-    [store.database]
-    block_cache = "128 MiB"
-    write_buffer = "64 MiB"
-    
-    [store.tracking]
-    refusals_size = "3640 KiB"
-    size = "29120 KiB"
-    
-    [store_client]
-    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  routing.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = true
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [routing]
-    cached_domains = 100000
-    
-    [store_client]
-    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  queue.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = true
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    http = "[::]:2080"
-    
-    [net]
-    drain = "20s"
-    
-    [queue]
-    local_memory = "8 MiB"
-    waiting_letters = 20000
-    
-    [routing_client]
-    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-  ingress.toml: |
-    data = "/var/lib/postino/postino-data"
-    hostname = "mail.example.org"
-    
-    [access.rates]
-    exempt = []
-    
-    [auth]
-    concurrency = 8
-    plaintext = "never"
-    
-    [auth.throttle]
-    exempt = []
-    
-    [grpc]
-    insecure = true
-    
-    [ingress]
-    letter_memory = "256 MiB"
-    
-    [ingress.authentication]
-    exempt = []
-    
-    [ingress.rates]
-    exempt = []
-    
-    [ingress.spam]
-    allow_networks = []
-    
-    [listen]
-    admin = "off"
-    http = "[::]:2080"
-    smtp = "[::]:2525"
-    submission = "[::]:2587"
-    submissions = "[::]:2465"
-    
-    [net]
-    drain = "20s"
-    
-    [routing_client]
-    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
-    
-    [store_client]
-    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    
-    [telemetry]
-    format = "json"
-    log = "info,openraft=error"
-    sampling = 1
-    
-    [tls]
-    certificate = "/etc/postino/tls/tls.crt"
-    key = "/etc/postino/tls/tls.key"
-    
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
-    
+  
     [access]
     letter_memory = "192 MiB"
-    
+  
     [access.imap]
     cache = "256 MiB"
-    
+  
     [access.rates]
     exempt = []
-    
+  
     [auth]
     concurrency = 8
     plaintext = "never"
-    
+  
     [auth.throttle]
     exempt = []
-    
+  
     [grpc]
     insecure = true
-    
+  
     [ingress.authentication]
     exempt = []
-    
+  
     [ingress.rates]
     exempt = []
-    
+  
     [ingress.spam]
     allow_networks = []
-    
+  
     [listen]
     account = "[::]:2443"
     admin = "off"
@@ -259,24 +514,217 @@ data:
     imaps = "[::]:2993"
     pop3 = "[::]:2110"
     pop3s = "[::]:2995"
-    
+  
     [net]
     drain = "20s"
-    
+  
     [routing_client]
     endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
-    
+  
     [store_client]
     endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
-    
+  
     [telemetry]
     format = "json"
     log = "info,openraft=error"
     sampling = 1
-    
+  
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+    shards = 16
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -543,7 +991,7 @@ spec:
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
-# The store pods that are ready and not terminating. The preStop hook looks this name up.
+# The store pods that are ready and not terminating. The preStop hook and the readiness probe look this name up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -732,7 +1180,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 14433fe3b6d7cecf77dfbfe089c9f5f0f571a627f46e3bf24be2f7f11239768e
+        checksum/config: a925b893c966c948218b0991f6708ca636bfc08951c22e444f4135e7c2d10612
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -828,7 +1276,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-config
+            name: mail-routing-18dd636d9b
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -871,7 +1319,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: 417f737f8e53ef33e00e8081a35e7b8087e2c2182d9be93770a9505eee99ab38
+        checksum/config: 281f3ce714430246082182314660447dd763e765cb3e6fa73a1d813251605aa9
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -967,7 +1415,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-config
+            name: mail-queue-5856ba8696
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1010,7 +1458,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: ba7569bf2e771319f75799916967f4f1fbe02fc6a7cab0133c0090416671dcd7
+        checksum/config: d06ce81aac4b00c6d0816a0c1a99dc8dcb323f74d4fdd6d2a0567567d3268be5
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1104,7 +1552,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-config
+            name: mail-ingress-98d3b25ff4
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1151,7 +1599,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: c71a43c9310dd8d1d28daecd88963863c8f9aee0dc951e1a46f46d609a65f79b
+        checksum/config: f243cd5b91a23ccca139d881035bbf6019ceb1d7a7ebd6f9d3e66c47f280046b
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1247,7 +1695,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-config
+            name: mail-access-6c9699ccf1
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1304,7 +1752,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.5.0
       annotations:
-        checksum/config: addd29627c1688009f68c9b161962d157f2806abf30ddcad0bec9218b5bba921
+        checksum/config: 1cc98f391e292f873b279ed4b92ffb562c03179316a49de83e6a8ec7d5a97f76
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: default
@@ -1392,7 +1840,53 @@ spec:
             failureThreshold: 6
           # Ready is a store that knows leaders of all shards, and any other that has reached the store.
           readinessProbe:
-            grpc: {port: 2080, service: ready}
+            exec:
+              command:
+                - bash
+                - -c
+                - |
+                  #!/usr/bin/env bash
+                  # The readiness probe of a store pod: /readyz, with one exception. Kubernetes replaces the next pod only when this one
+                  # is ready, which needs a quorum. So a pod that a rollback has repaired also passes while two other stores do not serve.
+                  #
+                  # usage: ready.sh PORT REPAIR IDENTITY READY
+                  #   PORT      the HTTP port of the stores
+                  #   REPAIR    a file with the number of stores; it exists if this pod's revision is the target of a rollback or repair
+                  #   IDENTITY  a file that exists if this store belongs to a cluster
+                  #   READY     the DNS name of the store pods that are ready
+                  set -u
+                  port=$1 repair=$2 identity=$3 ready=$4
+                  
+                  # Sets "code" to the HTTP status at an address, and "page" to the response. Fails the probe if there is none.
+                  ask() {
+                      exec 3<>"/dev/tcp/$1/$port" || exit 1
+                      printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+                      read -r -t 30 _ code _ <&3 || exit 1
+                      read -r -t 30 -d '' page <&3
+                  }
+                  
+                  ask "${POD_IP:?}"
+                  [ "$code" != 200 ] || exit 0
+                  echo "${page#*$'\r\n\r\n'}"
+                  # No pod waits for pod 0. It stays unready, so that `helm --wait` and the upgrade checks see the outage.
+                  [[ -e $repair && -e $identity && ${POD_NAME:?} != *-0 ]] || exit 1
+                  
+                  # A DNS outage gives neither NXDOMAIN nor addresses.
+                  found=$(nslookup "$ready" 2>&1)
+                  addresses=$(awk '$1 == "Name:" { named = 1 } named && $1 == "Address:" { print $2 }' <<<"$found")
+                  [[ -n $addresses || $found == *NXDOMAIN* ]] || exit 1
+                  # A leader that has lost its quorum still answers 200, so a larger cluster may have some.
+                  serving=0 stores=$(<"$repair")
+                  for address in $addresses; do
+                      ask "$address"
+                      [ "$code" = 503 ] || serving=$((serving + 1))
+                  done
+                  ((serving == 0 || stores - 1 - serving >= 2))
+                - ready.sh
+                - "2080"
+                - /etc/postino/rollback/mail-store-05908e2e5d
+                - /var/lib/postino/postino-data/store/identity
+                - mail-store-ready.post.svc.cluster.local.
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
@@ -1409,13 +1903,15 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-rollback, mountPath: /etc/postino/rollback, readOnly: true}
             - {name: postino-tmp, mountPath: /tmp}
       volumes:
         - name: config
           configMap:
-            name: mail-config
+            name: mail-store-05908e2e5d
             items:
               - {key: store.toml, path: postino.toml}
+        - {name: postino-rollback, configMap: {name: mail-rollback, optional: true}}
         # No sizeLimit: exceeding it would evict the store.
         - {name: postino-tmp, emptyDir: {}}
   volumeClaimTemplates:
@@ -1433,6 +1929,418 @@ spec:
         resources:
           requests:
             storage: 5Gi
+---
+# Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access]
+    letter_memory = "192 MiB"
+  
+    [access.imap]
+    cache = "256 MiB"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    account = "[::]:2443"
+    admin = "off"
+    http = "[::]:2080"
+    imap = "[::]:2143"
+    imaps = "[::]:2993"
+    pop3 = "[::]:2110"
+    pop3s = "[::]:2995"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  check-settings.sh: |
+    #!/usr/bin/env bash
+    # Fails if a role would not start with ROLE.toml, which is beside this script.
+    # usage: check-settings.sh ROLE [PREFIX…]
+    # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
+    set -uo pipefail
+    role=$1
+    if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
+        echo "ok: $role: $answer"
+        exit 0
+    fi
+    for prefix in "${@:2}"; do
+        if [ -z "$(compgen -e -- "$prefix")" ]; then
+            echo "warning: $role was not checked, because a Secret or ConfigMap of its variables is missing. Without it: $answer"
+            exit 0
+        fi
+    done
+    echo "REFUSED: $role would not start: $answer"
+    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
+    postino config readers >/dev/null 2>&1 ||
+        echo "The image is older than the chart. Use the chart's version, or let image.tag begin with the image's, such as 0.4.0."
+    exit 1
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress]
+    letter_memory = "256 MiB"
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    admin = "off"
+    http = "[::]:2080"
+    smtp = "[::]:2525"
+    submission = "[::]:2587"
+    submissions = "[::]:2465"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  
+    [tls]
+    certificate = "/etc/postino/tls/tls.crt"
+    key = "/etc/postino/tls/tls.key"
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing]
+    cached_domains = 100000
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+  
+    [access.rates]
+    exempt = []
+  
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+  
+    [auth.throttle]
+    exempt = []
+  
+    [grpc]
+    insecure = true
+  
+    [ingress.authentication]
+    exempt = []
+  
+    [ingress.rates]
+    exempt = []
+  
+    [ingress.spam]
+    allow_networks = []
+  
+    [listen]
+    http = "[::]:2080"
+  
+    [net]
+    drain = "20s"
+  
+    [public]
+    account = "mail.example.org"
+    imap = "mail.example.org"
+    mx = "mail.example.org"
+    outgoing = "out.mail.example.org"
+    submission = "mail.example.org"
+  
+    [public.ports]
+    account = 8443
+    imap = 143
+    imaps = 993
+    managesieve = 0
+    pop3 = 0
+    pop3s = 0
+    smtp = 25
+    submission = 0
+    submissions = 465
+    web = 0
+  
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+  
+    [store]
+    join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+    shards = 16
+  
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+  
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+  
+    [store_client]
+    endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
+  
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+---
+# Source: postino/templates/objects.yaml
+# _guard.yaml
+# Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rollback
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  mail-store-05908e2e5d: "1"
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -1506,6 +2414,144 @@ spec:
         sizeLimit: 64Mi
 ---
 # Source: postino/templates/objects.yaml
+# _check-settings.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-check-settings
+  namespace: post
+  labels:
+    app.kubernetes.io/component: check-settings
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: postino-0.5.0
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-weight: "-1"
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: default
+  automountServiceAccountToken: false
+  dnsConfig:
+    options:
+    - name: ndots
+      value: "3"
+  enableServiceLinks: false
+  securityContext:
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 10001
+    runAsNonRoot: true
+    runAsUser: 10001
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: store
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","store"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: '[$(POD_IP)]:2090'
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POSTINO__GRPC__ADVERTISE
+          value: $(POD_NAME).mail-store.post.svc.cluster.local:2090
+        - name: POSTINO__STORE__ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: routing
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","routing"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: '[$(POD_IP)]:2090'
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: queue
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","queue"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: POSTINO__LISTEN__ADMIN
+          value: '[$(POD_IP)]:2090'
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: ingress
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","ingress"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+    - name: access
+      image: "localhost/postino:0.5.0"
+      imagePullPolicy: IfNotPresent
+      command: ["bash","/settings/check-settings.sh","access"]
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: settings, mountPath: /settings, readOnly: true}
+  volumes:
+    - {name: settings, configMap: {name: mail-check-settings}}
+---
+# Source: postino/templates/objects.yaml
 # _guard.yaml
 apiVersion: v1
 kind: Pod
@@ -1523,7 +2569,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
     openshift.io/required-scc: restricted-v2
 spec:
   restartPolicy: Never
@@ -1554,12 +2600,18 @@ spec:
           # cluster. It is the build of the revision that is to come, and knows its settings.
           #
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
-          # BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+          # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
+          # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
-              echo "To skip this check: --no-hooks"
+              if [ "${BACK:-}" = yes ]; then
+                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+              elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
+                  echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
+              fi
               exit 1
           }
           
@@ -1589,32 +2641,58 @@ spec:
                   sleep 1
               done
           }
-          find_member --wait-for-answers
-          if [ -z "$member" ]; then
-              [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
-              echo "ok: there is no cluster yet"
-              exit 0
-          fi
           
-          # Whether the cluster can take this build; "answer" names the nodes that belong to it.
-          takes_it() {
-              answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
-              # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
-              [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+          # Pods that are taken away take their votes with them. "answer" is that of `upgrade check --json`.
+          check_members() {
+              for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+                  [[ " $STORES " == *" $node "* ]] ||
+                      refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+              done
+              echo "ok: the cluster is ready for this revision"
           }
-          SECONDS=0
-          until takes_it; do
-              [ $SECONDS -lt "${PATIENCE:-60}" ] ||
-                  refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
-              sleep 1
-          done
           
-          # Pods that are taken away take their votes with them.
-          for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
-              [[ " $STORES " == *" $node "* ]] ||
-                  refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
-          done
-          echo "ok: the cluster is ready for this revision"
+          upgrade() {
+              find_member --wait-for-answers
+              if [ -z "$member" ]; then
+                  [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+                  echo "ok: there is no cluster yet"
+                  return
+              fi
+              SECONDS=0
+              until answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null); do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+                      refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+                  sleep 1
+              done
+              check_members
+          }
+          
+          refuse_known_harm() {
+              postino upgrade check-rollback --help >/dev/null 2>&1 || { refuse_known_harm_with_older_image; return; }
+              read -r -a arguments <<<"${STORES:?}"
+              [ "${WHEN_SCALED:-}" != Delete ] || arguments+=(--require-quorum)
+              postino upgrade check-rollback "${arguments[@]}" 2>&1 || refuse "this rollback could harm the cluster"
+          }
+          
+          # A binary before 0.5.0 needs a quorum, and names an unreadable level only in words.
+          refuse_known_harm_with_older_image() {
+              PATIENCE=${PATIENCE:-5} find_member --wait-for-answers
+              [ -z "$member" ] || answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null)
+              if [[ $answer == *'"order":'* ]]; then
+                  [[ $answer != *' this build"'* ]] || refuse "$(postino upgrade check --endpoint "$member" 2>&1)"
+                  check_members
+              elif [ "${WHEN_SCALED:-}" = Delete ] && [ -n "$member$silent" ]; then
+                  refuse "no quorum confirms that these are all members"
+              else
+                  echo "warning: there is no quorum, so nothing was checked. A store refuses data that it cannot read"
+              fi
+          }
+          
+          if [ "${BACK:-}" = yes ]; then
+              refuse_known_harm
+          else
+              upgrade
+          fi
           
       securityContext:
         allowPrivilegeEscalation: false
@@ -1624,8 +2702,12 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REPAIR
+          value: "2"
         - name: STORES
           value: "http://mail-store-0.mail-store.post.svc.cluster.local:2090"
+        - name: WHEN_SCALED
+          value: "Retain"
       resources:
         limits:
           memory: 128Mi

@@ -364,16 +364,8 @@ async fn below_the_feature_level_a_domain_is_added_and_mail_leaves_unsigned() ->
     Ok(())
 }
 
-#[tokio::test]
-async fn roles_with_their_own_certificates_rotate_and_sign() -> Result<()> {
-    let (postfix, dns) = (Postfix::start("remote.test").await?, Dns::start(&[]).await?);
-    let cluster = Cluster::builder()
-        .stores(3)
-        .tls()
-        .arguments(["--dns", &dns.address().to_string()])
-        .arguments(["--route", &format!("remote.test={}", postfix.address())])
-        .start()
-        .await?;
+/// With three stores and mutual TLS. `operator::provision` has the cluster.
+pub(crate) async fn rotate_and_sign(cluster: &Cluster, postfix: &Postfix, dns: &Dns) -> Result<()> {
     let done = async |store, words: &[&str]| cluster.command_at(store, words).await?.success();
     // Two of the stores forward the call to the leader.
     done("store-1", &["domain", "add", "second.test"]).await?;

@@ -27,6 +27,7 @@ mod mail_clients;
 mod mail_flow;
 mod migration;
 mod names;
+mod operator;
 mod outbound;
 mod passing_on;
 mod pods;
