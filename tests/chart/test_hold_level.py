@@ -12,5 +12,7 @@ class HoldLevel(unittest.TestCase):
                 free, held = chart.rendered(cluster), chart.rendered(cluster | {"cluster": {"holdLevel": 11}})
                 (store,) = dict(chart.tiers(held))["store"]["containers"]
                 self.assertIn({"name": "POSTINO__UPGRADE__HOLD_LEVEL", "value": "11"}, store["env"])
-                self.assertEqual([role for role, pod in chart.tiers(held) if pod != dict(chart.tiers(free))[role]], ["store"])
+                self.assertEqual(
+                    [role for role, pod in chart.tiers(held) if pod != dict(chart.tiers(free))[role]], ["store"]
+                )
                 self.assertEqual(*(chart.named(one, "ConfigMap", "-config") for one in (free, held)))

@@ -94,7 +94,9 @@ class Hook(unittest.TestCase):
 
     def test_it_does_not_wait_for_a_pull_secret_that_comes_with_the_release(self):
         values = {"image": {"pullSecrets": [{"name": "pull"}]}}
-        self.assertEqual(hook(chart.rendered(values))["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade,pre-rollback")
+        self.assertEqual(
+            hook(chart.rendered(values))["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade,pre-rollback"
+        )
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "pull", "namespace": chart.NAMESPACE}}
         values["extraObjects"] = [secret]
         self.assertNotIn("mail-postino-check-settings", dict(chart.pods(chart.rendered(values))))
@@ -130,7 +132,13 @@ class OldPods(unittest.TestCase):
             chart.rendered({"image": {"tag": "0.4.0"}, "config": {"inbound": {"limits": "on"}}})
 
     def test_pods_of_the_older_chart_can_restart(self):
-        values = {"config": {"inbound": {"limits": "on"}, "recovery": {"size_limit": "20Gi"}, "routing": {"dns": "10.96.0.53"}}}
+        values = {
+            "config": {
+                "inbound": {"limits": "on"},
+                "recovery": {"size_limit": "20Gi"},
+                "routing": {"dns": "10.96.0.53"},
+            }
+        }
         cluster = installed()
         rolling = upgrade([*cluster, pod("mail-postino-config")], values)
         self.assertEqual(*(chart.named(one, "ConfigMap", "-config")["data"] for one in (cluster, rolling)))
