@@ -18,7 +18,7 @@ RESTORE = {"restore": "20260102T021700Z"}
 
 def pods(objects):
     """The pods by component."""
-    components = (*chart.ROLES, "cluster-init", "provision", "check", "guard", "backup", "verify")
+    components = (*chart.ROLES, "cluster-init", "provision", "check-settings", "check", "guard", "backup", "verify")
     return {next(one for one in components if f"-{one}" in name): pod for name, pod in chart.pods(objects)}
 
 
@@ -180,7 +180,7 @@ class Rendered(unittest.TestCase):
         accounts = {name: pod["serviceAccountName"] for name, pod in pods(objects).items()}
         self.assertEqual(
             {name: account for name, account in accounts.items() if account != "mail-postino"},
-            {"store": "mail-postino-store", "backup": "theirs", "cluster-init": "theirs"},
+            {"store": "mail-postino-store", "backup": "theirs", "cluster-init": "theirs", "check-settings": "default"},
         )
         self.assertEqual(
             {
