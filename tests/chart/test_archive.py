@@ -45,7 +45,7 @@ class Rendered(unittest.TestCase):
         )
         for name, pod in pods(objects).items():
             self.assertEqual("log-keys" in str(pod) or "'log'" in str(pod), name == "store", name)
-            if name != "guard":
+            if name not in ("guard", "check-settings"):
                 self.assertEqual(rule(9000, "192.0.2.9/32") in egress(objects, name), name == "store", name)
         self.assertIn(rule(443), egress(objects, "store"))
 
