@@ -1,3 +1,11 @@
+{{/* Not empty if a patch applies to an object: (list PATCH KIND NAME). */}}
+{{- define "postino.patchMatches" -}}
+{{- $patch := index . 0 -}}
+{{- $kind := index . 1 -}}
+{{- $name := index . 2 -}}
+{{- if and (eq (default $kind $patch.kind) $kind) (eq (default $name $patch.name) $name) }}yes{{ end -}}
+{{- end -}}
+
 {{/*
 A manifest with its patches: (dict "manifest" TEXT "object" {the same, read} "patches" […]). What has none
 stays as it was written.

@@ -122,7 +122,7 @@ by which the others know it again when it comes back without its disk.
 {{- define "postino.patchesStoreProbe" -}}
 {{- $name := print (include "postino.fullname" .) "-store" -}}
 {{- range .Values.patches -}}
-{{- if and (eq (.kind | default "StatefulSet") "StatefulSet") (eq (.name | default $name) $name) -}}
+{{- if include "postino.patchMatches" (list . "StatefulSet" $name) -}}
 {{- range (((.merge.spec).template).spec).containers -}}
 {{- if and (eq (.name | default "") "postino") (hasKey (.readinessProbe | default dict) "grpc") }}yes{{ end -}}
 {{- end -}}

@@ -30,7 +30,7 @@ Copies the settings at or below some dotted paths: (list FROM PATHS INTO ""). Th
 {{- $name := print (include "postino.fullname" $) "-config" -}}
 {{- $text := "" -}}
 {{- range $.Values.patches -}}
-{{- if and (eq (.kind | default "ConfigMap") "ConfigMap") (eq (.name | default $name) $name) -}}
+{{- if include "postino.patchMatches" (list . "ConfigMap" $name) -}}
 {{- $text = get (.merge.data | default dict) $key | default $text -}}
 {{- end -}}
 {{- end -}}
@@ -38,15 +38,14 @@ Copies the settings at or below some dotted paths: (list FROM PATHS INTO ""). Th
 {{- end -}}
 
 {{/*
-The name of the ConfigMap with a role's settings: (list $ "ingress"), and the settings if the caller has them. It
+The name of the ConfigMap with a role's settings: (list $ "ingress" SETTINGS). It
 changes with what the role reads, which replaces its pods. The rest of the file changes in place. That is safe for the
 image and the variables that the hook has checked it with, so those are in the name too.
 */}}
 {{- define "postino.settingsName" -}}
 {{- $ := index . 0 -}}
 {{- $role := index . 1 -}}
-{{- $settings := dict -}}
-{{- if gt (len .) 2 }}{{- $settings = index . 2 }}{{- else }}{{- include "postino.config" (list $ $role $settings) }}{{- end -}}
+{{- $settings := index . 2 -}}
 {{- $read := dict -}}
 {{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
 {{- $inputs := list

@@ -20,7 +20,7 @@ patches of the values are applied to them (_patches.tpl).
 {{- $_ := set $.Rendered (printf "%s/%s" $object.kind ($object.metadata).name) $object -}}
 {{- $patches := list -}}
 {{- range $patch := $.Values.patches -}}
-{{- if and (eq (default $object.kind $patch.kind) $object.kind) (eq (default $object.metadata.name $patch.name) $object.metadata.name) -}}
+{{- if include "postino.patchMatches" (list $patch $object.kind ($object.metadata).name) -}}
 {{- $patches = append $patches $patch -}}
 {{- $unused = without $unused $patch -}}
 {{- end -}}
