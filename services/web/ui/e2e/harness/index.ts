@@ -2,6 +2,7 @@
 import { test as base, expect } from "@playwright/test";
 import { chargeTest } from "./cpu";
 import { serveFrom } from "./page";
+import { FaultyProxy } from "./proxy";
 import { type Account, Postino } from "./server";
 
 export { expect } from "@playwright/test";
@@ -68,4 +69,15 @@ export const test = plainTest.extend<Fixtures, { server: Postino }>({
     },
     { auto: true },
   ],
+});
+
+/** The browser reaches the shared server through `proxy`. */
+export const proxiedTest = test.extend<{ proxy: FaultyProxy }>({
+  proxy: async ({ server }, use) => {
+    const proxy = new FaultyProxy(server.url);
+    await proxy.start();
+    await use(proxy);
+    proxy.stop();
+  },
+  baseURL: ({ proxy }, use) => use(proxy.url),
 });
