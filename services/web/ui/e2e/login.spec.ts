@@ -10,7 +10,11 @@ async function fillLogin(page: Page, account: Account): Promise<void> {
   await button(page, "Log in").click();
 }
 
-test("the login form refuses a wrong password and takes the right one", async ({ page, alice }) => {
+test("the login form refuses a wrong password and takes the right one, and a logout outlasts its tab", async ({
+  page,
+  context,
+  alice,
+}) => {
   await page.goto("/");
   await page.getByLabel("Email address").fill(alice.address);
   await page.getByLabel("Password").fill("wrong password");
@@ -21,6 +25,25 @@ test("the login form refuses a wrong password and takes the right one", async ({
   await page.getByLabel("Password").fill(alice.password);
   await page.keyboard.press("Enter");
   await expect(page.getByLabel("Password")).toBeHidden();
+  const expiries = async () =>
+    (await context.cookies()).filter(({ name }) => name === "postino").map(({ expires }) => expires);
+  expect(await expiries()).toEqual([-1]);
+
+  await button(page, "Account").click();
+  await context.setOffline(true);
+  await item(page, "Log out").click();
+  await expect(page.getByText("Your mail is hidden")).toBeVisible();
+  expect(await page.content()).not.toMatch(/Inbox|alice/);
+  await screenshots(page, "logout");
+  await page.close();
+  await context.setOffline(false);
+  const next = await context.newPage();
+  await next.goto("/");
+  await next.getByLabel("Keep me logged in").check();
+  expect((await next.request.get("/api/session")).status()).toBe(401);
+  await fillLogin(next, alice);
+  await expect(button(next, "Account")).toBeVisible();
+  expect((await expiries())[0]).toBeGreaterThan(Date.now() / 1000 + 29 * 86_400);
 });
 
 test("a logout saves the drafts of other tabs, and empties them", async ({ page, context, server, alice }) => {

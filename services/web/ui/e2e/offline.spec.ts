@@ -1,6 +1,6 @@
 import type { Page, Route } from "@playwright/test";
-import { composer, emailsIn, field, setUndo } from "./composer";
-import { type Account, compose, deliver, expect, logIn, screenshots, test, until } from "./harness";
+import { composer, emailsIn, field, outbox, setUndo } from "./composer";
+import { type Account, compose, deliver, expect, logIn, proxiedTest, screenshots, test, until } from "./harness";
 import { button, folder, item, row, rows } from "./mailbox";
 
 const SETTINGS = "/#/settings/general";
@@ -42,7 +42,7 @@ test("recent mail is read, answered and filed offline, after a reload", async ({
   await expect(field(page, "Message")).toBeFocused();
   await page.keyboard.type("Gladly");
   await button(page, "Send").click();
-  await expect(page.locator(".composer.minimised")).toContainText("Outbox");
+  await expect(outbox(page)).toBeVisible();
   await screenshots(page, "offline");
   const toolbar = page.locator(".conversation .toolbar");
   await button(toolbar, "Archive").click();
@@ -91,7 +91,7 @@ test("single messages are labelled and answered while the connection hangs", asy
   await item(page, "Labels…").click();
   await page.getByLabel("New label").fill("A/B~C");
   await button(page, "Apply").click();
-  await expect(page.locator(".message-marks > *")).toHaveText(["High importance", "a/b~c"]);
+  await expect(page.locator(".message-marks > *")).toHaveText(["High importance", "A/B~C"]);
   await button(page.locator(".answers"), "Reply").click();
   await expect(field(page, "Message")).toContainText("Lunch?");
   await expect(composer(page)).not.toContainText(/secret|hidden text/);
@@ -101,12 +101,14 @@ test("single messages are labelled and answered while the connection hangs", asy
   await context.setOffline(true);
   isHanging = false;
   for (const route of held) await route.abort().catch(() => undefined);
-  await expect(page.locator(".composer.minimised")).toContainText("Outbox");
+  await expect(outbox(page)).toBeVisible();
   await context.setOffline(false);
   const reply = await until("the reply", async () => (await emailsIn(server, bob, "inbox"))[0]);
   expect(reply.from).toMatchObject([{ email: shop }]);
   await expect.poll(() => emailsIn(server, alice, "inbox")).toMatchObject([{ keywords: { "a/b~c": true } }]);
-  await expect(page.locator(".message-marks")).toContainText("A/B~C");
+  await expect
+    .poll(() => server.jmap(alice, "Preferences/get", {}))
+    .toMatchObject({ list: [{ labels: [{ name: "A/B~C" }] }] });
   await expect(page.locator(".composer")).toHaveCount(0);
 
   await context.setOffline(true);
@@ -114,25 +116,77 @@ test("single messages are labelled and answered while the connection hangs", asy
   await page.locator("#conversation-title").click();
   await page.keyboard.press("s");
   await expect.poll(waiting).toBe(true);
-  // The harness accepts every dialog, so the page declines the first two questions itself.
+  // The harness accepts every dialog, so the page declines the first question itself.
   await page.evaluate(() => {
     const ask = confirm.bind(window);
     let declined = 0;
-    window.confirm = (text) => declined++ >= 2 && ask(text);
-    location.hash = "#/settings/general";
+    window.confirm = (text) => declined++ >= 1 && ask(text);
   });
-  await page.getByLabel("This is my own device").click();
-  await expect(page.getByLabel("This is my own device")).toBeChecked();
   await button(page, "Account").click();
   await item(page, "Log out").click();
   await expect(page.getByText("You are still logged in.")).toBeVisible();
   expect(await waiting()).toBe(true);
   await button(page, "Account").click();
   await item(page, "Log out").click();
-  await expect(page.getByText(/You are still logged in\..*cannot be reached/)).toBeVisible();
+  await expect(page.getByText("Your mail is hidden")).toBeVisible();
   expect(await waiting()).toBe(false);
-  expect(incidents.splice(0)).toEqual([expect.stringContaining("only on this device")]);
+  expect(incidents.splice(0)).toEqual([expect.stringContaining("not reached the server")]);
+  await context.setOffline(false);
+  await expect(page.getByLabel("Email address")).toHaveValue("");
 });
+
+proxiedTest(
+  "an outage works like a lost connection, and a late request undoes nothing",
+  async ({ page, context, server, network, alice, bob }) => {
+    await deliver(server, alice, { from: bob.address, subject: "Question", html: "<p>Lunch at <b>noon</b>?</p>" });
+    const { id } = await until("the message", async () => (await emailsIn(server, alice, "inbox"))[0]);
+    const { accountId, ids } = await server.jmap(alice, "Mailbox/query", { filter: { role: "drafts" } });
+    const draft = { mailboxIds: { [ids[0]]: true }, keywords: { $draft: true }, subject: "Half" };
+    await server.jmap(alice, "Email/set", { create: { draft } });
+    await markAsOwn(page, alice);
+    // A change that a page of 0.4.0 has stored.
+    const old = {
+      [`postino.offline ${accountId} 000000001 a`]: JSON.stringify([[id, { keywords: { $flagged: true } }]]),
+    };
+    await page.evaluate((items) => void Object.assign(localStorage, items), old);
+    network.fateOf = () => ({ isLost: true, failure: 503 });
+    await page.goto("/");
+    await row(page, "Question").click();
+    await expect(page.frameLocator("iframe").getByText("Lunch at noon?")).toBeVisible();
+    await button(page.locator(".conversation .toolbar"), "Archive").click();
+    const tab = await context.newPage();
+    await tab.goto("/");
+    await expect(tab.getByText("No messages here.")).toBeVisible();
+    await page.close();
+    await tab.getByRole("link", { name: "Starred" }).click();
+    await expect(rows(tab)).toHaveText([/Question/]);
+    await folder(tab, "Drafts").click();
+    await row(tab, "Half").click();
+    await field(tab, "To").fill("bo");
+    await expect(tab.getByRole("option", { name: bob.address })).toBeVisible();
+    await field(tab, "To").fill("");
+    await button(tab, "Save and close").click();
+    network.fateOf = () => ({});
+    const archived = [{ keywords: { $seen: true, $flagged: true } }];
+    await expect.poll(() => emailsIn(server, alice, "archive")).toMatchObject(archived);
+
+    await folder(tab, "Archive").click();
+    await row(tab, "Question").click();
+    const isMove = (body: unknown): boolean => String(body).includes("mailboxIds/");
+    network.fateOf = ({ body }) => (isMove(body) ? { isLost: true, failure: 504, hasLateCopy: true } : {});
+    const lost = tab.waitForResponse((response) => response.status() === 504);
+    await button(tab.locator(".conversation .toolbar"), "Delete").click();
+    await lost;
+    await expect(rows(tab)).toHaveCount(0);
+    await tab.keyboard.press("z");
+    await expect(rows(tab)).toHaveCount(1);
+    network.fateOf = () => ({});
+    await tab.waitForFunction(() => !Object.keys(localStorage).join().includes("postino.action"));
+    await network.deliverLate();
+    expect(await emailsIn(server, alice, "archive")).toMatchObject(archived);
+    expect(await emailsIn(server, alice, "trash")).toEqual([]);
+  },
+);
 
 test("a release replaces the stored pages, and the end of a login erases the mail", async ({
   page,
@@ -166,10 +220,17 @@ test("a release replaces the stored pages, and the end of a login erases the mai
   await expect.poll(() => cached(page, "mail")).toBe("");
 
   await markAsOwn(page, alice);
+  // A deleted cache stays on the disk while a page refers to it, so it must be empty.
+  const witness = await context.newPage();
+  await witness.goto("/assets/licences.txt");
+  const cache = await witness.evaluateHandle(() => caches.open("mail"));
+  const entries = () => cache.evaluate(async (own) => (await own.keys()).length);
+  expect(await entries()).toBeGreaterThan(0);
   await button(page, "Account").click();
   await item(page, "Log out").click();
   await expect(page.getByLabel("Email address")).toHaveValue("");
   expect(await cached(page, "mail")).toBe("");
+  expect(await entries()).toBe(0);
   expect(await page.evaluate(() => Object.keys(localStorage).join())).not.toContain("offline");
 });
 

@@ -113,7 +113,10 @@ test("the keyboard does everything, and a failed change is taken back", async ({
   await expect(rows(page)).toHaveCount(1);
   await expect.poll(() => held.length).toBeGreaterThan(0);
   await held[0]?.fulfill({ status: 503 });
-  await expect(page.getByText("temporarily unavailable")).toBeVisible();
+  await expect.poll(() => held.length).toBeGreaterThan(1);
+  await expect(rows(page)).toHaveCount(1);
+  await held[1]?.fulfill({ status: 403, json: { detail: "Not allowed." } });
+  await expect(page.getByText("Not allowed.")).toBeVisible();
   await expect(rows(page)).toHaveCount(2);
 
   await press("?");

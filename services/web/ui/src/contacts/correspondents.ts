@@ -19,6 +19,14 @@ type Found = GetResponse<Partial<Record<"from" | "to" | "cc", Address[] | null>>
 
 const words = (text: string): string => ` ${folded(text)}`.replace(/[^\p{L}\p{N}]+/gu, " ");
 
+/** Whether an address is worth suggesting for this text. */
+export const fitting =
+  (text: string) =>
+  (address: Address): boolean =>
+    isValid(address) &&
+    !UNATTENDED.test(address.email) &&
+    [address.name ?? "", address.email].some((own) => words(own).includes(words(text)));
+
 /** Recipients and then senders, each by the number of messages. */
 async function search(text: string): Promise<Address[]> {
   const wanted = phrase(text);
@@ -33,15 +41,13 @@ async function search(text: string): Promise<Address[]> {
     ...lookUp(0, { from: wanted, inMailboxOtherThan: ignored }, ["from"]),
     ...(sentId ? lookUp(2, { operator: "AND", conditions: [{ inMailbox: sentId }, addressed] }, ["to", "cc"]) : []),
   );
-  const fits = (address: Address): boolean =>
-    isValid(address) &&
-    !UNATTENDED.test(address.email) &&
-    [address.name ?? "", address.email].some((own) => words(own).includes(words(text)));
   return [sent, received].flatMap((found) => {
     const all = (found?.list ?? []).flatMap(({ from, to, cc }) => [from, to, cc].flatMap((list) => list ?? []));
     const counts = new Map<string, number>();
     for (const address of all) counts.set(keyOf(address), (counts.get(keyOf(address)) ?? 0) + 1);
-    return distinct(all.filter(fits)).sort((a, b) => (counts.get(keyOf(b)) ?? 0) - (counts.get(keyOf(a)) ?? 0));
+    return distinct(all.filter(fitting(text))).sort(
+      (a, b) => (counts.get(keyOf(b)) ?? 0) - (counts.get(keyOf(a)) ?? 0),
+    );
   });
 }
 

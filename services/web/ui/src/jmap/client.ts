@@ -1,7 +1,13 @@
-import { HttpError, isExpired, request } from "../shared/http";
+import { type Attempt, perform } from "../actions";
+import { requestWithin } from "../actions/request";
+import { judgeFailure, type Verdict } from "../actions/retry";
+import { numbered } from "../actions/sequence";
+import { nextSequence } from "../actions/storage";
+import { HttpError, isExpired, request, verdictOf } from "../shared/http";
 import { common } from "../shared/messages";
 import { adoptAccounts, isRevoked, openShared, sharedAccounts, sharedId } from "./accounts";
 import type { Failure, SetResponse } from "./types";
+import { asFirst, failuresOf, type Invocation, isWrite, refusalsOf, withoutRefiling } from "./writes";
 
 export interface Session {
   /** The account whose mail the page shows. */
@@ -42,8 +48,6 @@ interface SessionObject {
   primaryAccounts: { [MAIL]: string };
   state: string;
 }
-
-type Invocation = [name: string, arguments: unknown, id: string];
 
 interface Exchange {
   methodCalls: unknown[];
@@ -153,13 +157,14 @@ export class JmapError extends Error {
   constructor(readonly failure: Failure) {
     super(failure.type === "serverUnavailable" ? common.unavailable : (failure.description ?? failure.type));
   }
+
+  get verdict(): Verdict {
+    return judgeFailure(this.failure.type);
+  }
 }
 
 /** Whether a request may work if it is repeated. It may have been carried out already. */
-export function isTemporary(error: unknown): boolean {
-  if (error instanceof HttpError) return error.isTemporary;
-  return error instanceof JmapError && error.failure.type.startsWith("server");
-}
+export const isTemporary = (error: unknown): boolean => verdictOf(error) !== "refusal";
 
 /** For `catch`: gives undefined if a method has failed with this error. */
 export const unless =
@@ -191,15 +196,31 @@ export function ref(index: number, name: string, path: string): object {
 export const pointer = (...path: string[]): string =>
   path.map((key) => key.replaceAll("~", "~0").replaceAll("/", "~1")).join("/");
 
+type Answer = Omit<Exchange, "methodCalls">;
+const API = "/jmap/api";
+
+const hasWrite = (calls: Call[]): boolean => calls.some(([method]) => isWrite(method));
+
+function post(calls: Call[], body: object, attempt: Attempt | undefined): Promise<Answer> {
+  if (!attempt) return request("POST", API, body);
+  if (!hasWrite(calls)) return requestWithin(attempt, "POST", API, body);
+  return numbered(attempt, JSON.stringify(body), nextSequence, async (sequence, isRepeat) => {
+    const answer = await requestWithin<Answer>(attempt, "POST", API, body, { "Postino-Sequence": sequence });
+    const methodResponses = withoutRefiling(answer.methodResponses).map((response) =>
+      isRepeat ? asFirst(calls[Number(response[2])]?.[0] ?? "", response) : response,
+    );
+    return { ...answer, methodResponses, failures: failuresOf(methodResponses).map(({ type }) => type) };
+  });
+}
+
 /** Throws the first error, also that of an implicit call. */
-async function responsesTo(calls: Call[]): Promise<Invocation[]> {
+async function responsesTo(calls: Call[], attempt?: Attempt): Promise<Invocation[]> {
   const using = capabilitiesFor(calls);
   const methodCalls = calls.map(
     ([method, given], index) => [method, { accountId: accountOf(method), ...given }, String(index)] as const,
   );
   const known = prefetched.find((exchange) => canonical(exchange.methodCalls) === canonical(methodCalls));
-  const { methodResponses, sessionState } =
-    known ?? (await request<Omit<Exchange, "methodCalls">>("POST", "/jmap/api", { using, methodCalls }));
+  const { methodResponses, sessionState } = known ?? (await post(calls, { using, methodCalls }, attempt));
   if (!known) followSession(sessionState);
   const [, error, index] = methodResponses.find(([name]) => name === "error") ?? [];
   const failure = error as Failure | undefined;
@@ -208,27 +229,53 @@ async function responsesTo(calls: Call[]): Promise<Invocation[]> {
   return methodResponses;
 }
 
-/** Runs calls in one request and returns their results. Throws the first error, also that of an implicit call. */
-export async function batch<T extends unknown[]>(...calls: { [K in keyof T]: Call }): Promise<T> {
-  const methodResponses = await responsesTo(calls);
-  return calls.map((_, index) => methodResponses.find(([, , id]) => id === String(index))?.[1]) as T;
+export interface Jmap {
+  /** Runs calls in one request and returns their results. Throws the first error, also that of an implicit call. */
+  batch<T extends unknown[]>(...calls: { [K in keyof T]: Call }): Promise<T>;
+  call<T>(method: string, given?: object): Promise<T>;
+  /** Also returns the result of the implicit `/set` that follows the call (RFC 8621 section 7.5). */
+  callWithImplicit<T>(method: string, given: object): Promise<[T, SetResponse | undefined]>;
+  /** A `/set` that throws if any object is refused. */
+  set<T = { id: string }>(type: string, given: object): Promise<SetResponse<T>>;
 }
 
-export async function call<T>(method: string, given: object = {}): Promise<T> {
-  const [result] = await batch<[T]>([method, given]);
-  return result;
+function over(send: (calls: Call[]) => Promise<Invocation[]>): Jmap {
+  const call = async <T>(method: string, given: object = {}) => (await send([[method, given]]))[0]?.[1] as T;
+  return {
+    call,
+    async batch<T>(...calls: Call[]) {
+      const responses = await send(calls);
+      return calls.map((_, index) => responses.find(([, , id]) => id === String(index))?.[1]) as T;
+    },
+    async callWithImplicit<T>(method: string, given: object) {
+      const [own, implicit] = await send([[method, given]]);
+      return [own?.[1] as T, implicit?.[1] as SetResponse | undefined];
+    },
+    async set<T>(type: string, given: object) {
+      const response = await call<SetResponse<T>>(`${type}/set`, given);
+      const [failure] = refusalsOf(response);
+      if (failure) throw new JmapError(failure);
+      return response;
+    },
+  };
 }
 
-/** Also returns the result of the implicit `/set` that follows the call (RFC 8621 section 7.5). */
-export async function callWithImplicit<T>(method: string, given: object): Promise<[T, SetResponse | undefined]> {
-  const [own, implicit] = await responsesTo([[method, given]]);
-  return [own?.[1] as T, implicit?.[1] as SetResponse | undefined];
+/** The calls of an action. Each is tried once, and writes carry the lane's sequence number. */
+export const within = (attempt: Attempt): Jmap => over((calls) => responsesTo(calls, attempt));
+
+/** One try outside the queue, for a write that is no change of the user's. */
+export const direct = over(responsesTo);
+
+function enqueue(calls: Call[]): Promise<Invocation[]> {
+  return perform("changes", async (attempt) => {
+    const responses = await responsesTo(calls, attempt);
+    const unknown = failuresOf(responses).find(({ type }) => judgeFailure(type) !== "refusal");
+    if (unknown) throw new JmapError(unknown);
+    return responses;
+  });
 }
 
-/** A `/set` that throws if any object is refused. */
-export async function set<T = { id: string }>(type: string, given: object): Promise<SetResponse<T>> {
-  const response = await call<SetResponse<T>>(`${type}/set`, given);
-  const [failure] = Object.values({ ...response.notCreated, ...response.notUpdated, ...response.notDestroyed });
-  if (failure) throw new JmapError(failure);
-  return response;
-}
+/** A read is tried once. A write waits in the lane "changes", so an action of that lane must use `within`. */
+export const { batch, call, callWithImplicit, set } = over((calls) =>
+  hasWrite(calls) ? enqueue(calls) : responsesTo(calls),
+);

@@ -1,8 +1,5 @@
 // New labels, and the account's list of them.
-import { effect } from "@preact/signals";
-import { loadPreferences, preferences, updatePreferences } from "../settings/preferences";
-import { isOffline } from "../shared/http";
-import { toastError } from "../shared/overlays";
+import { updatePreferences } from "../settings/preferences";
 import { encode, isLabel, type Label, MAX_KEYWORD } from "./keyword";
 import { t } from "./messages";
 import { findLabels } from "./state";
@@ -19,17 +16,5 @@ export function parseLabel(text: string): Label | undefined {
 
 /** Adds those that the account's list lacks. */
 export async function saveLabels(used: Label[]): Promise<void> {
-  if (used.length === 0) return;
-  // The update replaces the whole list, which may not have been loaded yet.
-  await loadPreferences();
-  const { labels } = preferences.value;
-  const fresh = used.filter(({ keyword }) => !labels.some((label) => label.keyword === keyword));
-  if (fresh.length === 0) return;
-  if (!isOffline.value) return updatePreferences({ labels: [...labels, ...fresh] });
-  // The list came from the offline copy, and may be out of date.
-  const stop = effect(() => {
-    if (isOffline.value) return;
-    stop();
-    saveLabels(fresh).catch(toastError);
-  });
+  if (used.length > 0) await updatePreferences({ newLabels: used });
 }

@@ -1,9 +1,10 @@
 import { effect } from "@preact/signals";
 import type { JSX } from "preact";
+import { resumeActions } from "../actions";
 import { LazyReminders } from "../calendar";
 import { Composers } from "../compose";
 import { isRevoked, sharedId } from "../jmap/accounts";
-import { connect } from "../jmap/client";
+import { connect, session } from "../jmap/client";
 import { noteLabels } from "../labels/state";
 import { resumeNotifications } from "../notifications/subscription";
 import { resumeOffline } from "../offline";
@@ -14,6 +15,8 @@ import { Await } from "../shared/Status";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { area } from "./areas";
+import { showWaiting } from "./changes";
+import { adoptOldChanges } from "./filing";
 import { listing } from "./listing";
 import { adoptMailboxes, loadMailboxes, mailboxes } from "./mailboxes";
 import { expectPaint, painted } from "./paint";
@@ -53,6 +56,9 @@ const early = prepare().catch(() => false);
 /** Runs once the user is known, which the work after the paint needs too. */
 async function boot(): Promise<true> {
   if (!(await early)) await prepare();
+  showWaiting();
+  resumeActions(session().ownId);
+  void adoptOldChanges();
   expectPaint();
   return true;
 }

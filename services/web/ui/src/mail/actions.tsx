@@ -6,7 +6,7 @@ import { ask, toast, toastError } from "../shared/overlays";
 import { navigate } from "../shared/router";
 import { t as sharing } from "../sharing/messages";
 import { may, mayAddTo, mayChange } from "../sharing/rights";
-import { change, destroy, findAgain, findAll, type Members, unsampled, working } from "./changes";
+import { change, destroy, findAll, type Members, unsampled, working } from "./changes";
 import { countOmitted, type Filed, isStarred, isUnread, mailboxesOf, withPending } from "./emails";
 import { groupingChoice } from "./grouping";
 import { type Listing, listing, type Row } from "./listing";
@@ -163,12 +163,8 @@ export function remove(target: Target): void {
     isDestructive: true,
     body: <DeleteWarning messages={Array.isArray(threads) ? threads.flat().length : source.totalEmails} />,
     onSubmit: async () => {
-      // A selected email may have been restored elsewhere since.
-      const now = await (Array.isArray(threads) ? findAgain(threads.flat()) : findAll(threads.all));
-      await destroy(
-        now.filter(({ mailboxIds }) => mailboxIds[source.id]),
-        source.id,
-      );
+      const emails = Array.isArray(threads) ? threads.flat() : await findAll(threads.all);
+      await destroy(emails, source.id);
       target.selectedIn?.clearSelection();
       if (target.isOpen) closeConversation();
     },

@@ -1,77 +1,73 @@
 // Writes changes of emails: shown at once, sent in order, and undoable.
-import { batch, call, ifUnknown, JmapError, pointer, ref, session, set } from "../jmap/client";
-import type { GetResponse, Mailbox, QueryResponse, SetResponse } from "../jmap/types";
-import { resumeOffline } from "../offline";
-import { isOffline } from "../shared/http";
+import { isDurable } from "../actions";
+import { batch, call, ifUnknown, ref, session } from "../jmap/client";
+import type { GetResponse, Mailbox, QueryResponse } from "../jmap/types";
+import { HttpError, isOffline } from "../shared/http";
 import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
-import { type Change, chunks, FILED, type Filed, pending, shownIn } from "./emails";
-import { findRole, withRole } from "./mailboxes";
+import { when } from "../shared/when";
+import { type Change, chunks, FILED, type Filed, isDraft, pending, shownIn } from "./emails";
+import { type Filing, filingOf, filings, PROPERTIES } from "./filing";
+import { findRole } from "./mailboxes";
 import { t } from "./messages";
 import { NEWEST_FIRST } from "./order";
-import { cancelSending, scheduled } from "./scheduled";
+import { scheduled } from "./scheduled";
 import type { Filter } from "./search";
-import { refreshAll } from "./sync";
+import { hasFailed, refreshAll } from "./sync";
 
-export type Changes = Map<string, Change>;
-const PROPERTIES = ["mailboxIds", "keywords"] as const;
+type Changes = Map<string, Change>;
 const UNDO_MS = 10_000;
 
-let queue: Promise<unknown> = Promise.resolve();
 let last: { undo: () => void; dismiss: () => void } | undefined;
+/** The changes in `pending`, by the id of their action. */
+const shown = new Map<string, Changes>();
 
-function patch(change: Change): object {
-  const entries = PROPERTIES.flatMap((property) =>
-    Object.entries(change[property] ?? {}).map(([member, is]) => [pointer(property, member), is || null]),
-  );
-  return Object.fromEntries(entries);
+const isWaiting = (id: string): boolean => filings.list.value.some((action) => action.id === id);
+
+/** Shows changes until their action has finished, and the screen has the server's state after it. */
+async function show(id: string, changes: Changes): Promise<void> {
+  shown.set(id, changes);
+  pending.value = [...shown.values()];
+  // The offline copy lists the emails that the change adds to this list.
+  if (isOffline.value && isDurable()) void refreshAll();
+  await when(() => !isWaiting(id));
+  await refreshAll();
+  while (hasFailed()) await when(() => !hasFailed()).then(refreshAll);
+  // An earlier change must not outlast the one that has undone it.
+  for (const earlier of shown.keys()) if (shown.has(id) && !isWaiting(earlier)) shown.delete(earlier);
+  pending.value = [...shown.values()];
 }
 
-/** Sends all changes, and then throws the first refusal. */
-export async function sendNow(changes: Changes): Promise<void> {
-  let refusal: JmapError | undefined;
-  for (const chunk of chunks([...changes], session().maxObjectsInSet)) {
-    const update = Object.fromEntries(chunk.map(([id, change]) => [id, patch(change)]));
-    const { notUpdated } = await call<SetResponse>("Email/set", { update });
-    const failure = Object.values(notUpdated ?? {}).find(({ type }) => type !== "notFound");
-    if (failure) refusal ??= new JmapError(failure);
-  }
-  if (refusal) throw refusal;
-}
-
-/** On the user's own device, the changes wait there while the server cannot be reached. */
-async function send(changes: Changes): Promise<void> {
-  const offline = await resumeOffline();
-  return offline ? offline.sendOrKeep(changes) : sendNow(changes);
-}
-
-/** Cancels the sending of the emails that go to Trash. The undo then moves them to Drafts. */
-async function cancelTrashed(forward: Changes, backward: Changes): Promise<void> {
-  const trash = findRole("trash")?.id ?? "";
-  const trashed = [...forward].flatMap(([id, { mailboxIds }]) => (mailboxIds?.[trash] ? id : []));
-  const sent = findRole("sent")?.id ?? "";
-  const mayBeScheduled = (id: string): boolean =>
-    scheduled.value.has(id) || forward.get(id)?.mailboxIds?.[sent] === false;
-  const canceled = await cancelSending(trashed).catch(async (error) => {
-    if (isOffline.value && !trashed.some(mayBeScheduled) && (await resumeOffline())) return [];
-    throw error;
+/** Shows the waiting changes of all tabs. Call it once. */
+export function showWaiting(): void {
+  filings.list.subscribe((actions) => {
+    for (const { id, data } of actions) {
+      if (data.accountId === session().accountId && !shown.has(id)) void show(id, new Map(data.changes));
+    }
   });
-  for (const id of canceled) {
-    backward.set(id, { mailboxIds: { [trash]: false, [(await withRole("drafts")).id]: true } });
-  }
 }
 
-/** Rejects if `prepare` or any change has failed. The screen then shows what the server has. */
-async function write(changes: Changes, prepare?: () => Promise<void>, transmit = send): Promise<void> {
-  pending.value = [...pending.value, changes];
-  const sent = queue.then(prepare).then(() => transmit(changes));
-  queue = sent.catch(() => undefined);
-  try {
-    await sent;
-  } finally {
-    await refreshAll();
-    pending.value = pending.value.filter((other) => other !== changes);
-  }
+/** Rejects if the server refuses a change. Without a connection it resolves, and a toast shows a later refusal. */
+export async function write(changes: Changes, details?: Partial<Filing>): Promise<void> {
+  const { id, result } = filings.add({ ...filingOf(changes), ...details });
+  const isShown = (): boolean => pending.value.some((other) => other === shown.get(id));
+  await when(() => isOffline.value || !isShown() || (!isWaiting(id) && hasFailed()));
+  if (isWaiting(id)) result.catch(toastError);
+  else await result;
+}
+
+/** Waits for the changes that are on their way. Throws if they cannot reach the server. */
+async function afterChanges(): Promise<void> {
+  const id = filings.list.peek().at(-1)?.id ?? "";
+  await when(() => isOffline.value || !isWaiting(id));
+  if (isWaiting(id)) throw new HttpError(0, "");
+}
+
+/** The emails that are no drafts and go to Trash. That cancels their sending, if it is pending. */
+function unsentOf(emails: Filed[], changes: Changes): Filing["unsent"] {
+  const [trashId = "", draftsId] = [findRole("trash")?.id, findRole("drafts")?.id];
+  const trashed = emails.filter((email) => !isDraft(email) && changes.get(email.id)?.mailboxIds?.[trashId]);
+  return draftsId && trashed.length ? { ids: trashed.map(({ id }) => id), draftsId } : undefined;
 }
 
 /** The parts of the changes that have an effect, and their inverses. */
@@ -92,20 +88,22 @@ function plan(emails: Filed[], changeOf: (email: Filed) => Change): [Changes, Ch
   return [forward, backward];
 }
 
-/** With `done`, a toast shows that text and offers to undo the change. `transmit` replaces Email/set. */
+/** With `done`, a toast shows that text and offers to undo the change. */
 export async function change(
   emails: Filed[],
   changeOf: (email: Filed) => Change,
   done?: string,
-  transmit = send,
+  details?: Partial<Filing>,
 ): Promise<void> {
   const [forward, backward] = plan(emails, changeOf);
   if (forward.size === 0) return;
-  const prepare = (): Promise<void> => cancelTrashed(forward, backward);
-  if (!done) return write(forward, prepare, transmit);
+  const unsent = unsentOf(emails, forward);
+  // The message could leave while its cancellation waits.
+  if (isOffline.value && unsent?.ids.some((id) => scheduled.value.has(id))) throw new HttpError(0, "");
+  if (!done) return write(forward, details);
   const undo = (): void => {
     last = undefined;
-    write(backward).then(() => toast({ text: t.undone, durationMs: 3000 }), toastError);
+    write(backward, { unsent }).then(() => toast({ text: t.undone, durationMs: 3000 }), toastError);
   };
   last?.dismiss();
   // A change of many emails takes a while.
@@ -115,7 +113,7 @@ export async function change(
   const own = { undo, dismiss: isLong ? working() : offer() };
   last = own;
   try {
-    await write(forward, prepare, transmit);
+    await write(forward, details);
   } catch (error) {
     own.dismiss();
     throw error;
@@ -132,25 +130,16 @@ export function undoLast(): void {
   last?.undo();
 }
 
-/** There is no undo. The server may keep the emails for recovery. */
-export async function destroy(emails: Filed[], mailboxId: string): Promise<void> {
-  // An email that is also in another mailbox stays there.
-  const isKept = (email: Filed): boolean => Object.keys(email.mailboxIds).length > 1;
-  await change(emails.filter(isKept), () => ({ mailboxIds: { [mailboxId]: false } }));
-  const ids = emails.filter((email) => !isKept(email)).map(({ id }) => id);
+/** An email that is in another mailbox stays there. There is no undo, but the server may keep emails for recovery. */
+export function destroy(emails: Filed[], mailboxId: string): Promise<void> {
   last?.dismiss();
   last = undefined;
-  try {
-    await cancelSending(ids);
-    for (const chunk of chunks(ids, session().maxObjectsInSet)) await set("Email", { destroy: chunk });
-  } finally {
-    await refreshAll();
-  }
+  return write(new Map(emails.map(({ id }) => [id, { mailboxIds: { [mailboxId]: false } }])), { destroys: true });
 }
 
 /** The emails that match, newest first, after the changes that are on their way. They also have the `extra` properties. */
 export async function* pages(filter: Filter, extra: string[], limit: number): AsyncGenerator<Filed[]> {
-  await queue;
+  await afterChanges();
   // An anchor, unlike a position, is not shifted by new mail.
   for (let from: object = {}; ; ) {
     const [{ ids }, { list }] = await batch<[QueryResponse, GetResponse<Filed>]>(
@@ -172,7 +161,7 @@ export async function findAll(filter: Filter): Promise<Filed[]> {
 
 /** The server's present state of these emails. */
 export async function findAgain(emails: Filed[]): Promise<Filed[]> {
-  await queue;
+  await afterChanges();
   return getAll(
     emails.map(({ id }) => id),
     FILED,
@@ -202,7 +191,7 @@ export async function unsampled(
     const given = { ids: [sample.threadId], properties: [property] };
     return (await call<GetResponse<Record<Members, string[]>>>("Thread/get", given)).list[0]?.[property] ?? [];
   };
-  await queue;
+  await afterChanges();
   const ids = await read(members).catch(ifUnknown("property", () => read("emailIds")));
   const found = await getAll<Filed & { receivedAt: string }>(ids, [...FILED, "receivedAt"]);
   // The user has not seen mail that arrived after the sample.

@@ -22,6 +22,10 @@ const RETRY_MS = 4000;
 const folders = new Folders();
 const feeds = (): Feed<unknown>[] => [folders, listing.peek(), openThread.peek()].filter((feed) => feed !== undefined);
 
+/** Whether the screen may be out of date. */
+export const hasFailed = (): boolean =>
+  isOffline.value || [folders, listing.value, openThread.value].some((feed) => feed?.error.value);
+
 export async function refreshAll(): Promise<void> {
   await Promise.all(feeds().map((feed) => feed.refresh()));
 }
@@ -52,7 +56,6 @@ export function startSync(): void {
     if (!isExpired.value) untracked(startPush);
   });
   setInterval(() => {
-    const hasFailed = isOffline.value || feeds().some((feed) => feed.error.value);
-    if (hasFailed && !isExpired.value && !isRevoked.value && !document.hidden) void syncTo(undefined);
+    if (hasFailed() && !isExpired.value && !isRevoked.value && !document.hidden) void syncTo(undefined);
   }, RETRY_MS);
 }

@@ -8,7 +8,7 @@ import { messages } from "../shared/i18n";
 import { toastError } from "../shared/overlays";
 import { Notice } from "../shared/Status";
 import { me } from "../shared/session";
-import { forgetDevice, mayForgetDevice, OWNER, owner, workerUrl } from "./device";
+import { forgetDevice, OWNER, owner, workerUrl } from "./device";
 import { resumeOffline } from "./index";
 
 export const t = messages("offline", {
@@ -23,7 +23,6 @@ export const t = messages("offline", {
 /** The section of the settings. */
 export function OwnDevice(): JSX.Element | null {
   const [isOwn, setOwn] = useState(owner() !== null);
-  const [, rerender] = useState({});
   const outcome = useLoad(resumeOffline, String(isOwn)).data?.outcome.value;
   if (sharedId || !navigator.serviceWorker || !navigator.locks) return null;
   async function toggle(isWanted: boolean): Promise<void> {
@@ -33,8 +32,6 @@ export function OwnDevice(): JSX.Element | null {
       await (await resumeOffline())?.restart();
       return;
     }
-    // Rendering checks the box again.
-    if (!mayForgetDevice()) return rerender({});
     await forgetDevice();
     setOwn(false);
     // Without a connection the worker stays as it is, and has no mail to serve.

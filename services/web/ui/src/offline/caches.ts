@@ -1,9 +1,21 @@
 // The caches that pages fill, and what the service worker serves from them.
+import { isUnreachable } from "../actions/retry";
 
 export const PAGE_CACHE = "pages";
 export const MAIL_CACHE = "mail";
+/** The files of unsent messages. Unlike mail, they stay when a session expires. */
+export const FILE_CACHE = "files";
 /** A request without a response for this long is answered from the caches. */
 export const STALL_MS = 3000;
+
+/** Chromium keeps the files of a deleted cache while a page refers to it. Those of a deleted entry go at once. */
+export async function eraseCache(name: string): Promise<void> {
+  // Pages that are not served securely have no caches.
+  if (!(await globalThis.caches?.has(name).catch(() => false))) return;
+  const cache = await caches.open(name);
+  await Promise.all((await cache.keys()).map((key) => cache.delete(key, { ignoreVary: true })));
+  await caches.delete(name);
+}
 
 function cacheOf({ method, mode, url }: Request): string | undefined {
   const { origin, pathname, searchParams } = new URL(url);
@@ -25,6 +37,7 @@ export function withFallback(request: Request): Promise<Response> | undefined {
       // An asset never changes under its name.
       if (new URL(request.url).pathname.startsWith("/assets/")) return stored;
       const late = new Promise<Response>((resolve) => setTimeout(resolve, STALL_MS, stored));
-      return Promise.race([fetch(request).catch(() => stored), late]);
+      const fresh = fetch(request).then((response) => (isUnreachable(response.status) ? stored : response));
+      return Promise.race([fresh.catch(() => stored), late]);
     });
 }

@@ -1,4 +1,5 @@
 // The copy of recent mail: one index, and for each message its content and its frame's document.
+import { isUnreachable } from "../actions/retry";
 import { PROPERTIES as FOR_REPLIES } from "../compose/prepare";
 import { batch, call, isTemporary, ref } from "../jmap/client";
 import type { GetResponse, Identity, Thread } from "../jmap/types";
@@ -8,7 +9,8 @@ import { chunks, SUMMARY, type Summary } from "../mail/emails";
 import { viewUrl } from "../mail/HtmlBody";
 import { findRole, type Role, withRole } from "../mail/mailboxes";
 import { NEWEST_FIRST } from "../mail/order";
-import { HttpError, requestText } from "../shared/http";
+import type { Filter } from "../mail/search";
+import { HttpError, isExpired, requestText } from "../shared/http";
 import { hasEnded, type Me, me, refreshMe } from "../shared/session";
 import { MAIL_CACHE } from "./caches";
 import { owner } from "./device";
@@ -18,7 +20,10 @@ const CONVERSATIONS: [Role, number][] = [
   ["inbox", 50],
   ["archive", 20],
   ["sent", 20],
+  ["drafts", 20],
 ];
+/** The number of starred conversations that are kept, of any age. */
+const STARRED = 20;
 /** The most emails of one conversation, and the most whose content is kept. */
 const SAMPLE_SIZE = 20;
 const MAX_CONTENTS = 200;
@@ -54,11 +59,11 @@ async function read<T>(url: string): Promise<T | undefined> {
 export const readIndex = (): Promise<Index | undefined> => read(INDEX);
 export const readContent = (id: string): Promise<Content | undefined> => read(contentUrl(id));
 
-async function recentThreads(inMailbox: string, limit: number): Promise<Thread[]> {
+async function recentThreads(filter: Filter, limit: number): Promise<Thread[]> {
   const ids = ref(0, "Email/query", "/ids");
   const sample = { sampleSize: SAMPLE_SIZE, "#sampleIncludes": ids };
   const [, , { list }] = await batch<[unknown, unknown, GetResponse<Thread>]>(
-    ["Email/query", { filter: { inMailbox }, sort: NEWEST_FIRST, collapseThreads: true, limit }],
+    ["Email/query", { filter, sort: NEWEST_FIRST, collapseThreads: true, limit }],
     ["Email/get", { "#ids": ids, properties: ["threadId"] }],
     ["Thread/get", { "#ids": ref(1, "Email/get", "/list/*/threadId"), ...sample }],
   );
@@ -79,12 +84,16 @@ async function loadIndex(user: Me): Promise<Index> {
     shared.push(...(await call<{ shared: string[] }>("Address/shared", { addresses })).shared);
   }
   const [mailboxIds, threads] = [[] as string[], new Map<string, Thread>()];
+  const add = (found: Thread[]): void => {
+    for (const thread of found) if (!threads.has(thread.id)) threads.set(thread.id, thread);
+  };
   for (const [role, limit] of CONVERSATIONS) {
     const id = findRole(role)?.id;
     if (!id) continue;
     mailboxIds.push(id);
-    for (const thread of await recentThreads(id, limit)) if (!threads.has(thread.id)) threads.set(thread.id, thread);
+    add(await recentThreads({ inMailbox: id }, limit));
   }
+  add(await recentThreads({ hasKeyword: "$flagged" }, STARRED));
   const all = [...threads.values()].flatMap(({ emailIds }) => emailIds);
   const emails = await getAll<Summary>(all, LISTED);
   return {
@@ -99,15 +108,24 @@ async function loadIndex(user: Me): Promise<Index> {
   };
 }
 
+const mayStore = (): boolean => owner() === me.value?.address && !hasEnded.value && !isExpired.value;
+
+/** A response that arrives during or after the erasure must not stay on the disk. */
+async function put(cache: Cache, url: string, response: Response): Promise<void> {
+  if (mayStore()) await cache.put(url, response);
+  if (!mayStore()) await cache.delete(url, { ignoreVary: true });
+}
+
 async function storeContent(cache: Cache, id: string): Promise<void> {
   const [content] = (await call<GetResponse<Content>>("Email/get", { ...CONTENT, ids: [id] })).list;
   if (!content) return;
   if (plainText(content) === undefined) {
     const view = await fetch(viewUrl(id)).catch(() => Promise.reject(new HttpError(0, "")));
+    if (isUnreachable(view.status)) throw new HttpError(view.status, "");
     if (!view.ok) return;
-    await cache.put(viewUrl(id), view);
+    await put(cache, viewUrl(id), view);
   }
-  await cache.put(contentUrl(id), new Response(JSON.stringify(content)));
+  await put(cache, contentUrl(id), new Response(JSON.stringify(content)));
 }
 
 /** The newest email of each conversation comes first, then the one before it, and so on. */
@@ -126,11 +144,10 @@ async function createTargets(): Promise<void> {
 }
 
 export async function updateCopy(): Promise<void> {
-  // If the mail is erased after this, the writes go to the deleted cache.
   const cache = await caches.open(MAIL_CACHE);
   await refreshMe();
   const user = me.value;
-  if (!user || user.address !== owner() || hasEnded.value) return;
+  if (!user || !mayStore()) return;
   const old = await readIndex();
   if (!old) await createTargets();
   const index = await loadIndex(user);
@@ -144,7 +161,7 @@ export async function updateCopy(): Promise<void> {
     if (wanted.has(path)) kept.add(path);
     else await cache.delete(key);
   }
-  await cache.put(INDEX, new Response(JSON.stringify(index)));
+  await put(cache, INDEX, new Response(JSON.stringify(index)));
   for (const id of ids.filter((id) => !kept.has(contentUrl(id)))) {
     // A message that the server refuses must not hold up the others.
     await storeContent(cache, id).catch((error) => {

@@ -1,4 +1,5 @@
 // The part of offline mail that the first load contains.
+import { isUnreachable } from "../actions/retry";
 import { sharedId } from "../jmap/accounts";
 import { fallback, type HttpError } from "../shared/http";
 import { owner } from "./device";
@@ -12,7 +13,7 @@ export async function resumeOffline(): Promise<typeof import("./sync") | undefin
 fallback.answer = async (sent, path, body) => {
   const isUnanswered = sent.then(
     () => false,
-    (error: HttpError) => error.status === 0,
+    (error: HttpError) => isUnreachable(error.status),
   );
   const offline = ((await stalls(sent)) || (await isUnanswered)) && (await resumeOffline());
   return offline ? offline.answer(sent, path, body) : sent;

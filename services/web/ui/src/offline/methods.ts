@@ -1,6 +1,11 @@
 // Answers JMAP reads from the copy. It throws for all that the copy does not know: a guess could send a draft twice.
+import { distinct } from "../compose/addresses";
+import { fitting } from "../contacts/correspondents";
+import { findRole, type Role } from "../mail/mailboxes";
 import { NEWEST_FIRST } from "../mail/order";
+import { withoutOverrides } from "../mail/text";
 import { type Index, readContent } from "./copy";
+import { compile } from "./filter";
 
 interface Arguments {
   ids?: string[];
@@ -8,7 +13,7 @@ interface Arguments {
   filter?: { inMailbox?: string };
   sort?: unknown;
   collapseThreads?: boolean;
-  calculateTotal?: boolean;
+  text?: string;
   position?: number;
   limit?: number;
   sampleSize?: number;
@@ -17,7 +22,7 @@ interface Arguments {
 export type Invocation = [name: string, arguments: object, id: string];
 
 /** The server has no such state, so the next load from there is complete. */
-export const STATE = "offline";
+const STATE = "offline";
 
 function unknown(): never {
   throw new Error("The copy cannot answer this");
@@ -25,16 +30,14 @@ function unknown(): never {
 
 /** Only for the list. An action on a whole folder must not take the copy for all of it. */
 function query({ mailboxIds, emails }: Index, given: Arguments): object {
-  const { inMailbox = "", ...more } = given.filter ?? {};
-  const isList = given.calculateTotal && JSON.stringify(given.sort) === JSON.stringify(NEWEST_FIRST);
-  if (!isList || Object.keys(more).length || !mailboxIds.includes(inMailbox)) unknown();
-  const all = emails
-    .filter((email) => email.mailboxIds[inMailbox])
-    .sort((a, b) => Date.parse(b.receivedAt) - Date.parse(a.receivedAt));
+  const { filter = {}, position, sort } = given;
+  const isList = position !== undefined && JSON.stringify(sort) === JSON.stringify(NEWEST_FIRST);
+  if (!isList || (filter.inMailbox && !mailboxIds.includes(filter.inMailbox))) unknown();
+  const all = emails.filter(compile(filter)).sort((a, b) => Date.parse(b.receivedAt) - Date.parse(a.receivedAt));
   const found = all.filter(
     (email) => !given.collapseThreads || email === all.find((it) => it.threadId === email.threadId),
   );
-  const ids = found.map(({ id }) => id).slice(given.position);
+  const ids = found.map(({ id }) => id).slice(position);
   return { ids: ids.slice(0, given.limit), total: found.length, queryState: STATE };
 }
 
@@ -56,10 +59,23 @@ function thread({ threads }: Index, id: string, { properties, sampleSize }: Argu
   return properties || (found.omitted && !sampleSize) ? unknown() : found;
 }
 
+/** Recipients, and then senders: anyone can send mail under any name. */
+function addresses({ emails }: Index, { text = "", limit }: Arguments): object {
+  const isIn = (role: Role) => compile({ inMailbox: findRole(role)?.id ?? "" });
+  const recipients = emails.filter(isIn("sent")).flatMap(({ to, cc }) => [to ?? [], cc ?? []].flat());
+  const senders = [...emails.filter(isIn("inbox")), ...emails.filter(isIn("archive"))].flatMap(
+    ({ from }) => from ?? [],
+  );
+  const found = distinct([...recipients, ...senders].filter(fitting(text))).slice(0, limit);
+  return { list: found.map(({ name, email }) => ({ name: name && withoutOverrides(name), email })) };
+}
+
 async function run(index: Index, method: string, given: Arguments): Promise<object> {
   const ids = [...new Set(given.ids)];
   if (method === "Email/query") return query(index, given);
   if (method === "Address/shared") return { shared: index.shared };
+  if (method === "Address/query") return addresses(index, given);
+  if (method === "Address/complete" || method === "SearchSnippet/get") return { list: [] };
   if (method === "Thread/get") return { list: ids.map((id) => thread(index, id, given)), state: STATE };
   if (method === "Email/get")
     return { list: await Promise.all(ids.map((id) => email(index, id, given))), state: STATE };

@@ -1,7 +1,7 @@
 // Offline mail on the user's own device: keeps the copy up to date, and answers from it. It starts when it is loaded.
 import { effect, signal, untracked } from "@preact/signals";
 import { onChange } from "../jmap/push";
-import { withChanges } from "../mail/emails";
+import { withPending } from "../mail/emails";
 import { painted } from "../mail/paint";
 import { refreshAll } from "../mail/sync";
 import { errorText, HttpError, isExpired, isOffline } from "../shared/http";
@@ -10,9 +10,6 @@ import { readIndex, updateCopy } from "./copy";
 import { OWNER, owner } from "./device";
 import { type Invocation, respond } from "./methods";
 import { storePages } from "./pages";
-import { sendWaiting, waitingChanges } from "./waiting";
-
-export { sendOrKeep } from "./waiting";
 
 /** Changes within this time share one update. */
 const DELAY_MS = 2000;
@@ -39,9 +36,9 @@ async function update(): Promise<void> {
   timer = undefined;
   if (owner() !== me.value?.address || isExpired.value) return;
   try {
-    if (isStale || waitingChanges().length) {
+    if (isStale) {
       isStale = false;
-      await sendWaiting().then(refreshAll);
+      await refreshAll();
     }
     await navigator.locks.request(OWNER, async () => {
       await updateCopy();
@@ -73,8 +70,7 @@ async function fromCopy(path: string, body: unknown): Promise<string | undefined
   // Only for the start: later checks must learn who is logged in now.
   if (path === "/api/session" && !body && me.value === undefined) return JSON.stringify(index.me);
   if (path !== "/jmap/api") return undefined;
-  const changes = waitingChanges();
-  const emails = index.emails.map((email) => withChanges(email, changes));
+  const emails = index.emails.map(withPending);
   const { methodCalls } = body as { methodCalls: Invocation[] };
   return JSON.stringify({ methodResponses: await respond({ ...index, emails }, methodCalls) });
 }
@@ -84,7 +80,7 @@ function isRead(body: unknown): boolean {
   return Boolean(calls?.every(([method]) => /\/(?:get|query)$/.test(method)));
 }
 
-/** The response to a request that has failed or stalls. A write is never given up early. */
+/** The response to a request that has failed or stalls. */
 export async function answer(sent: Promise<string>, path: string, body: unknown): Promise<string> {
   const stored = fromCopy(path, body).catch(() => undefined);
   const text = await Promise.race([sent.catch(() => stored), stored]);

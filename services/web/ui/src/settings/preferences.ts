@@ -1,5 +1,6 @@
 import { signal } from "@preact/signals";
-import { call, set } from "../jmap/client";
+import { defineAction } from "../actions";
+import { direct, type Jmap, within } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse } from "../jmap/types";
 import { isKeyword, isLabel, type Label } from "../labels/keyword";
@@ -61,24 +62,48 @@ function adopt(next: Preferences): void {
   if (next.theme) themeChoice.value = next.theme;
 }
 
+/** `newLabels` join the list that the server has when the update is sent. */
+type Update = Partial<Preferences> & { newLabels?: Label[] };
+
+function patchOf({ labels }: Preferences, { newLabels, ...patch }: Update): Partial<Preferences> {
+  const fresh = newLabels?.filter(({ keyword }) => !labels.some((label) => label.keyword === keyword));
+  return fresh?.length ? { ...patch, labels: [...labels, ...fresh] } : patch;
+}
+
+const updated = (old: Preferences, update: Update): Preferences => ({ ...old, ...patchOf(old, update) });
+
+async function read({ call }: Jmap): Promise<Preferences> {
+  return parse((await call<GetResponse<Record<string, unknown>>>("Preferences/get")).list[0] ?? {});
+}
+
+const saves = defineAction<Update>("preferences", {
+  lane: "changes",
+  async run(update, attempt) {
+    const jmap = within(attempt);
+    const singleton = update.newLabels ? patchOf(await read(jmap), update) : update;
+    if (Object.keys(singleton).length) await jmap.set("Preferences", { update: { singleton } });
+  },
+  done: () => updates++,
+});
+
 export async function loadPreferences(): Promise<void> {
   const before = updates;
-  const { list } = await call<GetResponse<Record<string, unknown>>>("Preferences/get");
-  if (before === updates) adopt(parse(list[0] ?? {}));
+  const loaded = await read(direct);
+  if (before !== updates) return loadPreferences();
+  adopt(saves.list.value.map(({ data }) => data).reduce(updated, loaded));
 }
 
 /** Applies the change at once, and takes it back if the server refuses it. */
-export async function updatePreferences(patch: Partial<Preferences>): Promise<void> {
+export async function updatePreferences(update: Update): Promise<void> {
   const old = preferences.value;
-  updates++;
-  adopt({ ...old, ...patch });
+  adopt(updated(old, update));
   try {
-    await set("Preferences", { update: { singleton: patch } });
+    await saves.add(update).result;
   } catch (error) {
     adopt(old);
+    // Later changes may have been accepted.
+    loadPreferences().catch(() => undefined);
     throw error;
-  } finally {
-    updates++;
   }
 }
 

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { owner } from "../offline/device";
 import { Field } from "./Field";
 import { Form } from "./Form";
 import { HttpError } from "./http";
@@ -11,6 +12,7 @@ import { logIn } from "./session";
 export function LoginForm({ address }: { address?: string }): JSX.Element {
   const [needsCode, setNeedsCode] = useState(false);
   const [isOneTime, setOneTime] = useState(false);
+  const [remember, setRemember] = useState(owner() !== null);
   const chosen = useRef<HTMLInputElement>(null);
   const first = useRef<HTMLInputElement>(null);
   const code = useRef<HTMLInputElement>(null);
@@ -20,12 +22,13 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
   async function submit(value: (name: string) => string): Promise<void> {
     if (value("new") !== value("again")) throw new Error(common.passwordsDiffer);
     try {
-      await logIn(
-        value("address").trim(),
-        value("password"),
-        value("code").trim() || undefined,
-        value("new") || undefined,
-      );
+      await logIn({
+        address: value("address").trim(),
+        password: value("password"),
+        code: value("code").trim() || undefined,
+        newPassword: value("new") || undefined,
+        remember,
+      });
     } catch (error) {
       const kind = error instanceof HttpError && error.kind;
       if (kind === "code-required") setNeedsCode(true);
@@ -82,8 +85,12 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
             {(field) => <input {...field} ref={code} name="code" autocomplete="one-time-code" required />}
           </Field>
         )}
+        <label class="row">
+          <input type="checkbox" checked={remember} onChange={(event) => setRemember(event.currentTarget.checked)} />
+          {common.remember}
+        </label>
       </Form>
-      <SignOn address={() => first.current?.value ?? ""} keepsPage={Boolean(address)} />
+      <SignOn address={() => first.current?.value ?? ""} keepsPage={Boolean(address)} remember={remember} />
     </>
   );
 }

@@ -1,5 +1,6 @@
 import { LogIn } from "lucide-preact";
 import type { JSX } from "preact";
+import { owner } from "../offline/device";
 import { Button } from "./Button";
 import { useAction, useLoad } from "./hooks";
 import { HttpError, isExpired, request } from "./http";
@@ -38,15 +39,17 @@ interface Props {
   address: () => string;
   /** Logs in on another tab, so that an open draft survives. */
   keepsPage?: boolean;
+  /** Whether the session lasts after the browser closes. By default only on the user's own device. */
+  remember?: boolean;
 }
 
 /** The button for single sign-on, if any domain has a provider. */
-export function SignOn({ address, keepsPage }: Props): JSX.Element | null {
+export function SignOn({ address, keepsPage, remember = owner() !== null }: Props): JSX.Element | null {
   const offer = useLoad(() => request<{ available: boolean; name: string }>("GET", "/api/sso")).data;
   const action = useAction();
 
   async function begin(): Promise<void> {
-    const body = { address: address(), returnTo: location.pathname + (keepsPage ? "" : location.hash) };
+    const body = { address: address(), remember, returnTo: location.pathname + (keepsPage ? "" : location.hash) };
     const { url } = await request<{ url: string }>("POST", "/api/sso", body).catch((error) => {
       throw error instanceof HttpError ? new Error(failureText(error.kind) ?? error.message) : error;
     });

@@ -1,4 +1,5 @@
 import { signal } from "@preact/signals";
+import { isUnreachable, judgeStatus, type Verdict } from "../actions/retry";
 import { common } from "./messages";
 
 /** Whether the last request failed to reach the server. */
@@ -24,12 +25,13 @@ export class HttpError extends Error {
     super(known[kind] ?? (status === 0 ? common.offline : (detail ?? common.unavailable)));
   }
 
-  /** Whether the same request may work later. */
-  get isTemporary(): boolean {
-    if (this.kind.startsWith("maxConcurrent")) return true;
-    return this.status === 0 || this.status === 429 || this.status >= 500 || this.kind === "unauthenticated";
+  get verdict(): Verdict {
+    return judgeStatus(this.status, this.kind);
   }
 }
+
+/** Errors of requests have their own verdict. Any other error is final. */
+export const verdictOf = (error: unknown): Verdict => (error as { verdict?: Verdict } | null)?.verdict ?? "refusal";
 
 /** The error for a response with this status and body. */
 export function refusal(status: number, body: string): HttpError {
@@ -47,28 +49,45 @@ export function refusal(status: number, body: string): HttpError {
 /** A request without a response for this long has failed. */
 const TIMEOUT_MS = 60_000;
 
+interface Options {
+  timeoutMs?: number;
+  onTimeout?: () => void;
+  signal?: AbortSignal;
+  headers?: Record<string, string>;
+}
+
 /** Returns the response's text, or throws an HttpError. `body` is sent as JSON. */
 export async function requestText(
   method: string,
   path: string,
   body?: unknown,
-  timeoutMs = TIMEOUT_MS,
+  { timeoutMs = TIMEOUT_MS, onTimeout, signal, headers }: Options = {},
 ): Promise<string> {
+  signal?.throwIfAborted();
+  // The oldest supported browsers lack AbortSignal.any.
+  const [timeout, either] = [AbortSignal.timeout(timeoutMs), new AbortController()];
+  for (const cause of [timeout, signal]) cause?.addEventListener("abort", () => either.abort(), either);
   let response: Response;
   let text: string;
   try {
     response = await fetch(path, {
       method,
-      headers: { "X-Requested-With": "postino", ...(body !== undefined && { "Content-Type": "application/json" }) },
+      headers: {
+        "X-Requested-With": "postino",
+        ...(body !== undefined && { "Content-Type": "application/json" }),
+        ...headers,
+      },
       body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(timeoutMs),
+      signal: either.signal,
     });
     text = await response.text();
   } catch {
+    signal?.throwIfAborted();
+    if (timeout.aborted) onTimeout?.();
     isOffline.value = true;
     throw new HttpError(0, "");
   }
-  isOffline.value = false;
+  isOffline.value = isUnreachable(response.status);
   if (!response.ok) throw refusal(response.status, text);
   return text;
 }
@@ -79,8 +98,16 @@ export const fallback: { answer?: (sent: Promise<string>, path: string, body: un
 /** The same for a JSON response. An empty one is undefined. */
 export async function request<T = void>(method: string, path: string, body?: unknown): Promise<T> {
   const sent = requestText(method, path, body);
-  const text = await (fallback.answer && method !== "DELETE" ? fallback.answer(sent, path, body) : sent);
-  return (text ? JSON.parse(text) : undefined) as T;
+  return parseJson(await (fallback.answer && method !== "DELETE" ? fallback.answer(sent, path, body) : sent));
+}
+
+export function parseJson<T>(text: string): T {
+  try {
+    return (text ? JSON.parse(text) : undefined) as T;
+  } catch {
+    // A proxy has answered with a page of its own.
+    throw new HttpError(502, "");
+  }
 }
 
 export function errorText(error: unknown): string {

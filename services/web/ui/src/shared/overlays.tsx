@@ -30,6 +30,8 @@ export function toast(content: Toast): () => void {
 }
 
 export function toastError(error: unknown): void {
+  // The work was cancelled, or another tab has finished it.
+  if (error instanceof DOMException && error.name === "AbortError") return;
   toast({ text: errorText(error), durationMs: 10_000 });
 }
 

@@ -1,9 +1,12 @@
 import { batch, signal } from "@preact/signals";
-import { errorText, HttpError, isExpired, request, requestText } from "./http";
+import { HttpError, isExpired, request } from "./http";
 import { common } from "./messages";
+import { readItem, writeItem } from "./stored";
 
 export interface Me {
   address: string;
+  /** Absent if a process of 0.4.0 has answered. */
+  sessionId?: string;
   totp: boolean;
   recoveryCodesLeft: number;
   /** A full administrator has no `role`. */
@@ -22,12 +25,17 @@ export interface Me {
 /** Undefined until it is known; null if nobody is logged in. */
 export const me = signal<Me | null | undefined>(undefined);
 /** Run first at a logout, while nothing is removed yet. One that returns false cancels it. */
-export const logoutChecks = new Set<() => boolean>();
+export const logoutChecks = new Set<() => Promise<boolean>>();
 /** Run before logout, to remove what the browser keeps of the account. */
 export const beforeLogout = new Set<() => void | Promise<void>>();
 
-/** Set while the page reloads after a logout, or after another user's login. It then shows nothing. */
-export const hasEnded = signal(false);
+type Logout = Partial<Pick<Me, "address">>;
+const LOGOUT = "postino.logout";
+/** A logout that the server has not confirmed. It is stored on any device, and every page of the site finishes it. */
+export const unfinishedLogout = signal(readItem<Logout>(LOGOUT));
+
+/** Set from a logout, or another user's login, until the page has reloaded. It then shows no mail. */
+export const hasEnded = signal(unfinishedLogout.peek() !== undefined);
 
 type News = { kind: "loggedIn"; address: string } | { kind: "loggingOut" | "loggedOut" };
 
@@ -39,8 +47,12 @@ export function onNews(kind: News["kind"], listener: (news: News) => void): void
   tabs.addEventListener("message", ({ data }: MessageEvent<News>) => data.kind === kind && me.value && listener(data));
 }
 
+let isReloading = false;
+
 /** Nothing of the previous account may stay on the screen or in memory. */
 function end(): void {
+  if (isReloading) return;
+  isReloading = true;
   hasEnded.value = true;
   location.replace(location.pathname);
 }
@@ -49,6 +61,24 @@ function recheck(): void {
   if (me.value) refreshMe().catch(() => undefined);
 }
 
+function beginLogout(logout: Logout): void {
+  // The fragment may have the text of a search.
+  history.replaceState(null, "", location.pathname);
+  batch(() => {
+    unfinishedLogout.value = logout;
+    hasEnded.value = true;
+  });
+}
+
+/** Follows the logout of another tab. */
+function followLogout(): void {
+  const logout = readItem<Logout>(LOGOUT);
+  if (logout) beginLogout(logout);
+  else if (unfinishedLogout.value) end();
+}
+
+addEventListener("storage", ({ key }) => key === LOGOUT && followLogout());
+addEventListener("pageshow", ({ persisted }) => persisted && followLogout());
 onNews("loggedOut", end);
 onNews("loggedIn", (news) => {
   if ("address" in news && news.address !== me.value?.address) end();
@@ -70,6 +100,7 @@ function adopt(user: Me): void {
 }
 
 export async function refreshMe(): Promise<void> {
+  if (hasEnded.value) return;
   try {
     adopt(await request<Me>("GET", "/api/session"));
   } catch (error) {
@@ -78,19 +109,30 @@ export async function refreshMe(): Promise<void> {
   }
 }
 
-export async function logIn(address: string, password: string, code?: string, newPassword?: string): Promise<void> {
-  adopt(await request<Me>("POST", "/api/session", { address, password, code, newPassword }));
+interface Login {
+  address: string;
+  password: string;
+  code: string | undefined;
+  newPassword: string | undefined;
+  /** Whether the session lasts after the browser closes. */
+  remember: boolean;
 }
 
-/** The user must learn of a failure before leaving the device. */
-const LOGOUT_MS = 10_000;
+export async function logIn(login: Login): Promise<void> {
+  adopt(await request<Me>("POST", "/api/session", login));
+}
 
 export async function logOut(): Promise<void> {
-  for (const check of logoutChecks) if (!check()) throw new Error(common.notLoggedOut);
+  for (const check of logoutChecks) if (!(await check())) throw new Error(common.notLoggedOut);
   for (const step of beforeLogout) await step();
-  await requestText("DELETE", "/api/session", undefined, LOGOUT_MS).catch((error) => {
-    throw new Error(`${common.notLoggedOut} ${errorText(error)}`);
-  });
+  const logout = { address: me.value?.address };
+  writeItem(LOGOUT, logout);
+  beginLogout(logout);
+}
+
+/** Call it when the server has ended the session. */
+export function completeLogout(): void {
+  writeItem(LOGOUT, undefined);
   tellTabs({ kind: "loggedOut" });
   end();
 }

@@ -1,6 +1,8 @@
+import "./chunks";
 import "./theme";
 import { effect } from "@preact/signals";
 import { type ComponentType, type JSX, render } from "preact";
+import { LoggingOut, mayDropActions } from "../actions/logout";
 import { removeCopies } from "../compose/logout";
 import { guardDevice } from "../offline/device";
 import { Button } from "./Button";
@@ -13,14 +15,14 @@ import { Logo } from "./Logo";
 import { common } from "./messages";
 import { Overlays, toastError } from "./overlays";
 import { Await, Notice } from "./Status";
-import { beforeLogout, hasEnded, logOut, me, refreshMe } from "./session";
+import { beforeLogout, hasEnded, logOut, logoutChecks, me, refreshMe, unfinishedLogout } from "./session";
 
 /** Throws a better error than the one with which the session check failed. */
 type Explain = (error: unknown) => never;
 
 function Gate({ application: Application, explain }: { application: ComponentType; explain?: Explain }): JSX.Element {
   const checked = useLoad(() => refreshMe().catch(explain));
-  if (hasEnded.value) return <main />;
+  if (hasEnded.value) return unfinishedLogout.value ? <LoggingOut /> : <main />;
   if (me.value === undefined) return <Await value={checked}>{() => null}</Await>;
   if (me.value === null) {
     return (
@@ -59,9 +61,9 @@ function Gate({ application: Application, explain }: { application: ComponentTyp
 /** The title may have a subject or an address. */
 function hideWhileExpired(): (() => void) | undefined {
   // `isExpired` is also set before the first login.
-  const isHidden = isExpired.value && Boolean(me.value);
+  const isHidden = isExpired.value && Boolean(me.value) && !hasEnded.value;
   document.documentElement.classList.toggle("is-expired", isHidden);
-  if (!isHidden) return undefined;
+  if (!isHidden && !hasEnded.value) return undefined;
   const { title } = document;
   document.title = "Postino";
   return () => {
@@ -71,12 +73,11 @@ function hideWhileExpired(): (() => void) | undefined {
 
 /** Shows the application once a user is logged in. */
 export function start(application: ComponentType, catalogues: Catalogues, explain?: Explain): void {
+  logoutChecks.add(mayDropActions);
   beforeLogout.add(removeCopies);
   guardDevice();
   effect(hideWhileExpired);
   const show = (): void =>
     render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);
-  const loading = translate(catalogues);
-  if (loading) void loading.then(show);
-  else show();
+  void Promise.all([translate(catalogues), globalThis.styled]).then(show);
 }

@@ -12,3 +12,32 @@ export function stored<T extends string>(name: string, values: readonly [T, ...T
   }
   return choice;
 }
+
+/** The keys of localStorage that begin with this. None if the browser refuses storage. */
+export function storedKeys(prefix: string): string[] {
+  try {
+    return Object.keys(localStorage).filter((key) => key.startsWith(prefix));
+  } catch {
+    return [];
+  }
+}
+
+/** A JSON value of localStorage. */
+export function readItem<T>(key: string): T | undefined {
+  try {
+    return JSON.parse(localStorage.getItem(key) ?? "null") ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Undefined removes the key. Returns false if the browser refuses. */
+export function writeItem(key: string, value: unknown): boolean {
+  try {
+    if (value === undefined) localStorage.removeItem(key);
+    else localStorage.setItem(key, JSON.stringify(value));
+    return true;
+  } catch {
+    return false;
+  }
+}

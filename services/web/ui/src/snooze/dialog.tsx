@@ -3,11 +3,10 @@ import "./snooze.css";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { fieldsToInput, fromLocalInput, utcDate } from "../compose/localTime";
-import { session, set } from "../jmap/client";
+import { set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
 import { type Target, wholeThreads } from "../mail/actions";
-import { change } from "../mail/changes";
-import { chunks } from "../mail/emails";
+import { change, write } from "../mail/changes";
 import { isSnoozed, loadMailboxes, mailboxes, SNOOZED } from "../mail/mailboxes";
 import { closeConversation } from "../mail/view";
 import { Field } from "../shared/Field";
@@ -39,15 +38,12 @@ async function snooze({ threads, source, isOpen, selectedIn }: Target, until: nu
   selectedIn?.clearSelection();
   if (isOpen && source.id !== to.id) closeConversation();
   const emails = (await wholeThreads(threads, source)).flat().filter(({ mailboxIds }) => mailboxIds[source.id]);
-  const transmit = async (): Promise<void> => {
-    for (const chunk of chunks(emails, session().maxObjectsInSet)) {
-      const objects = chunk.map(({ id }) => [id, { emailId: id, mailboxId: to.id, until: utcDate(until) }]);
-      await set("Snooze", { create: Object.fromEntries(objects) });
-    }
-  };
+  const details = { snooze: { mailboxId: to.id, until: utcDate(until) } };
   const text = t.snoozed(dateTime(until));
-  if (source.id === to.id) return transmit().then(() => void toast({ text }));
-  await change(emails, () => ({ mailboxIds: { [source.id]: false, [to.id]: true } }), text, transmit);
+  const move = { mailboxIds: { [source.id]: false, [to.id]: true } };
+  if (source.id !== to.id) return change(emails, () => move, text, details);
+  await write(new Map(emails.map(({ id }) => [id, move])), details);
+  toast({ text });
 }
 
 function Choices(): JSX.Element {

@@ -6,6 +6,8 @@ export const common: Texts["common"] = {
   close: "Schließen",
   save: "Speichern",
   saved: "Gespeichert.",
+  reload: "Neu laden",
+  outdated: "Postino wurde aktualisiert. Laden Sie die Seite neu, um fortzufahren.",
   retry: "Erneut versuchen",
   undo: "Rückgängig",
   copy: "Kopieren",
@@ -17,8 +19,10 @@ export const common: Texts["common"] = {
   logOut: "Abmelden",
   logOutUnsaved: "Ein Entwurf konnte nicht gespeichert werden. Abmelden und die Änderungen verwerfen?",
   logOutUnsent: "Eine Nachricht liegt noch im Postausgang. Abmelden und sie von diesem Gerät löschen?",
-  loseWaiting:
-    "Einige Nachrichten wurden nur auf diesem Gerät verschoben oder markiert. Fortfahren und diese Änderungen verwerfen?",
+  loseWaiting: "Einige Änderungen haben den Server nicht erreicht. Abmelden und sie verwerfen?",
+  remember: "Angemeldet bleiben",
+  logoutWaits:
+    "Ihre E-Mails sind ausgeblendet, aber der Server ist nicht erreichbar. Die Abmeldung wird abgeschlossen, sobald die Verbindung wieder besteht, oder beim nächsten Besuch.",
   notLoggedOut: "Sie sind noch angemeldet.",
   address: "E-Mail-Adresse",
   password: "Passwort",

@@ -6,6 +6,8 @@ export const common: Texts["common"] = {
   close: "Fermer",
   save: "Enregistrer",
   saved: "Enregistré.",
+  reload: "Recharger",
+  outdated: "Postino a été mis à jour. Rechargez la page pour continuer.",
   retry: "Réessayer",
   undo: "Annuler",
   copy: "Copier",
@@ -17,8 +19,10 @@ export const common: Texts["common"] = {
   logOut: "Se déconnecter",
   logOutUnsaved: "Un brouillon n’a pas pu être enregistré. Se déconnecter et perdre ses modifications ?",
   logOutUnsent: "Un message est encore dans la boîte d’envoi. Se déconnecter et l’effacer de cet appareil ?",
-  loseWaiting:
-    "Des messages n’ont été déplacés ou marqués que sur cet appareil. Continuer et perdre ces modifications ?",
+  loseWaiting: "Des modifications n’ont pas atteint le serveur. Se déconnecter et les perdre ?",
+  remember: "Rester connecté",
+  logoutWaits:
+    "Votre courrier est masqué, mais le serveur est injoignable. La déconnexion s’achèvera au retour de la connexion ou à la prochaine visite.",
   notLoggedOut: "Votre session est toujours ouverte.",
   address: "Adresse e-mail",
   password: "Mot de passe",

@@ -20,6 +20,8 @@ export const common: Texts["common"] = {
   close: "Chiudi",
   save: "Salva",
   saved: "Salvato.",
+  reload: "Ricarica",
+  outdated: "Postino è stato aggiornato. Ricarica la pagina per continuare.",
   retry: "Riprova",
   undo: "Annulla",
   copy: "Copia",
@@ -31,8 +33,10 @@ export const common: Texts["common"] = {
   logOut: "Esci",
   logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
   logOutUnsent: "Un messaggio è ancora nella posta in uscita. Uscire e cancellarlo da questo dispositivo?",
-  loseWaiting:
-    "Alcuni messaggi sono stati spostati o contrassegnati solo su questo dispositivo. Continuare e perdere le modifiche?",
+  loseWaiting: "Alcune modifiche non hanno raggiunto il server. Uscire e perderle?",
+  remember: "Mantieni l’accesso",
+  logoutWaits:
+    "La posta è nascosta, ma il server non è raggiungibile. La sessione verrà chiusa al ritorno della connessione o alla prossima visita.",
   notLoggedOut: "La sessione è ancora attiva.",
   address: "Indirizzo email",
   password: "Password",

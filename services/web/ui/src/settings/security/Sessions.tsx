@@ -9,7 +9,7 @@ import { Await, Badge } from "../../shared/Status";
 import { me } from "../../shared/session";
 import { Item } from "../Item";
 import { Section } from "../Section";
-import { account } from "./account";
+import { account, revoke } from "./account";
 import { t } from "./messages";
 
 interface Session {
@@ -43,7 +43,7 @@ export function Sessions(): JSX.Element {
   useEffect(() => {
     if (user.current !== me.value) loaded.reload();
   }, [me.value]);
-  const end = (...id: string[]) => account("DELETE", ["sessions", ...id]).then(loaded.reload, toastError);
+  const end = (...id: string[]) => revoke(["sessions", ...id]).then(loaded.reload, toastError);
   const action = (loaded.data?.length ?? 0) > 1 && <Button onClick={() => end()}>{t.endOthers}</Button>;
   return (
     <Section title={t.sessions} about={t.sessionsAbout} action={action}>

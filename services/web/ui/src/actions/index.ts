@@ -1,0 +1,97 @@
+// The page's queue of actions. See services/decisions/web-actions.md.
+import { computed, effect, type ReadonlySignal, signal, untracked } from "@preact/signals";
+import { sharedId } from "../jmap/accounts";
+import { owner } from "../offline/device";
+import { isExpired, isOffline, verdictOf } from "../shared/http";
+import { toastError } from "../shared/overlays";
+import { hasEnded, me } from "../shared/session";
+import { writeItem } from "../shared/stored";
+import { type Action, type Attempt, type Handler, type Lane, Queue } from "./Queue";
+import { ACTION, prefixOf, readActions } from "./storage";
+import { holdLock, TAB, watch } from "./tabs";
+
+export type { Action, Attempt, Lane };
+
+/** The only kind that runs after the session has ended. */
+export const LOGOUT = "logout";
+
+/** The actions of this tab and the stored ones of other tabs, oldest first. */
+export const waiting = signal<Action[]>([]);
+/** Of the keys in localStorage. Undefined until the account is known, and in the console. */
+let prefix: string | undefined;
+
+const queue: Queue = new Queue({
+  tab: TAB,
+  read: () => (prefix ? readActions(prefix) : []),
+  write: (action) => prefix !== undefined && !hasEnded.peek() && writeItem(prefix + action.id, action),
+  erase: (id) => writeItem(prefix + id, undefined),
+  now: () => Date.now(),
+  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  // With another user's cookie, the server refuses what it will accept after the next login.
+  judge: (error) => (isExpired.peek() ? "outage" : verdictOf(error)),
+  isPaused: ({ kind }) => kind !== LOGOUT && (isExpired.peek() || hasEnded.peek()),
+  report: (error) => toastError(error),
+  onChange(actions) {
+    for (const { tab } of actions) if (tab !== TAB && !hasEnded.peek()) watch(tab, () => queue.adopt(tab), update);
+    waiting.value = actions;
+  },
+});
+
+const update = (): void => queue.update();
+
+/** Continues with the stored actions of the user, whose account has this id. */
+export function resumeActions(ownId: string): void {
+  holdLock(TAB);
+  prefix = `${prefixOf(me.peek()?.address)}${ownId} `;
+  update();
+}
+
+/** Whether this is the user's own device and account, so that mail may be stored. */
+export const isDurable = (): boolean => !sharedId && owner() === me.peek()?.address;
+
+export interface Kind<D, R> {
+  add(data: D): { id: string; result: Promise<R> };
+  list: ReadonlySignal<Action<D>[]>;
+  /** Works from any tab. Returns the last saved data, unless the action has finished. */
+  cancel(id: string): D | undefined;
+}
+
+/**
+ * A kind of action whose data is JSON. It is stored on the user's own device, or with `isAlwaysStored` on any.
+ * A stored action holds up its lane until its kind is defined.
+ */
+export function defineAction<D, R = void>(
+  kind: string,
+  handler: Handler<D, R> & { isAlwaysStored?: true },
+): Kind<D, R> {
+  queue.handlers.set(kind, handler);
+  queueMicrotask(update);
+  return {
+    add: (data) => queue.add(kind, handler, data, { isStored: handler.isAlwaysStored ?? isDurable() }),
+    list: computed(() => waiting.value.filter((action) => action.kind === kind) as Action<D>[]),
+    cancel: (id) => queue.cancel(id)?.data as D | undefined,
+  };
+}
+
+/** An action that is never stored, for a caller that awaits it. `work` must be harmless twice. */
+export async function perform<R>(lane: Lane, work: (attempt: Attempt) => Promise<R>, signal?: AbortSignal): Promise<R> {
+  signal?.throwIfAborted();
+  const { id, result } = queue.add("", { lane, run: (_, attempt) => work(attempt) }, null, { isStored: false });
+  const cancel = (): unknown => queue.cancel(id);
+  signal?.addEventListener("abort", cancel);
+  return result.finally(() => signal?.removeEventListener("abort", cancel));
+}
+
+/** Whether closing or reloading the page would lose an action. A composer guards its own lane. */
+export const hasUnstored = (): boolean => [...queue.unstored.values()].some(({ lane }) => !lane.startsWith("local-"));
+
+effect(() => {
+  if (hasEnded.value) {
+    for (const { id, kind } of queue.unstored.values()) if (kind !== LOGOUT) queue.cancel(id);
+  } else if (!isOffline.value && !isExpired.value) untracked(() => queue.wake());
+});
+addEventListener("online", () => queue.wake());
+addEventListener("storage", ({ key }) => (key ?? ACTION).startsWith(ACTION) && update());
+addEventListener("beforeunload", (event) => {
+  if (!hasEnded.value && hasUnstored()) event.preventDefault();
+});
