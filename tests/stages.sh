@@ -163,6 +163,8 @@ costliest() {
 # is set, a skipped test fails its stage.
 close() {
     local name status wall cpu found passed=0 failed=0 skipped=0 all_cpu=0 table='' counts verdict
+    # First, so that a log that keeps only its last lines still has the causes.
+    costliest
     while read -r name status wall cpu; do
         read -r -a counts < <(totals "$log/$name.out")
         verdict=
@@ -181,7 +183,6 @@ close() {
         ((passed += counts[0], failed += counts[1], skipped += counts[2], all_cpu += cpu))
         table+=$(printf '  %-12s %6d %6d%s' "$name" "$wall" $(((cpu + 500) / 1000)) "$verdict")$'\n'
     done <"$log/stages"
-    costliest
     printf '\nseconds by stage; some stages run at the same time:\n  %-12s %6s %6s\n' '' wall CPU
     printf '%s  %-12s %6d %6d\n\n' "$table" all "$SECONDS" $(((all_cpu + 500) / 1000))
     echo "$passed passed, $failed failed, $skipped skipped"

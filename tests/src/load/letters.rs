@@ -106,8 +106,12 @@ impl Letters {
         let lines =
             || std::fs::read_to_string(&self.journal).map_or(0, |text| text.lines().count());
         let before = lines();
-        let more = async || (lines() > before + n).then_some(());
-        until("more letters", seconds(30), more).await
+        // The deadline detects a stall. One for the whole would measure the machine's speed.
+        for left in (0..n.max(1)).step_by(ROUND as usize).rev() {
+            let more = async || (lines() > before + n - left).then_some(());
+            until("more letters", seconds(30), more).await?;
+        }
+        Ok(())
     }
 
     /// What became of each letter until now.
