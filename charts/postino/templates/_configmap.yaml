@@ -18,7 +18,7 @@
 ---
 {{- end }}
 {{- /*
-Earlier settings stay in the release: Helm 3 cannot roll back to an object that exists outside it. Those that no pod
+Earlier settings stay in the release: Helm cannot roll back to an object that exists outside it. Those that no pod
 uses are no longer kept, so the next upgrade deletes them.
 */ -}}
 {{- range (lookup "v1" "ConfigMap" .Release.Namespace "" | default dict).items -}}

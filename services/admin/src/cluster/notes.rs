@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::node_health::name;
 use crate::output;
+use crate::served::some_of;
 
 /// The notes on all stores and processes.
 pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
@@ -163,13 +164,7 @@ fn certificate_notes<'a>(
 }
 
 fn settings_note(difference: &SettingDifference) -> String {
-    let group = |readers: &SettingReaders| {
-        let names = readers.names.join(", ");
-        match (readers.count as usize).saturating_sub(readers.names.len()) {
-            0 => names,
-            more => format!("{names} and {more} more"),
-        }
-    };
+    let group = |readers: &SettingReaders| some_of(&readers.names, readers.count as usize);
     let groups: Vec<String> = difference.groups.iter().map(group).collect();
     format!(
         "processes differ in {}: one value on {}; compare postino config show on them, and restart \

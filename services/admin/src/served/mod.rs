@@ -68,8 +68,14 @@ pub(crate) fn first_few(names: &[String]) -> String {
     let mut names = names.to_vec();
     names.sort();
     names.dedup();
-    match names.len() {
-        ..=4 => names.join(", "),
-        count => format!("{} and {} more", names[..3].join(", "), count - 3),
+    let shown = if names.len() > 4 { 3 } else { names.len() };
+    some_of(&names[..shown], names.len())
+}
+
+/// Lists `names`, and counts the rest of `total`.
+pub(crate) fn some_of(names: &[String], total: usize) -> String {
+    match total.saturating_sub(names.len()) {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
     }
 }

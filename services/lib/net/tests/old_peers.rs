@@ -200,8 +200,8 @@ async fn the_certificate_is_chosen_by_name_and_key_type() {
     issue(path("a-rsa"), "mx.a.test", &rsa, 2050);
     assert_eq!(served(&acceptor, "-servername mx.b.test").await, before);
     assert_eq!(served(&acceptor, RSA_ONLY).await, stored(&path("a-rsa")));
-    let expiries = acceptor.expiries().into_iter();
-    let earliest = expiries.map(|(file, expiry)| (expiry.at, file)).min();
+    let in_use = acceptor.served().into_iter();
+    let earliest = in_use.map(|it| (it.not_after, it.file.into())).min();
     assert_eq!(earliest, Some((2_524_608_000, path("a-rsa"))));
 
     let rsa_alone = serving(&all[5]).expect("good files");

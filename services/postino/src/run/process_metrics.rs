@@ -35,8 +35,8 @@ pub(super) fn register(process: &Process) {
         if let Some(expiry) = grpc.as_deref().and_then(expiry_of) {
             expiries.put(&[("certificate", "grpc")], expiry.at);
         }
-        let mail = tls.iter().flat_map(|tls| tls.expiries());
-        if let Some(earliest) = mail.map(|(_, expiry)| expiry.at).min() {
+        let mail = tls.iter().flat_map(|tls| tls.served());
+        if let Some(earliest) = mail.map(|certificate| certificate.not_after).min() {
             expiries.put(&[("certificate", "mail")], earliest);
         }
     });

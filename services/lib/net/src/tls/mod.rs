@@ -7,7 +7,7 @@ mod offer;
 mod served;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use postino_config::TlsConfig;
 use postino_proto::cluster::v1::ServedCertificate;
 use postino_proto::cluster::v1::served_certificate::Source;
 use postino_seal::Keyring;
-use postino_tls::{Expiry, FileError, Reloaded};
+use postino_tls::{FileError, Reloaded};
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -196,14 +196,6 @@ impl TlsAcceptor {
     /// When the certificate given to [`Self::replace`] expires, in Unix seconds.
     pub fn replacement_expiry(&self) -> Option<u64> {
         Some(self.replacements().main.as_ref()?.expiry?.at)
-    }
-
-    /// The file and expiry of each certificate in use, except the self-signed RSA one, which never expires.
-    #[doc(hidden)]
-    pub fn expiries(&self) -> Vec<(PathBuf, Expiry)> {
-        let all = self.identities().into_iter();
-        all.filter_map(|it| Some((it.file.clone(), it.expiry?)))
-            .collect()
     }
 
     /// The current configuration of the main certificate, for a listener that does its own handshakes.
