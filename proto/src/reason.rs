@@ -30,9 +30,14 @@ pub enum Reason {
     LevelTooLow,
     /// A store of feature level 7 takes no prefix above `store.inline_limit`.
     PrefixTooLong,
+    /// The account has recorded a higher sequence number of the client.
+    Superseded,
 }
 
 impl Reason {
+    /// The text of [`Self::Superseded`].
+    pub const SUPERSEDED: &str = "a later request has superseded this one";
+
     /// Decodes the code and the message of a status.
     pub fn of(code: Code, text: &str) -> Option<Self> {
         Some(match (code, text) {
@@ -42,6 +47,7 @@ impl Reason {
             (Code::Unauthenticated, login::SIGN_ON_REQUIRED) => Self::SignOnRequired,
             (Code::Unauthenticated, login::NEW_PASSWORD_REQUIRED) => Self::NewPasswordRequired,
             (Code::FailedPrecondition, sharing::FORBIDDEN) => Self::Forbidden,
+            (Code::FailedPrecondition, Self::SUPERSEDED) => Self::Superseded,
             (Code::FailedPrecondition, _) if text.starts_with(sieve::REJECTED) => Self::Rejected,
             (Code::PermissionDenied, _) if text.contains(" may not call /") => Self::NotPermitted,
             (Code::Unimplemented, "this needs feature level 9") => Self::LevelTooLow,
@@ -69,6 +75,11 @@ mod tests {
                 SignOnRequired,
             ),
             (FailedPrecondition, "permission denied", Forbidden),
+            (
+                FailedPrecondition,
+                "a later request has superseded this one",
+                Superseded,
+            ),
             (
                 FailedPrecondition,
                 "rejected by the recipient: no",

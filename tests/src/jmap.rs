@@ -157,7 +157,16 @@ impl Jmap {
     }
 
     /// `methodResponses` for `methodCalls`. A call without `accountId` gets the user's.
-    pub async fn request(&self, mut calls: Value) -> Result<Vec<Value>> {
+    pub async fn request(&self, calls: Value) -> Result<Vec<Value>> {
+        self.request_with(&[], calls).await
+    }
+
+    /// The same with further header fields.
+    pub async fn request_with(
+        &self,
+        more: &[(&str, &str)],
+        mut calls: Value,
+    ) -> Result<Vec<Value>> {
         for call in calls.as_array_mut().context("a list of calls")? {
             if call[1]["accountId"].is_null() {
                 call[1]["accountId"] = json!(self.account);
@@ -168,9 +177,19 @@ impl Jmap {
             .context("capabilities")?;
         let request = json!({"using": using.keys().collect::<Vec<_>>(), "methodCalls": calls});
         let request = request.to_string();
-        let reply = self
-            .post("/jmap/api", "application/json", request.as_bytes())
-            .await?;
+        let mut headers = vec![
+            ("Authorization", self.authorization.as_str()),
+            ("Content-Type", "application/json"),
+        ];
+        headers.extend(more);
+        let reply = http(
+            self.server,
+            "POST",
+            "/jmap/api",
+            &headers,
+            request.as_bytes(),
+        )
+        .await?;
         ensure!(reply.status == 200, "{} {}", reply.status, reply.text());
         Ok(serde_json::from_value(
             reply.json()["methodResponses"].take(),

@@ -27,7 +27,7 @@ const PREFLIGHT: [(&str, &str); 3] = [
     ("access-control-allow-methods", "GET, POST"),
     (
         "access-control-allow-headers",
-        "authorization, content-type, last-event-id, range",
+        "authorization, content-type, last-event-id, postino-sequence, range",
     ),
     ("access-control-max-age", "7200"),
 ];

@@ -33,6 +33,7 @@ impl Home {
             account: Some(self.account()),
             if_mod_seq: None,
             updates: vec![destroy],
+            sequence: None,
         };
         // This comes first, since it makes space for the notice in a full account.
         self.access.store.update_emails(request).await?;

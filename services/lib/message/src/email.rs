@@ -9,7 +9,7 @@ use crate::envelope::{self, EnvelopeFields};
 use crate::header::first_field;
 use crate::message_id::message_ids;
 use crate::scan::{Kind, ScannedPart, Scanner, Structure};
-use crate::smime::is_signature;
+use crate::smime::{is_cms, is_signature};
 use crate::subject::base_subject;
 use crate::{ByteRange, Limits};
 
@@ -175,7 +175,9 @@ fn has_attachment(structure: &Structure) -> bool {
         let signs_message = root.children.get(1) == Some(&index)
             && is_signature(&root.fields.content_type, &part.fields.content_type);
         let is_file = part.kind == Kind::Message || part.fields.is_attachment();
-        part.parent.is_some() && is_file && !signs_message
+        // These hold the message's own text.
+        let is_wrapper = part.kind == Kind::Multipart || is_cms(&part.fields.content_type);
+        is_file && !signs_message && (part.parent.is_some() || !is_wrapper)
     })
 }
 

@@ -32,6 +32,11 @@ pub fn opaque_part(email: &Email) -> Option<&Part> {
     (is_cms && !is_encrypted()).then_some(part)
 }
 
+/// Whether a part is signed-data or enveloped-data.
+pub(crate) fn is_cms(part: &ContentType) -> bool {
+    part.is("application", "pkcs7-mime") || part.is("application", "x-pkcs7-mime")
+}
+
 /// Whether the second part of a message is its detached S/MIME or OpenPGP signature.
 pub fn is_signature(message: &ContentType, second: &ContentType) -> bool {
     let subtypes = ["pkcs7-signature", "x-pkcs7-signature", "pgp-signature"];

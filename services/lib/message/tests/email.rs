@@ -163,6 +163,24 @@ fn sort_and_thread_keys() {
     assert_eq!(email.lines, MIXED.matches('\n').count() as u64);
 }
 
+#[test]
+fn a_message_that_is_only_a_file_has_an_attachment() {
+    for (kind, disposition, expected) in [
+        ("application/pdf", "attachment", true),
+        ("application/pdf; name=a.pdf", "", true),
+        ("text/csv", "attachment", true),
+        ("message/rfc822", "", true),
+        ("text/plain; name=a.txt", "", false),
+        ("image/png", "inline", false),
+        ("application/pkcs7-mime", "attachment", false),
+        ("multipart/mixed; boundary=b", "attachment", false),
+    ] {
+        let header = format!("Content-Type: {kind}\r\nContent-Disposition: {disposition}\r\n");
+        let email = email(&(header + "\r\n--b\r\n\r\nx\r\n--b--\r\n"));
+        assert_eq!(email.has_attachment, expected, "{kind}");
+    }
+}
+
 fn section(letter: &str, path: &[u32], what: SectionText) -> Option<String> {
     let (delivery, message) = delivered(letter.as_bytes(), b"", b"");
     let section = Section {

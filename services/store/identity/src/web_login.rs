@@ -77,6 +77,7 @@ impl WebLogin for OwnAccounts {
         let user = user.await?;
         let account = user.account.get();
         let new = NewToken::session(account, &request.user_agent, now_ms())?.issued_to(client);
+        let new = new.shortened_if(request.short_session);
         let mut password = None;
         if !request.new_password.is_empty() {
             let (address, chosen) = (user.address.to_string(), request.new_password.as_str());

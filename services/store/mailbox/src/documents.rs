@@ -65,10 +65,13 @@ impl Documents for MailboxService {
             return Err(Fault::new(FaultKind::TooBig, "the documents are too large").into());
         }
         let is_valid = |write: &DocumentWrite| {
-            write.kind() != DocumentKind::Unspecified && (1..=255).contains(&write.id.len())
+            !matches!(
+                write.kind(),
+                DocumentKind::Unspecified | DocumentKind::Sequences
+            ) && (1..=255).contains(&write.id.len())
         };
         if !request.writes.iter().all(is_valid) {
-            let why = "a document needs a kind, and an id of 1 to 255 bytes";
+            let why = "a document needs a writable kind, and an id of 1 to 255 bytes";
             return Err(Status::invalid_argument(why));
         }
         if request
@@ -86,7 +89,8 @@ impl Documents for MailboxService {
             false => Vec::new(),
         };
         let user = (!changes.is_empty()).then_some(account);
-        let command = WriteDocumentsCommand { account, writes };
+        let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
+        let command = self.sequenced(&group, command, request.sequence)?;
         let Some(by) = self.filter.audit().admit(user, account).await? else {
             let response = self.commit_documents(&group, command).await?;
             return Ok(Response::new(response));
@@ -109,9 +113,8 @@ impl MailboxService {
     async fn commit_documents(
         &self,
         group: &Group,
-        command: WriteDocumentsCommand,
+        command: Kind,
     ) -> Result<WriteDocumentsResponse, Status> {
-        let command = Kind::WriteDocuments(command);
         match self.shards.propose(group, command, None).await?.answer {
             Answer::Documents(response) => Ok(response),
             answer => unexpected(&answer),

@@ -23,6 +23,7 @@ mod read_stream;
 mod reads;
 mod recovery;
 mod retention;
+mod sequence;
 mod sharing;
 mod snooze;
 mod steps;

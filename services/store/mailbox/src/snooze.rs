@@ -31,13 +31,18 @@ impl Snooze for MailboxService {
         &self,
         request: Request<SnoozeEmailsRequest>,
     ) -> Result<Response<UpdateEmailsResponse>, Status> {
-        let SnoozeEmailsRequest { account, emails } = request.into_inner();
+        let SnoozeEmailsRequest {
+            account,
+            emails,
+            sequence,
+        } = request.into_inner();
         let (group, account) = accounts::of(&self.shards, account)?;
         if emails.len() > MAX_EMAILS {
             let why = format!("a request may snooze at most {MAX_EMAILS} emails");
             return Err(Status::invalid_argument(why));
         }
         let command = Kind::SnoozeEmails(SnoozeEmailsCommand { account, emails });
+        let command = self.sequenced(&group, command, sequence)?;
         match self.shards.propose(&group, command, None).await?.answer {
             Answer::UpdatedEmails(response) => Ok(Response::new(response)),
             answer => unexpected(&answer),

@@ -138,6 +138,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Application(command) => !matches!(command.change, Some(ApplicationChange::Unsent(_))),
         Kind::Delegated(command) => command.urgent,
+        Kind::Sequenced(command) => command.urgent,
         Kind::LostBody(command) => matches!(command.step, Some(LostStep::Discard(_))),
         Kind::SetAcl(_) | Kind::SetShareHints(_) | Kind::SetSendGrant(_) => true,
         Kind::Settle(_)
@@ -255,6 +256,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::ChangeCollections(command) => Some(command.account),
         Kind::SetAcl(command) => Some(command.account),
         Kind::Delegated(command) => Some(command.account),
+        Kind::Sequenced(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
         | Kind::Application(_)

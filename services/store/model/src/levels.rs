@@ -203,9 +203,17 @@ pub const OUTCOME_RECORDS: u32 = 12;
 /// The level at which failed LDAP binds are stored.
 #[doc(hidden)]
 pub const FAILED_BINDS: u32 = 12;
+/// The level at which an account records the sequence numbers of its clients.
+#[doc(hidden)]
+pub const SEQUENCES: u32 = 12;
 /// The level at which an account's login document has its known networks and browsers.
 #[doc(hidden)]
 pub const KNOWN_SOURCES: u32 = 12;
+/// The level at which a new account gets an archive mailbox.
+#[doc(hidden)]
+pub const DEFAULT_ARCHIVE: u32 = 12;
+/// The level at which a shared account can have app passwords.
+const SHARED_LOGINS: u32 = 12;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -329,6 +337,8 @@ pub fn needed(kind: &Kind) -> u32 {
     };
     let one_time = |it: &Option<Credential>| it.iter().any(Credential::is_one_time);
     match kind {
+        Kind::Sequenced(_) => SEQUENCES,
+        Kind::ImportRows(import) if has_document(import, DocumentKind::Sequences) => SEQUENCES,
         Kind::Application(_) => APPLICATIONS,
         Kind::Accept(accept) if !accept.application.is_empty() => APPLICATIONS,
         Kind::SetWebLogins(set) if has_send_key(set) => APPLICATIONS,
@@ -425,6 +435,7 @@ pub fn needed(kind: &Kind) -> u32 {
         | Kind::CallOffAccountMove(_) => ACCOUNT_MOVES,
         Kind::RecordBackup(_) => BACKUP_RECORDS,
         Kind::ClaimRecent(claim) if claim.below > 0 => PARTIAL_CLAIMS,
+        Kind::AddAppPassword(add) if add.password.iter().any(|it| it.shared) => SHARED_LOGINS,
         Kind::AddAppPassword(_) | Kind::RevokeAppPassword(_) => APP_PASSWORDS,
         Kind::SetQuota(_) | Kind::RecordQuota(_) => QUOTAS,
         Kind::InitAccount(init) if init.uid_validity_floor > 0 => UID_VALIDITY_FLOORS,

@@ -661,6 +661,7 @@ async fn an_append_is_filed_once_and_a_maildrop_held_once() {
             internal_date_ms: 1_000,
             internal_date_offset: 60,
             email: Some(email(octets.len() as u64)),
+            sequence: None,
         })));
         tokio_stream::iter(steps)
     };

@@ -203,6 +203,7 @@ async fn append(node: &mut Node, account: Account, upload_id: &str) -> AppendRes
                 size: octets.len() as u64,
                 ..EmailContent::default()
             }),
+            sequence: None,
         })),
     ];
     let appended = node.mail.append(tokio_stream::iter(steps)).await;

@@ -419,6 +419,7 @@ impl Folder<'_> {
             internal_date_offset: message.date_offset,
             email: None,
             origin: self.origin(&message),
+            sequence: None,
         };
         if let Some(batches) = &mut self.batches
             && is_batched

@@ -18,6 +18,7 @@ use crate::budget::Budget;
 use crate::call::{Call, Outcome};
 use crate::email::repeat::Repeats;
 use crate::index::{ITEM, compute};
+use crate::sequence::{self, Sequencing};
 use crate::server::Server;
 use crate::{methods, session};
 
@@ -52,6 +53,7 @@ pub(crate) async fn serve(
         let cause = "the Content-Type must be application/json".to_owned();
         return Err(problem(&RequestError::NotJson(cause)));
     }
+    let sequence = sequence::of_request(&headers, caller.account().account)?;
     let permit = server.requests.permit(caller.account().account);
     let permit = permit.ok_or_else(|| problem(&RequestError::Limit("maxConcurrentRequests")))?;
     let body = caller.memory().read_body(body, limits::REQUEST_SIZE).await;
@@ -59,12 +61,15 @@ pub(crate) async fn serve(
         StatusCode::PAYLOAD_TOO_LARGE => problem(&RequestError::Limit("maxSizeRequest")),
         _ => refusal,
     })?;
-    let parsed = compute(body.len() / ITEM, move || Request::parse(&body)).await;
-    let request = parsed
-        .map_err(Problem::unavailable)?
-        .map_err(|error| problem(&error))?;
+    let parsed = compute(body.len() / ITEM, move || {
+        let sequencing = sequence.map(|it| Sequencing::new(it, &body));
+        (Request::parse(&body), sequencing.unwrap_or_default())
+    });
+    let (request, sequencing) = parsed.await.map_err(Problem::unavailable)?;
+    let request = request.map_err(|error| problem(&error))?;
     let memory = caller.memory().clone();
     let mut call = Call::new(server.clone(), caller);
+    call.sequencing = sequencing;
     call.traceparent = client::traceparent(&headers).to_owned();
     // In a task, so that a client that disconnects does not stop a method between two of its writes.
     let running = postino_task::spawn(postino_telemetry::in_current_role(async move {
@@ -160,7 +165,7 @@ async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcom
     // RFC 8620 section 7.2: subscriptions belong to no account. Some clients name one in every call.
     if name.starts_with("PushSubscription/") {
         arguments.optional::<String>("accountId")?;
-        return method(call, arguments).await;
+        return in_sequence(call, name, method, arguments).await;
     }
     call.enter(&arguments.required::<String>("accountId")?)
         .await?;
@@ -168,8 +173,19 @@ async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcom
         call.check_reachable().await?;
         return Err(MethodError::new("accountNotSupportedByMethod"));
     }
-    let result = method(call, arguments).await?;
+    let result = in_sequence(call, name, method, arguments).await?;
     Ok(call.with_account(result))
+}
+
+async fn in_sequence(
+    call: &mut Call,
+    name: &str,
+    method: methods::Method,
+    arguments: Arguments,
+) -> Outcome {
+    sequence::begin(call, name).await?;
+    let outcome = method(call, arguments).await;
+    sequence::finish(call, outcome).await
 }
 
 fn response(name: String, outcome: Outcome, call_id: &str) -> Invocation {

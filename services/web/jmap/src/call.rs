@@ -7,6 +7,7 @@ use postino_web_login::Caller;
 use serde_json::Value;
 
 use crate::email::repeat::Repeats;
+use crate::sequence::Sequencing;
 use crate::server::Server;
 use crate::sharing::SharedAccount;
 
@@ -25,6 +26,7 @@ pub(crate) struct Call {
     pub(crate) traceparent: String,
     pub(crate) created: CreatedIds,
     pub(crate) repeats: Repeats,
+    pub(crate) sequencing: Sequencing,
     /// Responses that follow the present method's own, by method name (RFC 8620 section 3.2).
     pub(crate) implicit: Vec<(&'static str, Outcome)>,
 }
@@ -40,6 +42,7 @@ impl Call {
             traceparent: String::new(),
             created: CreatedIds::default(),
             repeats: Repeats::default(),
+            sequencing: Sequencing::default(),
             implicit: Vec::new(),
         }
     }

@@ -1,8 +1,9 @@
 //! What the methods for calendars and for contacts share.
 
+pub(crate) mod repeat;
 pub(crate) mod share;
 
-use postino_groupware::{Error, Home, User};
+use postino_groupware::{Error, Home, StandIn, User};
 use postino_jmap::{MethodError, SetError};
 use postino_proto::store::v1::ListCollectionsResponse;
 
@@ -14,6 +15,7 @@ impl Call {
     pub(crate) fn user(&self) -> User {
         let address = self.caller.address().to_string();
         User::new(self.server.store().clone(), self.caller.account(), &address)
+            .with_stand_in(StandIn::Always)
     }
 
     /// The calendars and address books of the present account.

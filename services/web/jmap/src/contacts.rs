@@ -134,11 +134,9 @@ async fn card(home: &Home, id: u64) -> Result<Option<CollectionObject>, MethodEr
     Ok(home.read_all(request).await.map_err(failed)?.pop())
 }
 
-/// A random UUID (RFC 9562 section 5.4).
-fn new_uuid() -> Result<String, SetError> {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).map_err(|_| SetError::new("serverFail"))?;
-    let hex = format!("{:032x}", u128::from_be_bytes(bytes));
+/// The UUID of a new object (RFC 9562 section 5.4).
+fn new_uuid(call: &Call, creation_id: &str) -> Result<String, SetError> {
+    let hex = call.sequencing.name(creation_id).map_err(of_object)?;
     Ok(format!(
         "{}-{}-4{}-a{}-{}",
         &hex[..8],

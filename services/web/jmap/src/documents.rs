@@ -6,7 +6,7 @@ use postino_jmap::{MethodError, SetError};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
     Account, Document, DocumentKind, DocumentState, DocumentWrite, GetDocumentsRequest,
-    GetDocumentsResponse, WriteDocumentsRequest,
+    GetDocumentsResponse, Sequence, WriteDocumentsRequest,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -162,8 +162,23 @@ pub(crate) fn delete(kind: DocumentKind, id: &str, version: u64) -> DocumentWrit
 
 /// Writes all or none. False if a document has another version by now.
 pub(crate) async fn write(call: &Call, writes: Vec<DocumentWrite>) -> Result<bool, SetError> {
+    let written = write_with(call, writes, call.sequencing.get()).await?;
+    call.sequencing.recorded();
+    Ok(written)
+}
+
+/// The same with another sequence number than the request's.
+pub(crate) async fn write_with(
+    call: &Call,
+    writes: Vec<DocumentWrite>,
+    sequence: Option<Sequence>,
+) -> Result<bool, SetError> {
     let account = Some(call.account());
-    let request = WriteDocumentsRequest { account, writes };
+    let request = WriteDocumentsRequest {
+        account,
+        writes,
+        sequence,
+    };
     let refusal = |error: CallError| match error.fault() {
         Some(FaultKind::Limit) => SetError::described("overQuota", error.to_string()),
         Some(FaultKind::TooBig) => SetError::described("tooLarge", error.to_string()),

@@ -2,7 +2,7 @@
 
 use postino_client::CallError;
 use postino_jmap::{MethodError, SetError};
-use postino_proto::FaultKind;
+use postino_proto::{FaultKind, Reason};
 use tonic::Code;
 
 const LATER: &str = "The server is temporarily unavailable. Try again later.";
@@ -67,6 +67,9 @@ fn describe(error: &CallError) -> (&'static str, String) {
     let (kind, text) = match error.code() {
         _ if error.is_unknown_method() => ("serverUnavailable", UPGRADE),
         _ if error.is_forbidden() => return ("forbidden", error.to_string()),
+        _ if error.reason() == Some(Reason::Superseded) => {
+            return ("superseded", error.to_string());
+        }
         Some(Code::InvalidArgument) => return ("invalidArguments", error.to_string()),
         Some(Code::FailedPrecondition) => return ("serverUnavailable", error.to_string()),
         Some(Code::DataLoss) => ("serverUnavailable", LOST),

@@ -187,7 +187,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     set.check_state(&old_state)?;
     let mut response = SetResponse::default();
     for (creation_id, object) in set.create {
-        let seed = format!("{old_state} {} {creation_id}", postino_clock::now_ms());
+        let seed = call.sequencing.name(&creation_id)?;
         let outcome = create(call, &hashed_id('J', &seed), &object).await;
         response.create(&mut call.created, creation_id, outcome);
     }

@@ -27,6 +27,7 @@ mod push;
 mod query_changes;
 mod quota;
 mod senders;
+mod sequence;
 mod server;
 mod session;
 mod shared_addresses;

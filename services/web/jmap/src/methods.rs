@@ -8,7 +8,7 @@ use postino_jmap::capability::{
 
 use crate::call::{Call, Outcome};
 
-type Method = for<'a> fn(&'a mut Call, Arguments) -> BoxFuture<'a, Outcome>;
+pub(crate) type Method = for<'a> fn(&'a mut Call, Arguments) -> BoxFuture<'a, Outcome>;
 
 #[derive(PartialEq, Eq)]
 enum Effect {
@@ -87,6 +87,7 @@ methods! {
     "EmailSubmission/query", SUBMISSION, Reads, crate::submission::query;
     "EmailSubmission/queryChanges", SUBMISSION, Reads, crate::submission::query_changes;
     "EmailSubmission/set", SUBMISSION, Writes, crate::submission::set::set;
+    "EmailSubmission/withdraw", WEBMAIL, Writes, crate::submission::withdraw::withdraw;
 
     "Address/query", WEBMAIL, Reads, crate::addresses::query;
     "Address/shared", WEBMAIL, Reads, crate::shared_addresses::shared;

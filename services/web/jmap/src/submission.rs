@@ -13,6 +13,7 @@ mod scheduled;
 mod send;
 pub(crate) mod set;
 pub(crate) mod status;
+pub(crate) mod withdraw;
 
 use std::cmp::Ordering;
 

@@ -30,17 +30,22 @@ fn find(headers: &HeaderMap, name: &str) -> Option<Secret> {
     Some(Secret::new(token))
 }
 
-/// The value of Set-Cookie. A lifetime of 0 deletes the cookie.
-pub(crate) fn write(origin: &Origin, token: &str, lifetime_seconds: u64) -> String {
+/// The value of Set-Cookie. A lifetime of 0 deletes the cookie. Without one, it ends with the browser.
+pub(crate) fn write(origin: &Origin, token: &str, lifetime_seconds: Option<u64>) -> String {
     set_cookie(origin, "", token, lifetime_seconds, "Strict")
 }
 
-fn set_cookie(origin: &Origin, suffix: &str, value: &str, seconds: u64, same_site: &str) -> String {
+fn set_cookie(
+    origin: &Origin,
+    suffix: &str,
+    value: &str,
+    seconds: Option<u64>,
+    same_site: &str,
+) -> String {
     let name = name(origin);
     let secure = if origin.is_https() { "; Secure" } else { "" };
-    format!(
-        "{name}{suffix}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite={same_site}{secure}"
-    )
+    let age = seconds.map_or_else(String::new, |it| format!("; Max-Age={it}"));
+    format!("{name}{suffix}={value}; Path=/{age}; HttpOnly; SameSite={same_site}{secure}")
 }
 
 /// The value by which the login throttle knows a browser. It opens nothing, and stays after a logout.
@@ -50,7 +55,7 @@ pub(crate) fn read_browser(headers: &HeaderMap, origin: &Origin) -> Option<Secre
 
 /// Its Set-Cookie.
 pub(crate) fn write_browser(origin: &Origin, value: &str) -> String {
-    set_cookie(origin, "-browser", value, BROWSER_SECONDS, "Strict")
+    set_cookie(origin, "-browser", value, Some(BROWSER_SECONDS), "Strict")
 }
 
 /// The state of a single sign-on in progress.
@@ -60,5 +65,5 @@ pub(crate) fn read_flow(headers: &HeaderMap, origin: &Origin) -> Option<Secret> 
 
 /// Its Set-Cookie. It is `Lax`, because the provider's redirect is a cross-site request.
 pub(crate) fn write_flow(origin: &Origin, flow: &str, lifetime_seconds: u64) -> String {
-    set_cookie(origin, "-sso", flow, lifetime_seconds, "Lax")
+    set_cookie(origin, "-sso", flow, Some(lifetime_seconds), "Lax")
 }

@@ -53,6 +53,7 @@ async fn inflate(cluster: &Cluster) -> Result<()> {
     let request = WriteDocumentsRequest {
         account: Some(account),
         writes: vec![write],
+        sequence: None,
     };
     assert!(client.write_documents(request).await?.written);
     Ok(())

@@ -50,6 +50,26 @@ impl User {
         })
     }
 
+    /// The session of a login with `"remember": false`, after checking its cookie and lifetime.
+    async fn short(server: SocketAddr, mut login: Reply) -> Result<Self> {
+        let cookie = login.header("set-cookie");
+        assert!(
+            cookie.ends_with("; Path=/; HttpOnly; SameSite=Strict"),
+            "{cookie}"
+        );
+        // A single sign-on ends with a redirect.
+        login.status = 200;
+        let user = Self::of(server, &login)?;
+        let listed = user.get("/api/account/sessions").await?.json();
+        let mut sessions = listed["sessions"].as_array().into_iter().flatten();
+        let own = sessions
+            .find(|it| it["current"] == true)
+            .context("the session")?;
+        let end = own["createdAt"].as_u64().context("a time")? + 12 * 3_600_000;
+        assert_eq!(own["expiresAt"], end);
+        Ok(user)
+    }
+
     async fn log_in(server: SocketAddr, address: &str, password: &str) -> Result<Self> {
         Self::of(server, &login(server, address, password, "").await?)
     }

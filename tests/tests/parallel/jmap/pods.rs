@@ -1,5 +1,7 @@
 //! Repeated requests, snooze and Web Push on three stores and two access processes, with mutual TLS.
 
+mod sequences;
+
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
@@ -27,7 +29,7 @@ pub(crate) async fn start(builder: Builder) -> Result<(Cluster, Account, Jmap)> 
     cluster.add("access", 2).await?;
     until_status(&cluster, "store-1", "the newest level", |status| {
         let shards = list(status, "shards");
-        shards.len() > 2 && shards.iter().all(|it| it["level"].as_u64() >= Some(9))
+        shards.len() > 2 && shards.iter().all(|it| it["level"].as_u64() >= Some(12))
     })
     .await?;
     let connect =
@@ -53,8 +55,25 @@ pub(crate) async fn move_alice(cluster: &Cluster) -> Result<u32> {
 }
 
 #[tokio::test]
-async fn a_repeated_request_creates_and_sends_once() -> Result<()> {
+async fn repeated_late_and_snoozed_changes_apply_once() -> Result<()> {
     let (cluster, alice, other) = start(Cluster::builder()).await?;
+    a_repeated_request_creates_and_sends_once(&cluster, &alice, &other).await?;
+    Box::pin(sequences::check(&cluster, &alice, &other)).await?;
+    // No withdrawn message waits, and only one more has left.
+    cluster.until_queue_is_empty(seconds(30)).await?;
+    let mut bob = Imap::login(cluster.imap()?, BOB, PASSWORD).await?;
+    assert_eq!(bob.count("INBOX").await?, 3);
+    snoozed_mail_wakes_once_after_a_move_and_a_failover(&cluster, alice, &other).await?;
+    let late = sequences::at(&other, "late 5", "Email/set", &json!({})).await?;
+    assert_eq!(late["type"], "superseded");
+    Ok(())
+}
+
+async fn a_repeated_request_creates_and_sends_once(
+    cluster: &Cluster,
+    alice: &Account,
+    other: &Jmap,
+) -> Result<()> {
     let (drafts, sent) = (
         alice.mailbox_id("Drafts").await?,
         alice.mailbox_id("Sent").await?,
@@ -73,8 +92,7 @@ async fn a_repeated_request_creates_and_sends_once() -> Result<()> {
             ["Email/set", {"create": {"e": email}}, "0"],
             ["EmailSubmission/set", {"create": create, name: on_success}, "1"],
         ]);
-        let together =
-            [&alice.jmap, &other, &alice.jmap, &other].map(|at| at.request(calls.clone()));
+        let together = [&alice.jmap, other, &alice.jmap, other].map(|at| at.request(calls.clone()));
         let mut responses = try_join_all(together).await?;
         responses.push(other.request(calls).await?);
         let ids = responses
@@ -94,9 +112,11 @@ async fn a_repeated_request_creates_and_sends_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn snoozed_mail_wakes_once_after_a_move_and_a_failover() -> Result<()> {
-    let (cluster, mut alice, other) = start(Cluster::builder()).await?;
+async fn snoozed_mail_wakes_once_after_a_move_and_a_failover(
+    cluster: &Cluster,
+    mut alice: Account,
+    other: &Jmap,
+) -> Result<()> {
     alice.imap.ok("CREATE Snoozed").await?;
     let waiting = alice.mailbox_id("Snoozed").await?;
     let mut ids = Vec::new();
@@ -125,7 +145,7 @@ async fn snoozed_mail_wakes_once_after_a_move_and_a_failover() -> Result<()> {
     let trash = json!({"mailboxIds": {alice.mailbox_id("Trash").await?: true}});
     assert_eq!(alice.update("Email", &ids[1], trash).await?, "");
 
-    let shard = move_alice(&cluster).await?;
+    let shard = move_alice(cluster).await?;
     cluster.kill(&cluster.leader(shard).await?).await?;
     let woken = async || {
         alice
@@ -245,6 +265,13 @@ async fn each_delivery_is_pushed_once_while_the_login_lasts() -> Result<()> {
         update(&unverified, json!({"verificationCode": "0"})).await?,
         "invalidProperties"
     );
+    let new = json!({"create": {"k": {"deviceClientId": "d", "url": service.url("/twice")?}}});
+    let mut codes = Vec::new();
+    for jmap in [&alice.jmap, &other] {
+        sequences::at(jmap, "push 1", "PushSubscription/set", &new).await?;
+        codes.push(service.next(201).await?);
+    }
+    assert_eq!(codes[0], codes[1]);
     let kind = [("Content-Type", "application/json")];
     let login = json!({"address": ALICE, "password": PASSWORD}).to_string();
     let login = http(

@@ -122,6 +122,7 @@ impl PeopleAdmin {
                     if_version: Some(version),
                     ..DocumentWrite::default()
                 }],
+                sequence: None,
             };
             if self.everywhere.write_documents(request).await?.written {
                 return Ok(());

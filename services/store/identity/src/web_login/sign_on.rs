@@ -248,6 +248,7 @@ impl SignOn for IdentityService {
             .await?;
         let new = NewToken::session(account, &request.user_agent, now_ms())?;
         let new = new.signed_on().issued_to(&request.client_address);
+        let new = new.shortened_if(request.short_session);
         let change = |stored: &Stored, logins: &mut WebLogins| {
             check_may_log_in(stored)?;
             Ok((new.add_to(logins)?, stored.entry.shard))

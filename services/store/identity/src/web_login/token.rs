@@ -13,6 +13,8 @@ const HOUR_MS: u64 = 3_600_000;
 const SESSION_MS: u64 = 30 * 24 * HOUR_MS;
 /// The same after single sign-on. The provider is asked only at the login.
 const SIGN_ON_MS: u64 = 24 * HOUR_MS;
+/// The same if the user does not want to stay logged in.
+const SHORT_MS: u64 = 12 * HOUR_MS;
 /// A session ends this long after its last recorded use.
 const IDLE_MS: u64 = 7 * 24 * HOUR_MS;
 /// Sessions of one account. Another login ends the least recently used one.
@@ -77,6 +79,14 @@ impl NewToken {
             ..row
         };
         Ok(Self { text, row })
+    }
+
+    /// Ends a session early, if the login asks for that.
+    pub(super) fn shortened_if(mut self, is_short: bool) -> Self {
+        if is_short {
+            self.row.expires_ms = self.row.created_ms + SHORT_MS;
+        }
+        self
     }
 
     /// Marks a session as begun with single sign-on.

@@ -359,9 +359,17 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 quota_octets: 4,
                 quota_messages: 5,
                 uid_validity_floor: 0,
+                archive: false,
             }),
             "0182021f080112036140621a1208011201681801220153280532014b3a015620\
              042805",
+        ),
+        (
+            Kind::InitAccount(proto::InitAccountCommand {
+                archive: true,
+                ..proto::InitAccountCommand::default()
+            }),
+            "018202023801",
         ),
         (
             Kind::InitAccount(proto::InitAccountCommand {
@@ -413,6 +421,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     created_ms: 2,
                     salt: bytes("S"),
                     mac: bytes("M"),
+                    shared: false,
                 }),
                 limit: 3,
             }),
@@ -1494,6 +1503,19 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 urgent: true,
             }),
             "01 aa150a 0801 120107 1a0143 2001",
+        ),
+        (
+            Kind::Sequenced(proto::SequencedCommand {
+                account: 1,
+                sequence: Some(proto::Sequence {
+                    client: 7,
+                    number: 2,
+                    once: true,
+                }),
+                command: bytes("C"),
+                urgent: true,
+            }),
+            "01 d23716 0801 120d 090700000000000000 1002 1801 1a0143 2001",
         ),
         (
             Kind::SetShareHints(proto::SetShareHintsCommand {

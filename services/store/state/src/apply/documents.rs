@@ -27,7 +27,7 @@ enum Overflow {
 
 fn limit(kind: DocumentKind) -> (usize, Overflow) {
     match kind {
-        DocumentKind::Unspecified => (0, Overflow::Refuse),
+        DocumentKind::Unspecified | DocumentKind::Sequences => (0, Overflow::Refuse),
         DocumentKind::Login => (1, Overflow::Refuse),
         DocumentKind::QuotaWarning => (1, Overflow::Refuse),
         DocumentKind::Identity => (200, Overflow::Refuse),

@@ -65,6 +65,7 @@ mod past_holders;
 mod pending;
 mod pending_events;
 mod placement;
+mod provisional;
 mod quarantine;
 mod reap;
 mod records;
@@ -83,6 +84,7 @@ mod scheduling;
 mod scripts;
 mod senders;
 mod sent_copy;
+mod sequence;
 mod settle;
 mod shard_status;
 mod share_links;
@@ -318,6 +320,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::SetMetadata(command) => metadata::set(commit, &command),
         Kind::SetAcl(command) => acls::set(commit, &command),
         Kind::Delegated(command) => delegate::apply(commit, command),
+        Kind::Sequenced(command) => sequence::apply(commit, command),
         Kind::SetShareHints(command) => share_links::set_hints(commit, &command),
         Kind::SetSendGrant(command) => share_links::set_send_grant(commit, &command),
         Kind::ChangeScripts(command) => scripts::change(commit, command),

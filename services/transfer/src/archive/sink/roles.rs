@@ -67,6 +67,18 @@ impl Sink {
         })
     }
 
+    /// Makes a new account's archive an ordinary mailbox, which no retention rule covers.
+    pub(crate) async fn clear_archive_role(
+        &self,
+        mailbox: &MailboxState,
+    ) -> Result<(), AdminError> {
+        if mailbox.special_use() == proto::SpecialUse::Archive {
+            self.edit(set_role(mailbox, proto::SpecialUse::Unspecified))
+                .await?;
+        }
+        Ok(())
+    }
+
     async fn release(
         &self,
         holder: &MailboxState,
@@ -92,6 +104,7 @@ impl Sink {
             if_mod_seq: None,
             edit: Some(edit),
             importing: true,
+            sequence: None,
         };
         let answer = patiently(ANSWER, request, async |request| {
             self.imports.clone().edit_mailbox(request).await

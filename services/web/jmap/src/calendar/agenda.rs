@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::source::calendar;
 use super::values::{self, of_method};
 use crate::call::{Call, Outcome};
-use crate::collections::{failed, share as acl};
+use crate::collections::{failed, repeat, share as acl};
 use crate::sharing::principal;
 
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
@@ -123,11 +123,17 @@ pub(crate) async fn create(call: &Call, arguments: Arguments) -> Outcome {
     if properties.display_name.is_empty() {
         return Err(MethodError::invalid("The calendar needs a name."));
     }
-    let (home, name) = (call.user().home(), values::random_name()?);
+    let (home, name) = (call.user().home(), call.sequencing.name("calendar")?);
     let written = home
         .create_collection(CollectionKind::Calendar, &name, properties)
         .await;
-    Ok(json!({"id": values::id(&home, written.map_err(failed)?.id)}))
+    let id = match written {
+        Ok(written) => written.id,
+        Err(error) => repeat::collection(call, &home, &name)
+            .await?
+            .ok_or_else(|| failed(error))?,
+    };
+    Ok(json!({"id": values::id(&home, id)}))
 }
 
 /// Takes the argument `id`.

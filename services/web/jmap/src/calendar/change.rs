@@ -13,7 +13,7 @@ use super::target::{Scope, Target, bytes};
 use super::values::bad_data;
 use super::{form, undo, values};
 use crate::call::{Call, Outcome};
-use crate::collections::{blocking, failed};
+use crate::collections::{blocking, failed, repeat};
 
 /// What an attendee may change in their own copy.
 const PERSONAL: [&str; 3] = ["reminders", "isFree", "isPrivate"];
@@ -25,16 +25,21 @@ pub(crate) async fn create(call: &Call, mut arguments: Arguments) -> Outcome {
     let (home, collection) =
         source::calendar(call, &fields.required::<String>("calendarId")?).await?;
     let edit = form::read(fields, &Owner::of(home.clone()).await?)?;
-    let uid = values::random_name()?;
+    let uid = call.sequencing.name("event")?;
     let name = object_name(&uid, CollectionKind::Calendar);
     let data = blocking(move || edit.create(&uid, now()).and_then(|it| bytes(&it)))
         .await?
         .map_err(bad_data)?;
     let written = home
         .put(&collection, &name, data, &Conditions::absent())
-        .await
-        .map_err(failed)?;
-    Ok(json!({"id": values::id(&home, written.id)}))
+        .await;
+    let id = match written {
+        Ok(written) => written.id,
+        Err(error) => repeat::object(call, &home, collection.id, &name)
+            .await?
+            .ok_or_else(|| failed(error))?,
+    };
+    Ok(json!({"id": values::id(&home, id)}))
 }
 
 /// `AgendaEvent/update`.
@@ -59,7 +64,7 @@ pub(crate) async fn update(call: &Call, mut arguments: Arguments) -> Outcome {
     }
     if let Some(to) = destination {
         // The old name may be taken there.
-        let new_name = object_name(&values::random_name()?, CollectionKind::Calendar);
+        let new_name = object_name(&crate::sequence::random_name()?, CollectionKind::Calendar);
         owner
             .home
             .relocate(collection, &name, &to, &new_name, &Conditions::default())

@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::event::Event;
 use super::source::{self, Owner};
-use super::values::{self, bad_data};
+use super::values::bad_data;
 use crate::call::Call;
 use crate::collections::{blocking, failed};
 
@@ -115,7 +115,11 @@ impl Target {
         } else {
             Reach::All
         };
+        let is_answer = edit.fields.answer.is_some();
         edit.apply(&mut calendar, id, reach, now())?;
+        if is_answer {
+            force_unsent_reply(&mut calendar);
+        }
         Ok(Write::Replace(bytes(&calendar)?))
     }
 
@@ -150,7 +154,7 @@ impl Target {
         self: &Arc<Self>,
         work: Work,
     ) -> Result<(String, Written, Bytes), MethodError> {
-        let (target, uid) = (Arc::clone(self), values::random_name()?);
+        let (target, uid) = (Arc::clone(self), crate::sequence::random_name()?);
         let new_name = object_name(&uid, CollectionKind::Calendar);
         let write = blocking(move || work(&target, &uid))
             .await?
@@ -181,6 +185,17 @@ impl Target {
             ),
         };
         Ok((name.clone(), written.map_err(failed)?, earlier))
+    }
+}
+
+/// If the server has not been the agent, the organiser may lack even an unchanged answer (RFC 6638 section 7.2).
+fn force_unsent_reply(calendar: &mut Component) {
+    for organizer in calendar.items_mut().flat_map(|it| it.all_mut("ORGANIZER")) {
+        let agent = organizer.parameter("SCHEDULE-AGENT");
+        if agent.is_some_and(|it| !it.eq_ignore_ascii_case("SERVER")) {
+            organizer.remove_parameter("SCHEDULE-AGENT");
+            organizer.set_parameter("SCHEDULE-FORCE-SEND", "REPLY");
+        }
     }
 }
 

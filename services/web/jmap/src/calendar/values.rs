@@ -30,12 +30,6 @@ pub(super) fn parse_id(id: &str) -> Option<(u64, u64)> {
         .zip(u64::from_str_radix(number, 16).ok())
 }
 
-/// For a UID, or the name of a calendar.
-pub(super) fn random_name() -> Result<String, MethodError> {
-    let random = || getrandom::u64().map_err(|_| MethodError::new("serverFail"));
-    Ok(format!("{:016x}{:016x}", random()?, random()?))
-}
-
 pub(super) fn recurrence_id(time: &Time) -> String {
     match time {
         Time::Zoned(_, zone) => format!("{time}/{zone}"),

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use super::{BOOK, Books, new_uuid};
 use crate::call::{Call, Outcome};
-use crate::collections::{refused, share};
+use crate::collections::{refused, repeat, share};
+use crate::failure::of_object;
 use crate::sharing::{acl, forbidden, no_right};
 
 const PROPERTIES: [&str; 8] = [
@@ -78,7 +79,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     request.check_state(&books.state())?;
     let mut response = SetResponse::default();
     for (creation_id, object) in request.create {
-        let outcome = create(call, &mut books, object).await;
+        let outcome = create(call, &mut books, &creation_id, object).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     for (id, patch) in request.update {
@@ -112,7 +113,12 @@ async fn current(call: &Call, books: &Books, id: &str) -> Result<Collection, Set
         .ok_or_else(SetError::not_found)
 }
 
-async fn create(call: &Call, books: &mut Books, mut object: Object) -> Result<Value, SetError> {
+async fn create(
+    call: &Call,
+    books: &mut Books,
+    creation_id: &str,
+    mut object: Object,
+) -> Result<Value, SetError> {
     let shares = share::changes(call, &books.home, 0, &acl::take(&mut object)).await?;
     let mut book = Collection {
         rights: Rights::ALL.bits(),
@@ -130,17 +136,19 @@ async fn create(call: &Call, books: &mut Books, mut object: Object) -> Result<Va
     if !shares.is_empty() && !Rights::from_bits(book.rights).contains(Rights::ADMINISTER) {
         return Err(no_right());
     }
+    let name = new_uuid(call, creation_id)?;
     let written = books
         .home
-        .create_collection(
-            CollectionKind::AddressBook,
-            &new_uuid()?,
-            properties.clone(),
-        )
-        .await
-        .map_err(refused)?;
-    books.record(&written);
-    (book.id, book.properties) = (written.id, Some(properties));
+        .create_collection(CollectionKind::AddressBook, &name, properties.clone())
+        .await;
+    book.id = match written.inspect(|written| books.record(written)) {
+        Ok(written) => written.id,
+        Err(error) => {
+            let earlier = repeat::collection(call, &books.home, &name).await;
+            earlier.map_err(of_object)?.ok_or_else(|| refused(error))?
+        }
+    };
+    book.properties = Some(properties);
     let mut created = to_json(&book);
     // The book exists in any case, so the client is told what it has got.
     if shares.is_empty() || share::write(&books.home, book.id, &shares).await.is_err() {

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::get::describe;
 use super::{Books, CARD, blobs, new_uuid, reading};
 use crate::call::{Call, Outcome};
-use crate::collections::{blocking, refused};
+use crate::collections::{blocking, refused, repeat};
 use crate::failure::of_object;
 use crate::sharing::no_right;
 
@@ -31,7 +31,7 @@ pub(super) async fn run(call: &mut Call, request: Set) -> Outcome {
     request.check_state(&books.state())?;
     let mut response = SetResponse::default();
     for (creation_id, object) in request.create {
-        let outcome = create(call, &mut books, object).await;
+        let outcome = create(call, &mut books, &creation_id, object).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     for (id, patch) in request.update {
@@ -102,23 +102,32 @@ async fn differences(card: Card, id: u64, book: u64, expected: &Object) -> Resul
     })
 }
 
-async fn create(call: &Call, books: &mut Books, given: Object) -> Result<Value, SetError> {
+async fn create(
+    call: &Call,
+    books: &mut Books,
+    creation_id: &str,
+    given: Object,
+) -> Result<Value, SetError> {
     let mut object = given.clone();
     object.retain(|_, value| !value.is_null());
     if object.contains_key("id") {
         return Err(SetError::invalid("id", "The server sets this property."));
     }
     let book = take_book(call, books, &mut object)?;
-    for (name, default) in [
-        ("uid", new_uuid()?.into()),
-        ("created", now()),
-        ("updated", now()),
-    ] {
+    let uid = new_uuid(call, creation_id)?;
+    let own_name = object_name(&uid, CollectionKind::AddressBook);
+    for (name, default) in [("uid", uid.into()), ("created", now()), ("updated", now())] {
         object.entry(name).or_insert(default);
     }
     blobs::attach(call, &mut object).await?;
     let card = convert(move || Card::from_jscontact(&object)).await?;
-    let id = insert(books, &book, &card).await?;
+    let id = match insert(books, &book, &card).await {
+        Ok(id) => id,
+        Err(error) => {
+            let earlier = repeat::object(call, &books.home, book.id, &own_name).await;
+            earlier.map_err(of_object)?.ok_or(error)?
+        }
+    };
     differences(card, id, book.id, &given).await
 }
 

@@ -36,7 +36,7 @@ pub(crate) async fn copy(call: &mut Call, mut arguments: Arguments) -> Outcome {
     let (mut response, mut copied) = (SetResponse::default(), Vec::new());
     let mut entries = HashMap::new();
     for (creation_id, object) in request.create {
-        let outcome = copy_one(call, &index, (&source, &originals), object).await;
+        let outcome = copy_one(call, &index, (&source, &originals), &creation_id, object).await;
         let outcome = outcome.map(|(original, (created, entry))| {
             entries.extend(entry.map(|entry| (original, entry)));
             copied.push(EMAIL.format(original));
@@ -65,6 +65,7 @@ async fn copy_one(
     call: &Call,
     index: &Index,
     (source, originals): (&Call, &Index),
+    creation_id: &str,
     mut object: Object,
 ) -> Result<(u64, (Value, Option<AppendEntry>)), SetError> {
     let mut checks = Checks::default();
@@ -83,6 +84,8 @@ async fn copy_one(
     let original = checks.finish_with(original.ok_or_else(SetError::not_found))?;
     Ok((
         original.id,
-        filing.copy(call, source.account(), original).await?,
+        filing
+            .copy(call, creation_id, source.account(), original)
+            .await?,
     ))
 }

@@ -18,9 +18,15 @@ use crate::blob::{self, Cost};
 use crate::call::{Call, Outcome};
 use crate::failure::{of_object, refused};
 use crate::index::{Email, ITEM, Index, Transition, compute};
+use crate::sequence::random_name;
 
 /// Creates the email of an Email object, and returns its entry in `created`.
-pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<Value, SetError> {
+pub(super) async fn create(
+    call: &Call,
+    index: &Index,
+    creation_id: &str,
+    email: Object,
+) -> Result<Value, SetError> {
     let mut checks = Checks::default();
     let filing = Filing::parse(call, index, &email, &mut checks);
     let draft = checks.finish_with(Draft::parse(&email))?;
@@ -35,7 +41,7 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
     let work = whole.values().map(Bytes::len).sum::<usize>() + draft.text_size() as usize;
     drop(draft);
     let (unique, domain) = (
-        unique()?,
+        random_name().map_err(of_object)?,
         call.caller.address().domain().as_str().to_owned(),
     );
     let turn = call.server.cpu.turn(work).await;
@@ -50,7 +56,7 @@ pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<
     };
     let (written, gaps) = compute(work / ITEM, write).await.map_err(of_object)??;
     let message = NewMessage::new(written.into(), gaps);
-    filing.file(call, message).await
+    filing.file(call, creation_id, message).await
 }
 
 pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome {
@@ -69,7 +75,8 @@ pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome
     let mut response = SetResponse::default();
     for (creation_id, email) in request.create {
         let key = call.repeats.note(&creation_id, &email);
-        let outcome = repeat::create_once(call, key, import_one(call, &index, &email)).await;
+        let creation = import_one(call, &index, &creation_id, &email);
+        let outcome = repeat::create_once(call, key, creation).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     Ok(finish_creations(call, index, transition, response).await)
@@ -102,7 +109,12 @@ pub(super) async fn finish_creations(
     response
 }
 
-async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value, SetError> {
+async fn import_one(
+    call: &Call,
+    index: &Index,
+    creation_id: &str,
+    email: &Object,
+) -> Result<Value, SetError> {
     let mut checks = Checks::default();
     checks.take(check_properties(
         email,
@@ -131,7 +143,7 @@ async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value,
     }
     filing.received_ms = filing.received_ms.or_else(|| header::received_ms(&message));
     let message = NewMessage::new(message, Vec::new());
-    filing.file(call, message).await
+    filing.file(call, creation_id, message).await
 }
 
 /// An email's entry in `created`.
@@ -158,14 +170,10 @@ pub(super) async fn apply(call: &Call, change: EmailUpdate) -> Result<(), SetErr
         account: Some(call.account()),
         if_mod_seq: None,
         updates: vec![change],
+        sequence: call.sequencing.get(),
     };
     let answer = call.store().update_emails(request).await.map_err(refused)?;
     answer.outcomes().try_for_each(update::result)
-}
-
-pub(super) fn unique() -> Result<String, SetError> {
-    let random = || getrandom::u64().map_err(|_| SetError::new("serverFail"));
-    Ok(format!("{:016x}{:016x}", random()?, random()?))
 }
 
 pub(super) fn now_ms() -> i64 {

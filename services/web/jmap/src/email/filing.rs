@@ -11,11 +11,11 @@ use postino_proto::store::v1::{
 };
 use serde_json::Value;
 
-use super::create::{apply, created, destroy, now_ms, too_large, unique};
+use super::create::{apply, created, destroy, now_ms, too_large};
 use super::new_message::NewMessage;
 use super::update;
 use crate::call::Call;
-use crate::failure::refused;
+use crate::failure::{of_object, refused};
 use crate::index::{Email, Index, keywords};
 use crate::sharing::forbidden;
 
@@ -56,11 +56,18 @@ impl Filing {
         }
     }
 
-    pub(super) async fn file(self, call: &Call, message: NewMessage) -> Result<Value, SetError> {
+    pub(super) async fn file(
+        self,
+        call: &Call,
+        creation_id: &str,
+        message: NewMessage,
+    ) -> Result<Value, SetError> {
         if message.size > call.server.message_size {
             return Err(too_large(call.server.message_size));
         }
-        let appended = self.append(call, message, unique()?).await?;
+        // The store appends once for each upload id.
+        let upload_id = call.sequencing.name(creation_id).map_err(of_object)?;
+        let appended = self.append(call, message, upload_id).await?;
         self.complete(call, &appended).await
     }
 
@@ -68,6 +75,7 @@ impl Filing {
     pub(super) async fn copy(
         self,
         call: &Call,
+        creation_id: &str,
         from: Account,
         email: &Email,
     ) -> Result<(Value, Option<AppendEntry>), SetError> {
@@ -78,9 +86,10 @@ impl Filing {
             uid: at.uid,
             ..ReadMessageRequest::default()
         };
+        let upload_id = call.sequencing.name(creation_id).map_err(of_object)?;
         let (begin, finish) = (
-            self.begin(call, email.size, unique()?),
-            self.finish(email.received_ms),
+            self.begin(call, email.size, upload_id),
+            self.finish(call, email.received_ms),
         );
         let appended = call
             .store()
@@ -99,17 +108,19 @@ impl Filing {
         }
     }
 
-    fn finish(&self, default_ms: i64) -> AppendFinish {
+    fn finish(&self, call: &Call, default_ms: i64) -> AppendFinish {
         AppendFinish {
             system_flags: self.flags.system_flags,
             keywords: self.flags.keywords.clone(),
             internal_date_ms: self.received_ms.unwrap_or(default_ms),
+            sequence: call.sequencing.get(),
             ..AppendFinish::default()
         }
     }
 
     /// Adds the appended email to its other mailboxes.
     async fn complete(self, call: &Call, appended: &AppendResponse) -> Result<Value, SetError> {
+        call.sequencing.recorded();
         let unknown =
             || SetError::described("serverPartialFail", "The email may have been created.");
         let index = call.index().await.map_err(|_| unknown())?;
@@ -117,7 +128,12 @@ impl Filing {
             let mut locations = email.locations().iter();
             locations.any(|at| (at.mailbox, at.uid) == (appended.mailbox, appended.uid))
         };
-        let email = index.emails().rfind(is_new).ok_or_else(unknown)?;
+        // Repeating a request with a sequence number would find the same.
+        let gone = || match call.sequencing.get() {
+            Some(_) => SetError::described("notFound", "The new email was moved or destroyed."),
+            None => unknown(),
+        };
+        let email = index.emails().rfind(is_new).ok_or_else(gone)?;
         if !self.other_mailboxes.is_empty() {
             add_to_mailboxes(call, email.id, self.other_mailboxes).await?;
         }
@@ -142,7 +158,7 @@ impl Filing {
         }
         let finish = AppendFinish {
             email: Some(keep(scanner.finish()).into()),
-            ..self.finish(now_ms())
+            ..self.finish(call, now_ms())
         };
         upload.finish(finish).await.map_err(not_stored)
     }
@@ -162,6 +178,10 @@ async fn add_to_mailboxes(
     let Err(refusal) = apply(call, add).await else {
         return Ok(());
     };
+    // A repetition completes this email, and may have reported it already.
+    if call.sequencing.get().is_some() && refusal.kind.starts_with("server") {
+        return Err(refusal);
+    }
     Err(match destroy(call, email).await {
         Ok(()) => refusal,
         Err(_) => SetError::described(

@@ -30,7 +30,8 @@ pub(super) async fn set_after_copy(
     let mut response = SetResponse::default();
     for (creation_id, email) in std::mem::take(&mut request.create) {
         let key = call.repeats.note(&creation_id, &email);
-        let outcome = repeat::create_once(call, key, create::create(call, &index, email)).await;
+        let creation = create::create(call, &index, &creation_id, email);
+        let outcome = repeat::create_once(call, key, creation).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     // The client must learn of its new emails, whatever fails afterwards.
@@ -54,10 +55,12 @@ pub(super) async fn set_after_copy(
         account: Some(call.account()),
         if_mod_seq: transition.if_mod_seq(),
         updates: updates.clone(),
+        sequence: call.sequencing.get(),
     };
     let mut keywords_dropped: Vec<u64> = Vec::new();
     let results = match call.store().update_emails(request).await {
         Ok(answer) => {
+            call.sequencing.recorded();
             transition.record(answer.previous_mod_seq, answer.mod_seq)?;
             training::report(call, &index, &updates).await;
             keywords_dropped.clone_from(&answer.keywords_dropped);

@@ -108,11 +108,12 @@ async fn snooze(call: &Call, emails: Vec<SnoozedEmail>) -> Vec<Result<(), SetErr
         return Vec::new();
     }
     let (account, count) = (Some(call.account()), emails.len());
-    match call
-        .store()
-        .snooze_emails(SnoozeEmailsRequest { account, emails })
-        .await
-    {
+    let request = SnoozeEmailsRequest {
+        account,
+        emails,
+        sequence: call.sequencing.get(),
+    };
+    match call.store().snooze_emails(request).await {
         Ok(answer) => answer.outcomes().map(update::result).collect(),
         Err(error) if error.fault() == Some(FaultKind::Limit) => {
             let text = "At most 2,000 messages can be snoozed at a time.";

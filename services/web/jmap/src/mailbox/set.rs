@@ -37,6 +37,13 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
         let outcome = put(call, &index, &mut transition, edit, &shares)
             .await?
             .map(|id| {
+                // The client has got the provisional Archive, which keeps its role.
+                if let Some(known) = index.find_mailbox(&id) {
+                    defaults.insert(
+                        "role".to_owned(),
+                        to_json(call, &index, known)["role"].clone(),
+                    );
+                }
                 defaults.insert("id".to_owned(), id.into());
                 Value::Object(defaults)
             });
@@ -255,6 +262,7 @@ async fn submit(
         if_mod_seq: transition.if_mod_seq(),
         edit: Some(edit),
         importing: false,
+        sequence: call.sequencing.get(),
     };
     let answer = match call.store().edit_mailbox(request).await {
         Ok(answer) => answer,

@@ -199,6 +199,7 @@ impl Follower {
                 &subscription.id,
                 subscription.version,
             )],
+            sequence: None,
         };
         // After a failure, the next push deletes it.
         let _ = self.pusher.store.write_documents(request).await;

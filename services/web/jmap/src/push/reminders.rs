@@ -114,6 +114,7 @@ async fn write(
     let request = WriteDocumentsRequest {
         account: Some(account),
         writes: vec![write],
+        sequence: None,
     };
     let deadline = Instant::now() + WRITE_TIMEOUT;
     loop {

@@ -83,7 +83,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     arguments.finish()?;
     let mut response = SetResponse::default();
     for (creation_id, object) in set.create {
-        let outcome = create(call, &object).await;
+        let outcome = create(call, &creation_id, &object).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     for (id, patch) in set.update {
@@ -99,7 +99,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     Ok(without_states(response.finish("", "")))
 }
 
-async fn create(call: &Call, given: &Object) -> Result<Value, SetError> {
+async fn create(call: &Call, creation_id: &str, given: &Object) -> Result<Value, SetError> {
     let turned_off = || SetError::described("forbidden", "Push subscriptions are turned off.");
     let outside = call.server.outside.as_ref().ok_or_else(turned_off)?;
     let mut checks = Checks::default();
@@ -118,7 +118,7 @@ async fn create(call: &Call, given: &Object) -> Result<Value, SetError> {
     }
     let types: Option<Vec<String>> = checks.property(given, "types");
     let (public_key, auth_secret) = checks.take(keys(given)).unwrap_or_default();
-    let subscription = PushSubscription {
+    let mut subscription = PushSubscription {
         login: Bytes::copy_from_slice(&call.caller.fingerprint()),
         device_client_id: checks.required(given, "deviceClientId").unwrap_or_default(),
         url: checks.required(given, "url").unwrap_or_default(),
@@ -130,7 +130,7 @@ async fn create(call: &Call, given: &Object) -> Result<Value, SetError> {
         types: types.unwrap_or_default(),
         time_zone: checks.property(given, "timeZone").unwrap_or_default(),
     };
-    let expires_ms = expiry(given, &mut checks);
+    let mut expires_ms = expiry(given, &mut checks);
     let invalid = |why| SetError::invalid("url", why);
     let url =
         HttpsUrl::parse(&subscription.url).ok_or_else(|| invalid("This must be an https URL."));
@@ -144,9 +144,12 @@ async fn create(call: &Call, given: &Object) -> Result<Value, SetError> {
             EgressError::Forbidden => invalid("The host has a private address."),
             _ => invalid("The host cannot be found."),
         })?;
-    let id = format!("P{}", random()?);
+    let id = format!("P{}", call.sequencing.name(creation_id).map_err(of_object)?);
     if !documents::write(call, vec![put(&id, 0, &subscription, expires_ms)?]).await? {
-        return Err(documents::contended());
+        // The request is a repetition. The first one may not have sent the code.
+        let stored = documents::find(call, KIND, &id).await?;
+        let first = stored.and_then(|it| Some((own(call, &it)?, it.expires_ms)));
+        (subscription, expires_ms) = first.ok_or_else(documents::contended)?;
     }
     outside.pusher.begin_use().await.map_err(refused)?;
     let created = json!({"id": id, "expires": date::format(expires_ms.cast_signed())});

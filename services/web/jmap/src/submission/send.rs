@@ -10,6 +10,8 @@
 //! | abandoned or canceled       | claims the receipt with a new queue id            |
 //! | unseen, and the id is new   | waits                                             |
 //! | unseen, and the id is older | has the spool abandon the id, then asks again     |
+//!
+//! A request sends nothing if its receipt is withdrawn. With a sequence number, the same holds after a cancel.
 
 use std::time::Duration;
 
@@ -30,7 +32,9 @@ use crate::documents;
 use crate::email::repeat::{Key, RECEIPT_MS};
 use crate::failure::refused;
 
-const RECEIPT: DocumentKind = DocumentKind::Receipt;
+pub(super) const RECEIPT: DocumentKind = DocumentKind::Receipt;
+/// The value of a receipt that no request can claim.
+pub(super) const WITHDRAWN: &str = "withdrawn";
 /// How long an attempt may run before a repeated request takes over.
 const ATTEMPT_MS: u64 = 10_000;
 /// How often and how long a request looks for the outcome of another one's attempt.
@@ -47,7 +51,7 @@ pub(super) struct Request {
 }
 
 impl Request {
-    fn parse(call: &Call, object: &Object) -> Result<Self, SetError> {
+    pub(super) fn parse(call: &Call, object: &Object) -> Result<Self, SetError> {
         let mut checks = Checks::default();
         checks.take(check_properties(
             object,
@@ -75,7 +79,7 @@ impl Request {
     }
 
     /// Parameters are left out: a client may compute HOLDUNTIL anew for a repetition.
-    fn receipt_id(&self, creation_id: &str) -> String {
+    pub(super) fn receipt_id(&self, creation_id: &str) -> String {
         let envelope = self.envelope.as_ref();
         let addresses = envelope.map(|it| (&it.mail_from.email, it.recipients()));
         let email = self.key.as_ref().map_or(&self.email_id, |key| &key.hash);
@@ -85,10 +89,16 @@ impl Request {
 }
 
 /// What became of the attempt that a receipt names.
-enum Earlier {
+pub(super) enum Earlier {
     Sent(Box<Submission>),
     Running,
+    Canceled,
     Void,
+}
+
+fn withdrawn() -> SetError {
+    let text = "This submission was canceled. To send the email, use another creation id.";
+    SetError::described("withdrawn", text)
 }
 
 pub(super) async fn create(
@@ -105,6 +115,9 @@ pub(super) async fn create(
         let receipt = documents::find(call, RECEIPT, &receipt_id).await?;
         let live = receipt.as_ref().filter(|it| it.expires_ms > now_ms());
         let named = live.and_then(documents::value::<String>);
+        if named.as_deref() == Some(WITHDRAWN) {
+            return Err(withdrawn());
+        }
         let named = named.and_then(|id| id.parse::<QueueId>().ok());
         if let Some(queue_id) = named.filter(|id| request.repeats(id)) {
             let is_overdue = failure.is_none() && now_ms() > queue_id.unix_millis() + ATTEMPT_MS;
@@ -118,7 +131,8 @@ pub(super) async fn create(
                     sleep(POLL).await;
                     continue;
                 }
-                Earlier::Running | Earlier::Void => {}
+                Earlier::Canceled if call.sequencing.get().is_some() => return Err(withdrawn()),
+                Earlier::Running | Earlier::Canceled | Earlier::Void => {}
             }
         }
         if let Some(error) = failure {
@@ -135,7 +149,11 @@ pub(super) async fn create(
     Err(SetError::described("serverUnavailable", text))
 }
 
-async fn earlier(call: &Call, request: &Request, queue_id: QueueId) -> Result<Earlier, SetError> {
+pub(super) async fn earlier(
+    call: &Call,
+    request: &Request,
+    queue_id: QueueId,
+) -> Result<Earlier, SetError> {
     // Stands in for a submission that the client has destroyed.
     let record = Record {
         email_id: request.email_id.clone(),
@@ -146,7 +164,7 @@ async fn earlier(call: &Call, request: &Request, queue_id: QueueId) -> Result<Ea
     let mut submission = stored.unwrap_or(destroyed);
     let stage = status::refresh(call, &mut submission).await?;
     Ok(match (submission.record.accepted, submission.record.undo) {
-        (true, Undo::Canceled) => Earlier::Void,
+        (true, Undo::Canceled) => Earlier::Canceled,
         (true, _) => Earlier::Sent(Box::new(submission)),
         (false, _) if stage == MessageStage::Abandoned => Earlier::Void,
         (false, _) => Earlier::Running,
@@ -197,7 +215,7 @@ async fn attempt(
     Ok(Some(submission))
 }
 
-async fn abandon(call: &Call, queue_id: QueueId) -> Result<(), SetError> {
+pub(super) async fn abandon(call: &Call, queue_id: QueueId) -> Result<(), SetError> {
     let request = OutboxMessageRequest {
         account: call.account().account,
         queue_id: queue_id.to_string(),

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use postino_jmap::set::{Checks, Set, SetResponse};
 use postino_jmap::{Arguments, Object, SetError, patch};
-use postino_proto::store::v1::{DocumentWrite, MessageStage, OutboxMessageRequest};
+use postino_proto::store::v1::{DocumentWrite, MessageStage, OutboxMessageRequest, Sequence};
+use postino_types::QueueId;
 use serde_json::{Value, json};
 
 use super::record::{KIND, State, Submission, Undo};
@@ -12,12 +13,19 @@ use super::{send, status};
 use crate::call::{Call, Outcome};
 use crate::documents;
 use crate::failure::refused;
+use crate::sequence::{self, Sequencing};
 
 pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     let set = Set::take(&mut arguments)?;
     let patches: BTreeMap<String, Object> = arguments.or_default("onSuccessUpdateEmail")?;
     let doomed: Vec<String> = arguments.or_default("onSuccessDestroyEmail")?;
     arguments.finish()?;
+    let only_creates = set.update.is_empty() && set.destroy.is_empty();
+    if !only_creates {
+        sequence::fence(call).await?;
+    }
+    let files_once = only_creates && set.create.len() == 1 && call.sequencing.get().is_some();
+    let mut once = None;
     let [old_state] = documents::states(call, [KIND]).await?;
     set.check_state(&old_state)?;
     let mut response = SetResponse::default();
@@ -26,6 +34,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     for (creation_id, object) in set.create {
         let outcome = send::create(call, &creation_id, &object).await;
         let outcome = outcome.map(|submission| {
+            once = files_once.then(|| Sequencing::new(filing(submission.queue_id), &[]));
             let created = server_set(call, &submission);
             // A repeated request may have created the email again.
             let email = object
@@ -58,8 +67,12 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     if !updates.is_empty() || !destroys.is_empty() {
         let arguments = [("update", json!(updates)), ("destroy", json!(destroys))];
         let arguments = arguments.map(|(name, value)| (name.to_owned(), value));
+        let of_request = once.map(|once| std::mem::replace(&mut call.sequencing, once));
         let outcome =
             crate::email::set::set(call, Arguments(arguments.into_iter().collect())).await;
+        if let Some(of_request) = of_request {
+            call.sequencing = of_request;
+        }
         let outcome = outcome.map(|result| call.with_account(result));
         call.implicit.push(("Email/set", outcome));
     }
@@ -67,6 +80,16 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     let new_state = documents::states(call, [KIND]).await;
     let [new_state] = new_state.unwrap_or_else(|_| [old_state.clone()]);
     Ok(response.finish(&old_state, &new_state))
+}
+
+/// The sequence number of the change of a submitted email. The user's next action on the email may come under
+/// another client id, so the change counts as a client of its own, which writes once.
+pub(super) fn filing(queue_id: QueueId) -> Sequence {
+    Sequence {
+        client: sequence::client_id(&queue_id.to_string()),
+        number: 1,
+        once: true,
+    }
 }
 
 fn server_set(call: &Call, submission: &Submission) -> Value {
@@ -109,7 +132,7 @@ async fn update(call: &Call, id: &str, patch: &Object) -> Result<String, SetErro
     Ok(submission.record.email_id)
 }
 
-async fn cancel(call: &Call, submission: &mut Submission) -> Result<(), SetError> {
+pub(super) async fn cancel(call: &Call, submission: &mut Submission) -> Result<(), SetError> {
     let request = OutboxMessageRequest {
         account: call.account().account,
         queue_id: submission.queue_id.to_string(),

@@ -96,7 +96,7 @@ pub(super) async fn save(call: &Call, mut writes: Vec<DocumentWrite>) {
             size += write.value.len() + write.id.len();
             batch.push(write);
         }
-        if let Err(error) = documents::write(call, batch).await {
+        if let Err(error) = documents::write_with(call, batch, None).await {
             tracing::debug!(%error, "the state of submissions was not saved");
         }
     }

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use super::refusal;
+use super::sign_on::parameter;
+use super::tokens::id_text;
 use crate::logins::{is_exposed_demo, unauthenticated, wrong_password};
 use crate::{Arrival, Caller, Json, Logins, Method, Problem, cookie, cross_site};
 
@@ -25,6 +27,8 @@ struct Login {
     /// Replaces a one-time password.
     #[serde(rename = "newPassword")]
     new_password: Option<String>,
+    /// `false` asks for a short session, whose cookie ends with the browser.
+    remember: Option<bool>,
 }
 
 /// Who is logged in. With Basic there is no holder, and its members are null.
@@ -44,6 +48,9 @@ fn describe(logins: &Logins, address: &str, method: &str, holder: Option<&TokenH
         .filter(|it| *it != Role::Full)
     {
         me["admin"]["role"] = role.name().into();
+    }
+    if let Some(holder) = holder.filter(|_| method == "session") {
+        me["sessionId"] = id_text(holder.token_id).into();
     }
     let flags = holder.map(|it| {
         [
@@ -74,6 +81,7 @@ pub(super) async fn log_in(
     if is_exposed_demo(&Secret::new(login.password.as_str()), &origin) {
         return Err(wrong_password(StatusCode::UNAUTHORIZED));
     }
+    let remember = login.remember.unwrap_or(true);
     let request = LogInRequest {
         proof: Some(Proof {
             address: login.address.trim().to_owned(),
@@ -85,12 +93,14 @@ pub(super) async fn log_in(
         browser,
         session,
         new_password: login.new_password.unwrap_or_default(),
+        short_session: !remember,
     };
     let issued = logins.store().log_in(request).await;
     let issued = issued.map_err(|error| refusal(error, StatusCode::UNAUTHORIZED))?;
     let token = Secret::new(issued.token);
     let holder = logins.holder(&token).await?.ok_or_else(unauthenticated)?;
     let lifetime = issued.expires_ms.saturating_sub(postino_clock::now_ms()) / 1000;
+    let lifetime = remember.then_some(lifetime);
     // Scripts take the first cookie for the session's. A store of an earlier release names no browser.
     let mut cookies = vec![cookie::write(&origin, token.expose(), lifetime)];
     if !issued.browser.is_empty() {
@@ -130,8 +140,10 @@ pub(super) async fn log_out(
 ) -> Result<Response, Problem> {
     let Arrival { client, origin } = Arrival::of(&parts)?;
     cross_site::require_same_origin(&parts.headers, origin)?;
+    let named = parameter(parts.uri.query().unwrap_or_default(), "session");
     if let Some(token) = cookie::read(&parts.headers, origin)
         && let Some(holder) = logins.holder(&token).await?
+        && (named.is_empty() || named == id_text(holder.token_id))
     {
         let request = RevokeTokensRequest {
             session: Some(SessionProof {
@@ -147,6 +159,10 @@ pub(super) async fn log_out(
             return Err(error.into());
         }
     }
-    let deleted = [(header::SET_COOKIE, cookie::write(origin, "", 0))];
+    // When the response arrives, the browser may have the cookie of a newer session.
+    if !named.is_empty() {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    let deleted = [(header::SET_COOKIE, cookie::write(origin, "", Some(0)))];
     Ok((StatusCode::NO_CONTENT, deleted).into_response())
 }

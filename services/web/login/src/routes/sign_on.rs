@@ -25,6 +25,8 @@ const FRAGMENT_LIMIT: usize = 1000;
 struct Begin {
     address: String,
     return_to: String,
+    /// As in a login with a password.
+    remember: Option<bool>,
 }
 
 /// One of our two pages, with the fragment of `wanted` and the reason of a failure.
@@ -44,7 +46,7 @@ fn destination(wanted: &str, failure: Option<&str>) -> String {
 }
 
 /// A parameter of a query or form; empty if it is missing.
-fn parameter(form: &str, name: &str) -> String {
+pub(super) fn parameter(form: &str, name: &str) -> String {
     let found = form_urlencoded::parse(form.as_bytes()).find(|(key, _)| key == name);
     found
         .map(|(_, value)| value.into_owned())
@@ -94,6 +96,7 @@ pub(super) async fn begin(
         .append_pair("secret", &begun.secret)
         .append_pair("domain", &domain)
         .append_pair("to", &destination(&begin.return_to, None))
+        .extend_pairs((begin.remember == Some(false)).then_some(("short", "1")))
         .finish();
     let cookie = [(
         header::SET_COOKIE,
@@ -128,16 +131,18 @@ pub(super) async fn finish(
         .headers
         .get(header::USER_AGENT)
         .map(|value| value.as_bytes());
+    let remember = parameter(flow, "short").is_empty();
     let request = FinishSignOnRequest {
         code: Some(code),
         client_address: client.to_string(),
         user_agent: String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned(),
+        short_session: !remember,
     };
     Ok(match logins.store().finish_sign_on(request).await {
         Ok(issued) => {
             let lifetime = issued.expires_ms.saturating_sub(postino_clock::now_ms()) / 1000;
             let cookies = [
-                cookie::write(origin, &issued.token, lifetime),
+                cookie::write(origin, &issued.token, remember.then_some(lifetime)),
                 cookie::write_flow(origin, "", 0),
             ];
             (

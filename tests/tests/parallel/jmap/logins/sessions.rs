@@ -20,13 +20,15 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
         assert_eq!(refused.header("set-cookie"), "");
     }
     let first = login(web, BOB, PASSWORD, "").await?;
+    let id = text(&first.json()["sessionId"])?;
     let me = json!({
         "address": BOB, "method": "session", "totp": false, "recoveryCodesLeft": 0,
-        "admin": null, "mail": true, "console": true,
+        "admin": null, "mail": true, "console": true, "sessionId": id,
     });
     assert_eq!(first.json(), me);
     let cookie = first.header("set-cookie");
     assert!(cookie.ends_with("; HttpOnly; SameSite=Strict"), "{cookie}");
+    assert!(cookie.contains("; Max-Age=259"), "{cookie}");
     let bob = User::of(web, &first)?;
     assert_eq!(bob.get(SESSION).await?.json(), me);
     assert_eq!(bob.get(JMAP).await?.json()["username"], BOB);
@@ -36,6 +38,7 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
     let listed = bob.get(SESSIONS).await?.json()["sessions"].take();
     assert_eq!(listed.as_array().map(Vec::len), Some(5), "{listed}");
     assert_eq!(listed[0]["current"], true);
+    assert_eq!(listed[0]["id"], id);
     assert_eq!(listed[1]["current"], false);
     assert_eq!(listed[0]["userAgent"], "Test <b>");
     assert_eq!(listed[0]["clientAddress"], "127.0.0.1");
@@ -53,6 +56,18 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
     assert_eq!(bob.status(JMAP).await?, 401);
     assert_eq!(bob.delete(SESSION).await?, 204);
     assert_eq!(alice.status(JMAP).await?, 200);
+
+    let short = json!({"address": BOB, "password": PASSWORD, "remember": false}).to_string();
+    let short = http(web, "POST", SESSION, &[JSON], short.as_bytes()).await?;
+    let newer = text(&short.json()["sessionId"])?;
+    let bob = User::short(web, short).await?;
+    // The first session's logout comes late, and the second's twice.
+    for (named, status) in [(&id, 200), (&newer, 401), (&newer, 401)] {
+        let path = format!("{SESSION}?session={named}");
+        let logout = bob.send("DELETE", &path, &[], "").await?;
+        assert_eq!((logout.status, logout.header("set-cookie")), (204, ""));
+        assert_eq!(bob.status(JMAP).await?, status);
+    }
     Ok(())
 }
 

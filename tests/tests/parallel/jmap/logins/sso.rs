@@ -12,8 +12,8 @@ use postino_tests::{ALICE, BOB, PASSWORD};
 use serde_json::json;
 
 use super::totp::enrol;
-use super::{JMAP, SESSION, User, login, problem};
-use crate::jmap::client::text;
+use super::{JMAP, JSON, SESSION, User, login, problem};
+use crate::jmap::client::{http, text};
 use provider::{Provider, SECRET};
 use site::{Site, failure, xoauth2};
 
@@ -167,6 +167,12 @@ async fn the_code_flow(site: &Site) -> Result<()> {
         problem(&site.begin("a@unknown.test").await?),
         "404 no-provider"
     );
+    let short = json!({"address": ALICE, "remember": false}).to_string();
+    let begun = http(site.web[0], "POST", "/api/sso", &[JSON], short.as_bytes()).await?;
+    let url = text(&begun.json()["url"])?;
+    let callback = site.provider.authorize(&url, ALICE, json!({}));
+    let login = User::of(site.web[1], &begun)?.get(&callback).await?;
+    User::short(site.web[1], login).await?;
     // A single sign-on does not replace the old password.
     let change = json!({"password": "", "newPassword": "a much longer password"});
     let changed = site.sign_on(ALICE).await?.post("password", change).await?;

@@ -127,6 +127,7 @@ impl Message {
             internal_date_ms: date.0,
             internal_date_offset: date.1,
             email: Some(EmailContent::from(keep(self.scanner.finish()))),
+            sequence: None,
         };
         transfer.end_message(finish).await
     }

@@ -59,7 +59,11 @@ impl Securing<'_> {
         // Together they may exceed the size limit of a request.
         for write in writes {
             let writes = vec![write];
-            let request = WriteDocumentsRequest { account, writes };
+            let request = WriteDocumentsRequest {
+                account,
+                writes,
+                sequence: None,
+            };
             let answer = admin.everywhere.write_documents(request).await;
             if !answer.map_err(failure)?.written {
                 return Err(Status::aborted("an identity has changed meanwhile"));
