@@ -152,7 +152,7 @@ async fn delete_all(cluster: &Cluster) -> Result<()> {
     imap.ok(&format!("DELETE {FOLDER}")).await?;
     imap.ok("DELETE Projects").await?;
     assert_eq!(imap.count("INBOX").await?, 0);
-    assert_eq!(imap.ok("LIST \"\" *").await?.untagged.len(), 5);
+    assert_eq!(imap.ok("LIST \"\" *").await?.untagged.len(), 6);
     Ok(())
 }
 

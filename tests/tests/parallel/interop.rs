@@ -238,7 +238,7 @@ async fn mbsync_copies_a_mailbox_both_ways() -> Result<()> {
         let there = found.iter().any(|text| text.ends_with(&wanted));
         assert!(there, "{wanted}");
     }
-    for special in ["Drafts", "Sent", "Junk", "Trash"] {
+    for special in ["Archive", "Drafts", "Sent", "Junk", "Trash"] {
         assert!(home.path().join("mail").join(special).is_dir(), "{special}");
     }
     // The other way: a message put into the maildir appears on the server.

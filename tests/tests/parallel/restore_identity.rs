@@ -27,6 +27,10 @@ async fn an_account_is_found_after_a_rename_and_rejoins_its_groups() -> Result<(
     }
     let directory = tempfile::tempdir()?;
     let backup = directory.path().join("backup").display().to_string();
+    let mut alice = Imap::login(cluster.imap()?, ALICE, PASSWORD).await?;
+    for command in ["DELETE Archive", "CREATE Archive"] {
+        alice.ok(command).await?;
+    }
     json(cluster, &format!("backup create {backup}")).await?;
     let restore = |address: &str| format!("restore {backup} --account {address}");
 
@@ -60,6 +64,10 @@ async fn an_account_is_found_after_a_rename_and_rejoins_its_groups() -> Result<(
     for expected in ["shares", "not added to the group replaced@example.org"] {
         assert!(warnings.contains(expected), "{warnings}");
     }
+    // Her ordinary mailbox does not get the role of a new account's archive.
+    let mut alice = Imap::login(cluster.imap()?, ALICE, PASSWORD).await?;
+    let listed = alice.ok("LIST \"\" Archive").await?;
+    assert!(listed.find("(\\HasNoChildren)").is_some());
     for (group, is_member) in [("team", true), ("replaced", false)] {
         let shown = json(cluster, &format!("group show {group}@example.org")).await?;
         assert_eq!(shown.to_string().contains(ALICE), is_member, "{shown}");

@@ -8,6 +8,7 @@ use super::app_password::{self, AppPasswordAction};
 use super::application::{
     self, API_KEYS, ApiKeyAction, SuppressionAction, WEBHOOKS, WebhookAction,
 };
+use super::archive::{self, CreateArchiveArgs};
 use super::deleted_mail::{self, RecoverArgs};
 use super::limits::{self, AccountLimitsArgs};
 use super::names::{self, ProfileArgs};
@@ -170,6 +171,8 @@ pub enum Action {
     Offboard(OffboardArgs),
     /// Turn an account into a shared mailbox, a room or a user. It keeps its mail, and its logins end.
     Convert(ConvertArgs),
+    /// Give accounts an archive mailbox, so that mail clients archive on the server.
+    CreateArchive(CreateArchiveArgs),
     /// Set an account's display name.
     Name {
         /// The account's address.
@@ -360,6 +363,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
         Action::Switch(arguments) => split::switch::run(target, arguments).await,
         Action::Offboard(arguments) => offboarding::offboard(target, arguments).await,
         Action::Convert(arguments) => offboarding::convert(target, arguments).await,
+        Action::CreateArchive(arguments) => archive::run(target, arguments).await,
         Action::Name { address, name } => names::set_name(target, address, name).await,
         Action::TimeZone { address, zone } => room::time_zone(target, &address, zone).await,
         Action::Limits(arguments) => limits::run(target, arguments).await,

@@ -2,6 +2,7 @@
 
 pub(crate) mod app_password;
 mod application;
+mod archive;
 mod command;
 mod deleted_mail;
 pub(crate) mod forward;

@@ -68,12 +68,7 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
         member: entry.address.clone(),
         ..ListGroupsRequest::default()
     };
-    let app_passwords = async {
-        match entry.shared {
-            true => Ok(Vec::new()),
-            false => app_password::list(&admin, entry.address.clone()).await,
-        }
-    };
+    let app_passwords = app_password::list(&admin, entry.address.clone());
     let (mut usage, aliases, groups, app_passwords, administrators, spam) = tokio::join!(
         usage::of(&admin, std::slice::from_ref(&entry)),
         optional("aliases", aliases(target, &admin, &entry)),

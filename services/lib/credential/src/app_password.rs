@@ -32,6 +32,7 @@ pub fn make_app_password(name: &str) -> Result<(Secret, AppPassword), Credential
         created_ms: 0,
         salt: Bytes::copy_from_slice(&salt),
         mac: Bytes::copy_from_slice(hmac::sign(&key(&salt), &*digits).as_ref()),
+        shared: false,
     };
     let groups = digits.chunks(GROUP).map(String::from_utf8_lossy);
     let text = Zeroizing::new(groups.collect::<Vec<_>>().join("-"));

@@ -26,7 +26,7 @@ use super::make::{CredentialError, Params};
 use super::password::prepare;
 use super::throttle::{Browser, Claim, Throttle};
 use super::verified::{CacheCounts, Verified};
-use crate::Backend;
+use crate::{Backend, User};
 
 /// The password of the demo's accounts. Everybody knows it, so it is taken from loopback only.
 pub const DEMO_PASSWORD: &str = "postino-dev";
@@ -38,6 +38,14 @@ pub fn is_demo_password(password: &Secret) -> bool {
 
 /// How long somebody who has logged in waits until it is known whether that still counts.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+/// Where the app passwords of a shared account work. None of these can leave a script, a token or a push
+/// subscription that would outlast the password.
+const SHARED_PROTOCOLS: [LoginProtocol; 3] = [
+    LoginProtocol::Imap,
+    LoginProtocol::Pop3,
+    LoginProtocol::Smtp,
+];
 
 /// Somebody who has logged in.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,6 +59,7 @@ pub struct Authenticated {
     /// The hash of what the credential keeps of the password.
     password: blake3::Hash,
     is_app_password: bool,
+    is_shared: bool,
 }
 
 impl Authenticated {
@@ -63,6 +72,7 @@ impl Authenticated {
             address,
             password: blake3::Hash::from_bytes([0; 32]),
             is_app_password: false,
+            is_shared: false,
         }
     }
 
@@ -268,8 +278,11 @@ impl Authenticator {
     /// Whether the password is still good with which somebody has logged in: it may have been changed or
     /// revoked. While nobody can tell, it is.
     pub async fn still_takes(&self, user: &Authenticated) -> bool {
-        let credential = self.backend.credential(user.account, user.shard);
-        match timeout(PATIENCE, credential).await {
+        let holder = User {
+            is_shared: user.is_shared,
+            ..User::new(user.account, user.shard, user.address.clone())
+        };
+        match timeout(PATIENCE, self.backend.credential_of(&holder)).await {
             Ok(Ok(credential)) => {
                 credential.is_some_and(|credential| user.is_known_to(&credential))
             }
@@ -369,7 +382,7 @@ impl Authenticator {
         // Before the claim, so that both forms of a name count as one account.
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
-        let mut found = self.find(login, claim).await?;
+        let mut found = self.find_any(login, claim).await?;
         let claim = Claim {
             owner: found.as_ref().map(|(user, _)| user.owner()),
             browser: self.browser,
@@ -390,6 +403,7 @@ impl Authenticator {
         }
         // Nobody can guess one, so nobody has to wait with it.
         if let (Taken::All, Some((authenticated, credential))) = (taken, &found)
+            && (!authenticated.is_shared || SHARED_PROTOCOLS.contains(&self.protocol))
             && let Some(known) = app_password(password, credential)
         {
             return Ok(Authenticated {
@@ -399,7 +413,7 @@ impl Authenticator {
             });
         }
         self.throttle.admit(claim).await?;
-        let Some((authenticated, credential)) = found else {
+        let Some((authenticated, credential)) = found.filter(|(user, _)| !user.is_shared) else {
             let nobody = AccountId::new(claim.nobody());
             self.checker.check_nobody(nobody, password).await?;
             self.throttle.wrong(claim, password).await?;
@@ -475,6 +489,16 @@ impl Authenticator {
         login: &str,
         claim: Claim,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
+        let found = self.find_any(login, claim).await?;
+        Ok(found.filter(|(user, _)| !user.is_shared))
+    }
+
+    /// The same, but also a shared account.
+    async fn find_any(
+        &self,
+        login: &str,
+        claim: Claim,
+    ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
         let Ok(address) = login.parse::<EmailAddress>() else {
             return Ok(None);
         };
@@ -483,7 +507,7 @@ impl Authenticator {
             let nobody = AccountId::new(claim.nobody());
             return self.backend.credential(nobody, shard).await.map(|_| None);
         };
-        let credential = self.backend.credential(user.account, user.shard).await?;
+        let credential = self.backend.credential_of(&user).await?;
         Ok(credential.map(|credential| {
             let authenticated = Authenticated {
                 account: user.account,
@@ -491,6 +515,7 @@ impl Authenticator {
                 address: user.address,
                 password: blake3::hash(main_password(&credential)),
                 is_app_password: false,
+                is_shared: user.is_shared,
             };
             (authenticated, credential)
         }))

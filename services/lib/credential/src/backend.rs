@@ -4,7 +4,8 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use postino_proto::account::v1::{AccessToken, AccessTokenHolder, Proof, SignOnOffer};
 use postino_proto::store::v1::{
-    Credential, DirectoryLogin, DirectoryVerdict, JudgeRequest, JudgeResponse, ReportLoginRequest,
+    AppPassword, Credential, DirectoryLogin, DirectoryVerdict, JudgeRequest, JudgeResponse,
+    ReportLoginRequest,
 };
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 
@@ -19,6 +20,7 @@ pub struct User {
     pub(crate) account: AccountId,
     pub(crate) shard: ShardId,
     pub(crate) address: EmailAddress,
+    pub(crate) is_shared: bool,
 }
 
 impl User {
@@ -28,6 +30,17 @@ impl User {
             account,
             shard,
             address,
+            is_shared: false,
+        }
+    }
+
+    /// The same as a shared account, which has only [`Backend::shared_passwords`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared(self) -> Self {
+        Self {
+            is_shared: true,
+            ..self
         }
     }
 }
@@ -43,6 +56,16 @@ pub trait Backend: Send + Sync {
     /// An account's credential, at most 1 s old; `None` if the account is gone, disabled or has none.
     /// While TOTP is on, its hash matches no password.
     fn credential(&self, account: AccountId, shard: ShardId) -> Lookup<'_, Option<Credential>>;
+
+    /// The app passwords of a shared account, at most 1 s old.
+    #[doc(hidden)]
+    fn shared_passwords(
+        &self,
+        _account: AccountId,
+        _shard: ShardId,
+    ) -> Lookup<'_, Vec<AppPassword>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
     /// The current credential with its real hash, also while TOTP is on.
     fn stored_credential(
@@ -104,5 +127,19 @@ pub trait Backend: Send + Sync {
     /// The holder of a provider's access token; `None` if the token is refused.
     fn token_holder(&self, _token: AccessToken) -> Lookup<'_, Option<AccessTokenHolder>> {
         Box::pin(async { Ok(None) })
+    }
+}
+
+impl dyn Backend {
+    /// What a login is checked against; `None` if the account has no login.
+    pub(crate) async fn credential_of(&self, user: &User) -> Result<Option<Credential>, AuthError> {
+        if !user.is_shared {
+            return self.credential(user.account, user.shard).await;
+        }
+        let app_passwords = self.shared_passwords(user.account, user.shard).await?;
+        Ok((!app_passwords.is_empty()).then(|| Credential {
+            app_passwords,
+            ..Credential::default()
+        }))
     }
 }

@@ -205,8 +205,13 @@ impl Admin for GeneralAdmin {
         request: Request<AddAppPasswordRequest>,
     ) -> Result<Response<AddAppPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.add_app_password);
-        let owner = lookup::login_owner(&self.shards, &group, &request.address).await?;
-        let password = app_passwords::add(&self.identity, owner, &request.name).await?;
+        let entry = lookup::find_account(&self.shards, &group, &request.address).await?;
+        let holder = match entry.shared {
+            true => app_passwords::Holder::SharedAccount,
+            false => app_passwords::Holder::User,
+        };
+        let owner = lookup::active_owner(&entry)?;
+        let password = app_passwords::add_for(&self.identity, owner, &request.name, holder).await?;
         Ok(Response::new(AddAppPasswordResponse {
             password: password.expose().to_owned(),
         }))

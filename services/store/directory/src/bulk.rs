@@ -46,6 +46,7 @@ pub async fn create(
                 quota_octets: entry.quota_octets,
                 quota_messages: entry.quota_messages,
                 uid_validity_floor,
+                archive: true,
             });
         }
     }

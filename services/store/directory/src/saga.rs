@@ -133,6 +133,7 @@ async fn create(context: &Accounts, id: u64, row: AccountRow) -> Result<(), Stat
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
         uid_validity_floor: control.await?.last_uid_validity,
+        archive: true,
     };
     context
         .shards

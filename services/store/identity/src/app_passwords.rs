@@ -14,8 +14,27 @@ use super::IdentityService;
 const LONGEST: usize = 100;
 
 /// Makes an app password, and gives it.
-#[postino_boxed::boxed]
 pub async fn add(context: &IdentityService, owner: Owner, name: &str) -> Result<Secret, Status> {
+    add_for(context, owner, name, Holder::User).await
+}
+
+/// The kind of account that gets an app password.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Holder {
+    User,
+    SharedAccount,
+}
+
+/// The same for either kind of account.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn add_for(
+    context: &IdentityService,
+    owner: Owner,
+    name: &str,
+    holder: Holder,
+) -> Result<Secret, Status> {
     let name = name.trim();
     if name.is_empty() || name.len() > LONGEST || name.chars().any(char::is_control) {
         let why = format!("an app password needs a name of at most {LONGEST} bytes");
@@ -25,7 +44,10 @@ pub async fn add(context: &IdentityService, owner: Owner, name: &str) -> Result<
         make_app_password(name).map_err(|error| Status::unavailable(error.to_string()))?;
     let command = AddAppPasswordCommand {
         account: owner.account.get(),
-        password: Some(kept),
+        password: Some(AppPassword {
+            shared: holder == Holder::SharedAccount,
+            ..kept
+        }),
         limit: context.config.app_password_limit,
     };
     context

@@ -45,7 +45,9 @@ pub async fn login_owner(shards: &Shards, group: &Group, address: &str) -> Resul
     }
 }
 
-fn active_owner(entry: &AccountEntry) -> Result<Owner, Status> {
+/// The same for an entry.
+#[doc(hidden)]
+pub fn active_owner(entry: &AccountEntry) -> Result<Owner, Status> {
     match entry.state() {
         AccountState::Active => Ok(Owner {
             account: AccountId::new(entry.account),

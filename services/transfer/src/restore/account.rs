@@ -390,6 +390,8 @@ impl Run<'_> {
                 if let Some(role) = mailbox.special_use.filter(|_| mailbox.name == *name) {
                     let note = sink.assign_role(name, role, &kept).await?;
                     self.summary.warnings.extend(note);
+                } else if let Some(default) = find(&live, name) {
+                    sink.clear_archive_role(default).await?;
                 }
             }
             folders.push(sink.open(name, None).await?);

@@ -126,6 +126,16 @@ async fn mailboxes_are_the_tree_that_imap_lists() -> Result<()> {
     assert!(alice.query(json!({})).await?.is_empty());
     assert!(!alice.lines("LSUB \"\" *").await?.contains("Jobs"));
 
+    // A client may create the provisional archive once, and learns its role.
+    postino.done(&["account", "create-archive", ALICE]).await?;
+    let create = json!({"create": {"a": {"name": "Archive"}, "b": {"name": "Archive"}}});
+    let set = alice.jmap.call("Mailbox/set", create).await?;
+    assert_eq!(set["created"]["a"]["role"], "archive", "{set}");
+    assert_eq!(
+        set["notCreated"]["b"]["existingId"],
+        set["created"]["a"]["id"]
+    );
+
     // IMAP can delete a mailbox that has children.
     alice.imap.ok("CREATE a/b").await?;
     alice.imap.ok("DELETE a").await?;

@@ -128,8 +128,7 @@ async fn only_the_users_own_folders_come_from_cyrus() -> Result<()> {
         );
         assert_eq!(new.messages(to).await?, old.messages(from).await?);
     }
-    let expected =
-        "Drafts \\Drafts, INBOX, Junk \\Junk, Outgoing \\Sent, Trash \\Trash, news, news/2020";
+    let expected = "Archive \\Archive, Drafts \\Drafts, INBOX, Junk \\Junk, Outgoing \\Sent, Trash \\Trash, news, news/2020";
     assert_eq!(roles(&mut new).await?, expected);
 
     let spool = postino

@@ -108,7 +108,7 @@ async fn outlook_files_are_imported_once_and_damage_is_listed() -> Result<()> {
         );
     }
     let mut alice = Imap::login(cluster.imap()?, ALICE, PASSWORD).await?;
-    let expected = "2019_20, Ausgang \\Sent, Drafts \\Drafts, INBOX, Junk \\Junk, Trash \\Trash";
+    let expected = "2019_20, Archive \\Archive, Ausgang \\Sent, Drafts \\Drafts, INBOX, Junk \\Junk, Trash \\Trash";
     assert_eq!(roles(&mut alice).await?, expected);
     for (mailbox, count, is_seen) in [("INBOX", 3, true), ("Ausgang", 1, false)] {
         assert_eq!(alice.count(mailbox).await?, count);

@@ -69,8 +69,7 @@ async fn each_role_has_one_mailbox_and_folders_share_a_uidvalidity() -> Result<(
     for (store, is_first) in [("store-2", true), ("store-3", false)] {
         let text = cluster.command_at(store, &command).await?.success()?;
         assert_eq!(text.contains("Trash is in use"), is_first, "{text}");
-        let expected =
-            "Bin, Drafts \\Drafts, INBOX, Sent, Sent Items \\Sent, Spam \\Junk, Trash \\Trash";
+        let expected = "Archive \\Archive, Bin, Drafts \\Drafts, INBOX, Sent, Sent Items \\Sent, Spam \\Junk, Trash \\Trash";
         assert_eq!(roles(&mut new).await?, expected);
         for name in folders {
             assert_eq!(

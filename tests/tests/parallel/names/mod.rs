@@ -1,7 +1,9 @@
 //! Renames, display names, shared accounts and SCIM, on three stores with mutual TLS.
 
+mod archives;
 mod renames;
 mod scim;
+mod shared_logins;
 
 use anyhow::{Context, Result};
 use postino_tests::dns::Dns;

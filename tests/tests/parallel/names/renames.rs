@@ -28,6 +28,7 @@ async fn renames_keep_everything_of_an_account() -> Result<()> {
     )
     .await?;
     shared_account(&cluster).await?;
+    tokio::try_join!(archives::add(&cluster), shared_logins::check(&cluster))?;
     rename_account(&cluster).await?;
     rename_domain(&cluster).await
 }
@@ -44,7 +45,6 @@ async fn shared_account(cluster: &Cluster) -> Result<()> {
     .await?;
     for line in [
         "account enable desk@example.org",
-        "account app-password add desk@example.org phone",
         "admin grant desk@example.org --global",
     ] {
         refused(cluster, line, 1, "has no login").await?;

@@ -11,8 +11,9 @@ use postino_proto::account::v1::{
 use postino_proto::routing::v1::{BindRequest, BindResult};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
-    Account, AccountState, Credential, DirectoryLogin, DirectoryVerdict, GetCredentialRequest,
-    JudgeRequest, JudgeResponse, PutRecordRequest, RecordKind, ReportLoginRequest,
+    Account, AccountState, AppPassword, Credential, DirectoryLogin, DirectoryVerdict,
+    GetCredentialRequest, JudgeRequest, JudgeResponse, PutRecordRequest, RecordKind,
+    ReportLoginRequest,
 };
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tonic::Code;
@@ -70,6 +71,27 @@ impl StoreBackend {
     fn store(&self) -> &StoreClient {
         self.directory.store()
     }
+
+    /// Also a disabled one.
+    fn cached_credential(
+        &self,
+        account: AccountId,
+        shard: ShardId,
+    ) -> Lookup<'_, Option<Credential>> {
+        if let Some(credential) = self.credentials.get(&account) {
+            return Box::pin(std::future::ready(Ok(credential)));
+        }
+        Box::pin(async move {
+            let (request, asked) = (credential_request(account, shard), Instant::now());
+            let credential = match self.store().get_credential(request).await {
+                Ok(found) => found.credential,
+                Err(error) if error.is_not_found() => None,
+                Err(error) => return Err(error.into()),
+            };
+            self.credentials.keep(account, asked, credential.clone());
+            Ok(credential)
+        })
+    }
 }
 
 fn credential_request(account: AccountId, shard: ShardId) -> GetCredentialRequest {
@@ -90,12 +112,14 @@ impl Backend for StoreBackend {
                 return nobody();
             };
             match entry.state() {
-                _ if entry.shared => nobody(),
-                AccountState::Active => Ok(Some(User::new(
-                    AccountId::new(entry.account),
-                    ShardId::new(entry.shard),
-                    entry.address.parse().unwrap_or(address),
-                ))),
+                AccountState::Active => {
+                    let user = User::new(
+                        AccountId::new(entry.account),
+                        ShardId::new(entry.shard),
+                        entry.address.parse().unwrap_or(address),
+                    );
+                    Ok(Some(if entry.shared { user.shared() } else { user }))
+                }
                 AccountState::Creating => {
                     let why = "the account is being created";
                     Err(AuthError::Unavailable(why.to_owned()))
@@ -106,18 +130,18 @@ impl Backend for StoreBackend {
     }
 
     fn credential(&self, account: AccountId, shard: ShardId) -> Lookup<'_, Option<Credential>> {
-        if let Some(credential) = self.credentials.get(&account) {
-            return Box::pin(std::future::ready(Ok(credential)));
-        }
         Box::pin(async move {
-            let (request, asked) = (credential_request(account, shard), Instant::now());
-            let credential = match self.store().get_credential(request).await {
-                Ok(found) => found.credential.filter(|credential| !credential.disabled),
-                Err(error) if error.is_not_found() => None,
-                Err(error) => return Err(error.into()),
-            };
-            self.credentials.keep(account, asked, credential.clone());
-            Ok(credential)
+            let found = self.cached_credential(account, shard).await?;
+            Ok(found.filter(|credential| !credential.disabled))
+        })
+    }
+
+    fn shared_passwords(&self, account: AccountId, shard: ShardId) -> Lookup<'_, Vec<AppPassword>> {
+        Box::pin(async move {
+            let found = self.cached_credential(account, shard).await?;
+            let mut passwords = found.unwrap_or_default().app_passwords;
+            passwords.retain(|password| password.shared);
+            Ok(passwords)
         })
     }
 

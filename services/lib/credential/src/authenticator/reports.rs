@@ -123,7 +123,7 @@ impl Authenticator {
             let Some(user) = backend.user(address).await? else {
                 return Ok(());
             };
-            let credential = backend.credential(user.account, user.shard).await?;
+            let credential = backend.credential_of(&user).await?;
             if credential.is_none() {
                 event.set_outcome(LoginOutcome::Disabled);
             }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 use postino_config::{Argon2Params, ByteSize};
-use postino_proto::store::v1::{JudgeRequest, JudgeResponse};
+use postino_proto::store::v1::{AppPassword, JudgeRequest, JudgeResponse};
 
 use super::*;
 use crate::{Lookup, User, make};
@@ -16,6 +16,7 @@ const PASSWORD: &str = "open sesame";
 #[derive(Default)]
 struct Store {
     credential: Mutex<Option<Credential>>,
+    shared_password: Mutex<Option<AppPassword>>,
     is_throttling: AtomicBool,
     judged: AtomicUsize,
     recorded: AtomicUsize,
@@ -24,7 +25,13 @@ struct Store {
 impl Backend for Store {
     fn user(&self, address: EmailAddress) -> Lookup<'_, Option<User>> {
         let user = User::new(AccountId::new(7), ShardId::new(1), address);
-        Box::pin(ready(Ok(Some(user))))
+        let is_shared = self.shared_password.lock().unwrap().is_some();
+        Box::pin(ready(Ok(Some(User { is_shared, ..user }))))
+    }
+
+    fn shared_passwords(&self, _: AccountId, _: ShardId) -> Lookup<'_, Vec<AppPassword>> {
+        let password = self.shared_password.lock().unwrap().clone();
+        Box::pin(ready(Ok(Vec::from_iter(password))))
     }
 
     fn credential(&self, _: AccountId, _: ShardId) -> Lookup<'_, Option<Credential>> {
@@ -149,4 +156,32 @@ async fn a_lifetime_of_zero_turns_the_cache_off() {
     process.networks.store(1, Relaxed);
     assert_eq!(process.log_in(PASSWORD).await, Ok(()));
     assert_eq!(process.hits_and_misses(), (0, 2));
+}
+
+#[tokio::test]
+async fn a_shared_account_takes_only_its_app_passwords_in_mail_protocols() {
+    use LoginProtocol::{Dav, Imap, Jmap, Managesieve, Pop3, Smtp, Unspecified, Web};
+    let process = Process::after_login(&config()).await;
+    let (password, kept) = crate::make_app_password("tickets").unwrap();
+    *process.store.shared_password.lock().unwrap() = Some(kept);
+    let (name, client) = ("alice@example.org", IpAddr::from([127, 0, 0, 1]));
+    let (main, mut users) = (Secret::new(PASSWORD), Vec::new());
+    for protocol in [Imap, Pop3, Smtp, Managesieve, Jmap, Dav, Web, Unspecified] {
+        let logins = process.authenticator.for_protocol(protocol);
+        let user = logins.authenticate(name, &password, client).await;
+        assert_eq!(user.is_ok(), matches!(protocol, Imap | Pop3 | Smtp));
+        users.extend(user);
+        for refused in [
+            logins.authenticate(name, &main, client).await,
+            logins.authenticate_owner(name, &password, client).await,
+        ] {
+            assert_eq!(refused, Err(AuthError::Rejected));
+        }
+        // SCRAM and access tokens start here.
+        let claim = logins.throttle.claim(name, client);
+        assert!(logins.find(name, claim).await.unwrap().is_none());
+    }
+    assert!(process.authenticator.still_takes(&users[0]).await);
+    *process.store.shared_password.lock().unwrap() = None;
+    assert!(!process.authenticator.still_takes(&users[0]).await);
 }

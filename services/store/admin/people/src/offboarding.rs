@@ -114,6 +114,9 @@ impl PeopleAdmin {
             run.remove_webhooks().await?;
             // Redirects that are suspended for a disabled user would run again.
             run.stop_script().await?;
+        } else if entry.shared && !shared {
+            let mut run = Securing::begin(self, group, &entry.address, false).await?;
+            run.end_logins().await?;
         }
         let command = SetAccountKindCommand {
             account: entry.account,

@@ -58,7 +58,8 @@ pub struct MailboxRow {
     /// The first UID that no session has claimed as \Recent.
     #[prost(uint32, tag = "9")]
     pub recent_floor: u32,
-    /// No message below this UID is unseen.
+    /// No message below this UID is unseen. From feature level 12, 0 in a mailbox that has never held a
+    /// message marks it as provisional: the server has created it, and no client has asked for it.
     #[prost(uint32, tag = "10")]
     pub unseen_floor: u32,
     /// Where the open run of UIDs starts.

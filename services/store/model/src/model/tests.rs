@@ -549,6 +549,7 @@ fn rows_of_accounts_and_mailboxes_are_golden() {
         created_ms: 2,
         salt: Bytes::from_static(b"S"),
         mac: Bytes::from_static(b"M"),
+        shared: false,
     };
     let credential = Credential {
         web: None,

@@ -11,7 +11,7 @@ use postino_types::MailboxName;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::web_logins::logged_out;
-use super::{hold, mailbox, recovery};
+use super::{hold, mailbox, provisional, recovery};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::mailbox as rows;
@@ -57,8 +57,17 @@ pub(super) fn init(commit: &mut Commit<'_>, command: InitAccountCommand) -> Outc
         let name: MailboxName = name.parse().expect("a valid name");
         mailbox::add(commit, id, &mut row, &name, special_use.into(), u32::MAX)?;
     }
+    // Last, so that the others have the same ids in every account.
+    let archive =
+        (command.archive && provisional::is_supported(commit)).then_some(provisional::NAME);
+    if let Some(name) = archive {
+        let name = mailbox::parsed(name)?;
+        let (number, added) =
+            mailbox::add(commit, id, &mut row, &name, provisional::USE, u32::MAX)?;
+        provisional::mark(commit, id, number, added);
+    }
     let names = MAILBOXES.iter().map(|(name, _)| *name);
-    for name in names.chain(["INBOX"]) {
+    for name in names.chain(["INBOX"]).chain(archive) {
         let key = rows::subscribed(commit.space(), id, name);
         commit
             .rows
@@ -191,6 +200,8 @@ pub(super) fn set_credential(commit: &mut Commit<'_>, command: SetCredentialComm
 pub(super) fn set_disabled(commit: &mut Commit<'_>, command: &SetDisabledCommand) -> Outcome {
     let disabled = command.disabled;
     change_credential(commit, command.account, |mut old| {
+        // They ignore `disabled`, and must not open the account once it is a user's.
+        old.app_passwords.retain(|password| !password.shared);
         if disabled {
             old.web = logged_out(old.web);
             // No later password change here would revoke them.

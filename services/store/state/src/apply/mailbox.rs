@@ -11,6 +11,7 @@ use postino_types::MailboxName;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::copy::{put_in, take_out};
+use super::provisional;
 use crate::levels;
 use crate::model::account::AccountRow;
 use crate::model::mailbox::{self, INBOX, MailboxRow};
@@ -25,8 +26,17 @@ pub(super) fn parsed(name: &str) -> Outcome<MailboxName> {
 /// Makes a mailbox and its missing parents.
 pub(super) fn create(commit: &mut Commit<'_>, command: &CreateMailboxCommand) -> Outcome {
     let name = parsed(&command.name)?;
-    let mut account = commit.account(command.account)?;
     let special_use = command.special_use;
+    if let Some(id) = provisional::conflicting(commit, command.account, &name, special_use)? {
+        if name.as_str() == provisional::NAME && [0, provisional::USE].contains(&special_use) {
+            return Ok(Answer::Mailbox(CreateMailboxResponse {
+                mailbox: id,
+                uid_validity: provisional::claim(commit, command.account, id)?.uid_validity,
+            }));
+        }
+        provisional::remove(commit, command.account, &name)?;
+    }
+    let mut account = commit.account(command.account)?;
     let (id, row) = add_with_parents(
         commit,
         command.account,
@@ -210,8 +220,13 @@ pub(super) fn doom(
 /// (RFC 3501 section 6.3.5).
 pub(super) fn rename(commit: &mut Commit<'_>, command: &RenameMailboxCommand) -> Outcome {
     let (from, to) = (parsed(&command.from)?, parsed(&command.to)?);
+    let mut inherited_use = 0;
+    if from != to && provisional::conflicting(commit, command.account, &to, 0)?.is_some() {
+        provisional::remove(commit, command.account, &to)?;
+        inherited_use = provisional::USE;
+    }
     if from.is_inbox() {
-        return empty_inbox(commit, command, &to);
+        return empty_inbox(commit, command, &to, inherited_use);
     }
     let mut account = commit.account(command.account)?;
     let moves = renames(commit, command.account, &from, &to)?;
@@ -244,6 +259,9 @@ pub(super) fn rename(commit: &mut Commit<'_>, command: &RenameMailboxCommand) ->
             &mut row,
             new.as_str(),
         )?;
+        if new == to && row.special_use == 0 {
+            row.special_use = inherited_use;
+        }
         if commit.has_catalog() {
             row.edited_mod_seq = account.highest_mod_seq + 1;
         }
@@ -289,12 +307,20 @@ fn empty_inbox(
     commit: &mut Commit<'_>,
     command: &RenameMailboxCommand,
     to: &MailboxName,
+    special_use: i32,
 ) -> Outcome {
     let target_id = match command.target_mailbox {
         0 => {
             let mut account = commit.account(command.account)?;
             let limit = command.mailbox_limit;
-            let (id, _) = add_with_parents(commit, command.account, &mut account, to, 0, limit)?;
+            let (id, _) = add_with_parents(
+                commit,
+                command.account,
+                &mut account,
+                to,
+                special_use,
+                limit,
+            )?;
             commit.put_account(command.account, &account);
             // RFC 5464 section 4.1.
             super::metadata::copy(commit, command.account, INBOX, id)?;

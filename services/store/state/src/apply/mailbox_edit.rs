@@ -11,6 +11,7 @@ use postino_types::MailboxName;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::mailbox::{self as by_name, parsed};
+use super::provisional;
 use crate::model::Rows;
 use crate::model::mailbox::{self, INBOX, MailboxRow};
 
@@ -54,7 +55,7 @@ struct Editor {
     all: Vec<(u64, MailboxRow)>,
 }
 
-fn is_below(name: &str, ancestor: &str) -> bool {
+pub(super) fn is_below(name: &str, ancestor: &str) -> bool {
     let rest = name.strip_prefix(ancestor);
     rest.is_some_and(|rest| rest.starts_with('/'))
 }
@@ -139,13 +140,20 @@ impl Editor {
         if edit.mailbox == INBOX && (!name.is_inbox() || special_use != old_use) {
             return Ok((MailboxOutcome::Inbox, 0));
         }
-        for (id, other) in self.all.iter().filter(|(id, _)| *id != edit.mailbox) {
+        let yielding = provisional::conflicting(commit, self.account, &name, special_use)?
+            .filter(|id| *id != edit.mailbox && !is_below(name.as_str(), provisional::NAME));
+        let others = self.all.iter().filter(|(id, _)| *id != edit.mailbox);
+        for (id, other) in others.filter(|(id, _)| Some(*id) != yielding) {
             if other.name == name.as_str() {
                 return Ok((MailboxOutcome::NameTaken, *id));
             }
             if ![0, old_use].contains(&special_use) && other.special_use == special_use {
                 return Ok((MailboxOutcome::SpecialUseTaken, 0));
             }
+        }
+        // A creation, or a rename to its name, replaces the provisional archive by itself.
+        if yielding.is_some() && old.is_some() && name.as_str() != provisional::NAME {
+            provisional::remove(commit, self.account, &name)?;
         }
         match old {
             None => self.create(commit, &name, special_use)?,
@@ -156,6 +164,7 @@ impl Editor {
             self.subscribe(commit, name.as_str(), subscribed)?;
         }
         let (id, mut row) = commit.mailbox_named(self.account, name.as_str())?;
+        let special_use = edit.special_use.unwrap_or(row.special_use);
         let sort_order = edit.sort_order.unwrap_or(row.sort_order);
         if (special_use, sort_order) != (row.special_use, row.sort_order) {
             let mut account = commit.account(self.account)?;
@@ -168,6 +177,10 @@ impl Editor {
             if is_new_use {
                 by_name::mark_all_edited(commit, self.account, account.highest_mod_seq)?;
             }
+        }
+        if edit.provisional && old.is_none() && provisional::is_supported(commit) {
+            let row = commit.mailbox(self.account, id)?;
+            provisional::mark(commit, self.account, id, row);
         }
         Ok((MailboxOutcome::Done, id))
     }

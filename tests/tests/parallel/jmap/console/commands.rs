@@ -26,6 +26,7 @@ const GROUPS: [&str; 12] = [
 /// Each command and its routes. A command without one has the reason in brackets.
 const TABLE: &str = "
 account add: POST /accounts
+account create-archive: (a step of an upgrade, which has no route either)
 account name: PUT /accounts/{address}/name
 account rename: POST /accounts/{address}/rename
 account convert: PUT /accounts/{address}/kind

@@ -7,12 +7,13 @@ use postino_proto::admin::v1::{ResetTotpRequest, SetDisabledRequest};
 use postino_proto::store::v1::command::Kind as Command;
 use postino_proto::store::v1::{
     ApplicationSettings, CountRecipientsRequest, Credential, GetCredentialRequest, LoginTokenKind,
-    SetCredentialCommand,
+    SetCredentialCommand, SetDisabledCommand,
 };
 use postino_store_admin_base::console::local;
 use postino_store_admin_external::Standing;
 use postino_store_cluster::shards::broken;
 use postino_store_identity::web_login::unmatched_hash;
+use postino_store_request::lookup::in_force;
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -28,17 +29,22 @@ fn without_password() -> Credential {
     }
 }
 
+fn revocations(credential: &Credential) -> impl Iterator<Item = String> {
+    let passwords = credential.app_passwords.iter();
+    passwords.map(|it| format!("revoke the app password {:?}", it.name))
+}
+
 impl Securing<'_> {
     /// Disables the account, and revokes all that it could log in with once it is enabled again.
     pub(crate) async fn end_logins(&mut self) -> Result<(), Status> {
-        if self.entry.shared {
-            return Ok(());
-        }
         let (admin, address) = (self.admin, self.entry.address.clone());
         let account = Some(self.account());
         let request = GetCredentialRequest { account };
         let stored = admin.everywhere.get_stored_credential(request).await?;
         let credential = stored.credential.unwrap_or_default();
+        if self.entry.shared {
+            return self.end_shared_logins(&credential).await;
+        }
         self.note_logins(&credential);
         let id = self.entry.account;
         let standing = admin.shards.read(self.group, move |rows, space| {
@@ -81,6 +87,25 @@ impl Securing<'_> {
         admin.identity.forget_known_sources(self.account()).await
     }
 
+    /// A shared account has only app passwords.
+    async fn end_shared_logins(&mut self, credential: &Credential) -> Result<(), Status> {
+        for action in revocations(credential) {
+            self.note(Kind::Login, action, String::new(), Vec::new());
+        }
+        if credential.app_passwords.is_empty() || !self.proceed().await? {
+            return Ok(());
+        }
+        let revoke = Command::SetDisabled(SetDisabledCommand {
+            account: self.entry.account,
+            disabled: true,
+            by_source: false,
+        });
+        let shard = ShardId::new(self.entry.shard);
+        self.admin.shards.propose_anywhere(shard, revoke).await?;
+        in_force().await;
+        Ok(())
+    }
+
     fn note_logins(&mut self, credential: &Credential) {
         let address = self.entry.address.clone();
         let mut actions = Vec::new();
@@ -99,10 +124,7 @@ impl Securing<'_> {
                 .to_owned(),
             command("account enable", &[address.as_str()], &[]),
         ));
-        for password in &credential.app_passwords {
-            let action = format!("revoke the app password {:?}", password.name);
-            actions.push((action, String::new()));
-        }
+        actions.extend(revocations(credential).map(|action| (action, String::new())));
         for token in credential.web.iter().flat_map(|it| &it.tokens) {
             if token.kind() == LoginTokenKind::Send {
                 let action = format!("revoke the API key {:?}", token.name);

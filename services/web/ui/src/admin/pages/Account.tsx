@@ -149,9 +149,7 @@ export function Account({ address }: { address: string }): JSX.Element {
               {account.truncated && <p class="muted">{own.truncated}</p>}
             </section>
             <OwnerShares key={`shares ${account.disabled}`} owner={address} />
-            {account.logins && !account.shared && (
-              <AccountLogins address={address} logins={account.logins} onDone={details.reload} />
-            )}
+            {account.logins && <AccountLogins address={address} logins={account.logins} onDone={details.reload} />}
             {!account.shared && <Application key={`application ${account.disabled}`} address={address} />}
             <DeletedMail address={address} onDone={details.reload} />
           </>
