@@ -2,12 +2,13 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Instant;
 
 /// A connection is closed once no byte has moved for one to two such periods.
 const IDLE: Duration = Duration::from_secs(90);
@@ -19,7 +20,7 @@ pub(crate) struct Activity(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     has_moved: AtomicBool,
-    has_requested: AtomicBool,
+    last_request: Mutex<Option<Instant>>,
     /// Each open event stream holds a clone.
     event_streams: Arc<()>,
 }
@@ -27,11 +28,17 @@ struct Shared {
 impl Activity {
     /// Notes that a whole request header has arrived.
     pub(crate) fn requested(&self) {
-        self.0.has_requested.store(true, Ordering::Relaxed);
+        let last = self.0.last_request.lock();
+        *last.unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    pub(crate) fn last_request(&self) -> Option<Instant> {
+        let last = self.0.last_request.lock();
+        *last.unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn has_requested(&self) -> bool {
-        self.0.has_requested.load(Ordering::Relaxed)
+        self.last_request().is_some()
     }
 
     /// The connection may be silent until the result is dropped.

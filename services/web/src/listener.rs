@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::{HeaderValue, Method, Request, header};
+use axum::http::{HeaderValue, Method, Request, Version, header};
 use axum::response::{Redirect, Response};
 use axum::routing::get;
 use bytes::Bytes;
@@ -21,7 +21,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use postino_client::{DirectoryCache, StoreClient};
 use postino_config::ByteSize;
 use postino_net::{
-    Acceptor, Connection, LetterMemory, ListenerMetrics, NetConfig, NetworkRate, Shutdown,
+    Acceptor, Connection, Grace, LetterMemory, ListenerMetrics, NetConfig, NetworkRate, Shutdown,
     TlsAcceptor, serve_sessions,
 };
 use postino_telemetry::{Registry, Role, role};
@@ -44,7 +44,7 @@ use crate::activity::{Activity, Watched};
 use crate::gate::Gate;
 use crate::metrics::{Metrics, report_waiting};
 use crate::routes::{self, Files};
-use crate::{Backends, Site, WebConfig, responses};
+use crate::{Backends, DavConfig, Site, WebConfig, responses};
 
 /// The largest request line and header, in bytes.
 const HEADER: u16 = 16 << 10;
@@ -131,7 +131,8 @@ pub async fn serve_with(
     shutdown: Shutdown,
 ) {
     let memory = LetterMemory::new(MEMORY, &[]);
-    serve_sharing(config, ports, around, egress, jmap, memory, shutdown).await;
+    let protocols = (jmap, DavConfig::default());
+    serve_sharing(config, ports, around, egress, protocols, memory, shutdown).await;
 }
 
 /// The same, within the memory that the process also uses for IMAP.
@@ -142,7 +143,7 @@ pub async fn serve_sharing(
     ports: Ports,
     around: Surroundings,
     egress: Option<Egress>,
-    jmap: JmapConfig,
+    protocols: (JmapConfig, DavConfig),
     memory: LetterMemory,
     shutdown: Shutdown,
 ) {
@@ -196,7 +197,7 @@ pub async fn serve_sharing(
             &around.directory,
             applications,
             outside.as_ref(),
-            &jmap,
+            &protocols,
         )
     };
     let has_public_console = config.console == Some(true) && ports.console.is_none();
@@ -257,7 +258,8 @@ impl Server {
             return self.exchange(connection, peer, Protocol::Http1).await;
         };
         let handshake = timeout(self.handshake_timeout, self.handshake(tls, connection));
-        let Some(handshake) = self.shutdown.until_begun(handshake).await else {
+        let handshake = self.shutdown.within_grace(Grace::Request, handshake);
+        let Some(handshake) = handshake.await else {
             return;
         };
         match handshake.map_err(io::Error::from).flatten() {
@@ -323,8 +325,8 @@ impl Server {
                     .header_read_timeout(KEEP_ALIVE)
                     .max_buf_size(HEADER.into())
                     .serve_connection(stream, service);
-                self.drive(connection, &activity, http1::Connection::graceful_shutdown)
-                    .await
+                let finish = http1::Connection::graceful_shutdown;
+                self.drive(connection, protocol, &activity, finish).await
             }
             Protocol::Http2 => {
                 let connection = http2::Builder::new(TokioExecutor::new())
@@ -333,8 +335,8 @@ impl Server {
                     .max_send_buf_size(SEND_BUFFER)
                     .max_header_list_size(HEADER.into())
                     .serve_connection(stream, service);
-                self.drive(connection, &activity, http2::Connection::graceful_shutdown)
-                    .await
+                let finish = http2::Connection::graceful_shutdown;
+                self.drive(connection, protocol, &activity, finish).await
             }
         };
         if let Err(error) = served {
@@ -346,14 +348,24 @@ impl Server {
     async fn drive<C: Future<Output = hyper::Result<()>>>(
         &self,
         connection: C,
+        protocol: Protocol,
         activity: &Activity,
         finish: fn(Pin<&mut C>),
     ) -> hyper::Result<()> {
         let mut connection = pin!(connection);
+        let opened = tokio::time::Instant::now();
         tokio::select! {
             served = connection.as_mut() => return served,
             () = activity.idle(FIRST_REQUEST) => return Ok(()),
             () = self.shutdown.begun() => {}
+        }
+        // A request may be on its way. Only GOAWAY, in HTTP/2, tells a client that it may repeat one.
+        if matches!(protocol, Protocol::Http1) || !activity.has_requested() {
+            let since = activity.last_request().unwrap_or(opened);
+            tokio::select! {
+                served = connection.as_mut() => return served,
+                () = self.shutdown.grace_over(Grace::Request, since) => {}
+            }
         }
         // Browsers open spare connections, which must not delay the shutdown.
         if !activity.has_requested() {
@@ -370,6 +382,7 @@ impl Server {
         activity: Activity,
     ) -> Response {
         activity.requested();
+        let is_http1 = request.version() < Version::HTTP_2;
         let (mut parts, body) = request.into_parts();
         let (began, kind) = (
             Instant::now(),
@@ -403,6 +416,10 @@ impl Server {
         }
         if kind.is_jmap() {
             responses::allow_any_origin(&mut response);
+        }
+        if is_http1 && self.shutdown.is_begun() {
+            let close = HeaderValue::from_static("close");
+            response.headers_mut().insert(header::CONNECTION, close);
         }
         responses::add_defaults(&mut response, arrival.as_ref().map(|own| &own.origin));
         self.metrics

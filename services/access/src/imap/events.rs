@@ -10,6 +10,7 @@ use postino_imap::command::Numbering;
 use postino_imap::request::{AnyRequest, EventKind, Fetch, MessageSet, Notify};
 use postino_imap::response::{self, Code, Condition};
 use postino_imap::{Event, Expunges, SequenceSet};
+use postino_net::Grace;
 use postino_proto::store::v1::ListMailboxesResponse;
 use tokio::time::Instant;
 
@@ -136,7 +137,8 @@ async fn list(user: &MailAccount) -> Result<ListMailboxesResponse, Failure> {
 /// Waits for the client's next event, and sends notifications meanwhile. `None`: the process stops, or
 /// the session has said goodbye.
 pub(super) async fn wait(session: &mut Session) -> Option<Result<Event<AnyRequest>, Closed>> {
-    let deadline = Instant::now() + session.silence();
+    let since = Instant::now();
+    let deadline = since + session.silence();
     let shutdown = session.server.shutdown.clone();
     loop {
         let events = session.events.as_deref()?;
@@ -153,8 +155,8 @@ pub(super) async fn wait(session: &mut Session) -> Option<Result<Event<AnyReques
         let silence = deadline.saturating_duration_since(Instant::now());
         tokio::select! {
             biased;
+            () = shutdown.grace_over(Grace::Commands, since) => return None,
             event = session.link.event(silence) => return Some(event),
-            () = shutdown.begun() => return None,
             () = events.due(&mut session.stage, allowed) => {}
         }
         // Part of a command may have come meanwhile.

@@ -11,7 +11,7 @@ use postino_imap::request::{AnyRequest, MessageSet};
 use postino_imap::response::{self, Condition, ResponseCode};
 use postino_imap::state::{Access, State};
 use postino_imap::{Event, Expunges, Request, Selection, SyntaxError, Tag, View};
-use postino_net::{Connection, plaintext_allowed};
+use postino_net::{Connection, Grace, plaintext_allowed};
 use postino_telemetry::mark;
 use postino_types::{FlagSet, MailboxName, ModSeq, Uid};
 use tracing::{Instrument, Span};
@@ -213,7 +213,7 @@ impl Session {
                     // By reference, so that a waiting session holds room for one such future, and
                     // not for each place that it would be moved to.
                     let event = pin!(self.link.event(silence));
-                    shutdown.until_begun(event).await
+                    shutdown.within_grace(Grace::Commands, event).await
                 };
                 let Some(event) = waited else {
                     if matches!(self.stage, Stage::Logout) {

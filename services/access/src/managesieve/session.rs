@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use postino_client::credential::sasl::Negotiation;
 use postino_managesieve::{Code, Login, Plaintext, Reply, Request, Settings, Step, Tls};
-use postino_net::{Connection, plaintext_allowed};
+use postino_net::{Connection, Grace, plaintext_allowed};
 use postino_proto::sieve::MAX_SCRIPT_BYTES;
 use postino_types::Secret;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -108,7 +108,8 @@ impl Session {
             true => Some(Err(Closed::Silent)),
             false => {
                 let pass = self.account.as_ref().and_then(MailAccount::pass);
-                let read = self.server.shutdown.until_begun(self.link.read(limit));
+                let read = self.link.read(limit);
+                let read = self.server.shutdown.within_grace(Grace::Commands, read);
                 let read = Box::pin(unless_revoked(pass, read)).await;
                 read.unwrap_or(Some(Err(Closed::LoggedOut)))
             }

@@ -15,6 +15,7 @@ mod granted;
 mod hand_over;
 mod header;
 mod limits;
+mod lists;
 mod mail;
 mod options;
 mod originals;
@@ -38,7 +39,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use postino_client::credential::{Authenticated, sasl};
-use postino_net::{Connection, TlsInfo, Wire};
+use postino_net::{Connection, Grace, TlsInfo, Wire};
 use postino_smtp::client::Protocol;
 use postino_smtp::server::{self as machine, Action, Channel, Event};
 use postino_types::{EnhancedStatus, Reply};
@@ -222,7 +223,8 @@ impl Session {
                     }
                 }
             }
-            while self.wait(&mut wire, deadline).await? == Woken::ForLoginCheck {
+            let since = Instant::now();
+            while self.wait(&mut wire, since, deadline).await? == Woken::ForLoginCheck {
                 Box::pin(self.close_if_revoked()).await;
                 if self.machine.is_closed() {
                     break;
@@ -284,7 +286,12 @@ impl Session {
     }
 
     /// Waits for the client, for a verdict on a recipient, or for the process to stop.
-    async fn wait(&mut self, wire: &mut Wire, deadline: Instant) -> Result<Woken, SessionError> {
+    async fn wait(
+        &mut self,
+        wire: &mut Wire,
+        since: Instant,
+        deadline: Instant,
+    ) -> Result<Woken, SessionError> {
         if self.input == Input::Ended && self.resolving.is_empty() {
             return Err(SessionError::Closed);
         }
@@ -309,6 +316,14 @@ impl Session {
         let reads = self.input == Input::Open && takes_more;
         let waiting_for_stop = !self.is_draining;
         let shutdown = self.server.shutdown.clone();
+        let port = self.port;
+        let stop = async {
+            match port {
+                // A mail server retries, while a mail client or an application reports an error.
+                Port::Exchange | Port::Lmtp => shutdown.begun().await,
+                _ => shutdown.grace_over(Grace::Messages, since).await,
+            }
+        };
         let is_body = self.machine.is_receiving_letter();
         let fill = async {
             match is_body {
@@ -318,8 +333,11 @@ impl Session {
         };
         tokio::select! {
             biased;
+            () = stop, if waiting_for_stop => {
+                self.is_draining = true;
+                self.machine.handle(Event::Shutdown);
+            }
             Some(resolved) = self.resolving.join_next() => Box::pin(self.on_resolved(resolved?)).await,
-            () = shutdown.begun(), if waiting_for_stop => {}
             read = timeout_at(login_check.unwrap_or(deadline), fill), if reads => match read {
                 Ok(read) => match read? {
                     0 => self.input = Input::Ended,
@@ -332,10 +350,6 @@ impl Session {
                 Err(_) if login_check.is_some() => return Ok(Woken::ForLoginCheck),
                 Err(_) => self.time_out(),
             },
-        }
-        if shutdown.is_begun() {
-            self.is_draining = true;
-            self.machine.handle(Event::Shutdown);
         }
         Ok(Woken::ToAct)
     }

@@ -52,6 +52,8 @@ pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
 pub use listeners::{BindError, Listeners};
 pub use memory::{LetterMemory, LetterShare, Reservation, Tenure};
 pub use rates::{NetworkLimit, NetworkRate, Rate};
+#[doc(hidden)]
+pub use shutdown::Grace;
 pub use shutdown::Shutdown;
 pub use tls::{TlsAcceptor, TlsError};
 #[doc(hidden)]

@@ -19,6 +19,32 @@ pub struct Shutdown {
     drain: Duration,
 }
 
+/// How much of the drain time a session may use for further commands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Grace {
+    /// Nine tenths, until the client pauses for a tenth. The rest is for the last command.
+    Commands,
+    /// Half, until the client pauses for a tenth. The rest is for the last message.
+    Messages,
+    /// Nine tenths, with pauses: the client's work is lost unless it ends the session itself.
+    Session,
+    /// At most a second, for a request that is on its way. The next one uses a new connection.
+    Request,
+}
+
+impl Grace {
+    /// When a session ends that has waited for its client from `since`.
+    fn end(self, since: Instant, deadline: Instant, drain: Duration) -> Instant {
+        let (pause, reserve) = match self {
+            Self::Commands => (drain / 10, drain / 10),
+            Self::Messages => (drain / 10, drain / 2),
+            Self::Session => (drain, drain / 10),
+            Self::Request => ((drain / 10).min(Duration::from_secs(1)), drain / 2),
+        };
+        (since + pause).min(deadline - reserve)
+    }
+}
+
 impl Shutdown {
     /// Not yet wished for. `drain` is the time that running work gets.
     pub fn new(drain: Duration) -> Self {
@@ -80,6 +106,28 @@ impl Shutdown {
         }
     }
 
+    /// Waits until a session is to say goodbye that has waited for its client from `since`.
+    #[doc(hidden)]
+    pub async fn grace_over(&self, grace: Grace, since: Instant) {
+        self.begun().await;
+        let deadline = *self.deadline.get_or_init(|| Instant::now() + self.drain);
+        let end = grace.end(since, deadline, self.drain);
+        if end > Instant::now() {
+            // Boxed, so that a waiting session holds no timer. An abort ends the wait, too.
+            let _ = Box::pin(tokio::time::timeout_at(end, self.now.cancelled())).await;
+        }
+    }
+
+    /// Waits for a client's input; `None` if the session is to say goodbye.
+    #[doc(hidden)]
+    pub async fn within_grace<F: Future>(&self, grace: Grace, input: F) -> Option<F::Output> {
+        tokio::select! {
+            biased;
+            () = self.grace_over(grace, Instant::now()) => None,
+            output = input => Some(output),
+        }
+    }
+
     /// Begins at the first SIGTERM or SIGINT, aborts at the second. To be spawned once.
     pub async fn on_signals(self) -> std::io::Result<()> {
         self.catch_signals()?.await;
@@ -119,6 +167,36 @@ mod tests {
         assert_eq!(shutdown.drain(std::future::pending::<()>()).await, None);
         assert!(start.elapsed() >= drain);
         assert_eq!(shutdown.until_begun(async { 1 }).await, None);
+    }
+
+    #[test]
+    fn a_busy_session_outlasts_a_quiet_one() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        // The shutdown begins at 100.
+        for (grace, since, end) in [
+            (Grace::Commands, 90, 92),
+            (Grace::Commands, 110, 112),
+            (Grace::Commands, 117, 118),
+            (Grace::Messages, 99, 101),
+            (Grace::Messages, 109, 110),
+            (Grace::Session, 70, 90),
+            (Grace::Session, 99, 118),
+            (Grace::Request, 100, 101),
+        ] {
+            let found = grace.end(at(since), at(120), Duration::from_secs(20));
+            assert_eq!(found, at(end), "{grace:?} from {since}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_client_that_never_pauses_gets_no_more_than_the_grace() {
+        for (drain, expected) in [(3600, Some(1)), (0, None)] {
+            let shutdown = Shutdown::new(Duration::from_secs(drain));
+            shutdown.begin();
+            let input = shutdown.within_grace(Grace::Commands, async { 1 });
+            assert_eq!(input.await, expected);
+        }
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 use postino_imap::request::AnyRequest;
 use postino_imap::response::{self, Condition};
 use postino_imap::{Event, Expunges};
+use postino_net::Grace;
 use tokio::time::{Instant, sleep_until};
 use tracing::{Instrument, Span};
 
@@ -34,12 +35,12 @@ pub(in crate::imap) async fn run(session: &mut Session) -> Outcome {
         tolerate(told).await?;
     }
     let keepalive = session.server.config.idle_keepalive.get();
-    let deadline = Instant::now() + session.silence();
+    let since = Instant::now();
     let mut next_keepalive = Instant::now() + keepalive;
     loop {
         // Before the wait, since sending must not be dropped half-way.
         session.link.flush().await?;
-        match wait(session, deadline, next_keepalive).await? {
+        match wait(session, since, next_keepalive).await? {
             Woken::Event(Event::Line(line)) if line.trim_ascii().eq_ignore_ascii_case(b"DONE") => {
                 return Ok(Done::new("done"));
             }
@@ -69,19 +70,16 @@ pub(in crate::imap) async fn run(session: &mut Session) -> Outcome {
     }
 }
 
-async fn wait(
-    session: &mut Session,
-    deadline: Instant,
-    keepalive: Instant,
-) -> Result<Woken, Failure> {
-    let silence = deadline.saturating_duration_since(Instant::now());
+async fn wait(session: &mut Session, since: Instant, keepalive: Instant) -> Result<Woken, Failure> {
+    let silence = session.silence().saturating_sub(since.elapsed());
     let shutdown = session.server.shutdown.clone();
     let changed = changed(&mut session.stage, session.events.as_deref());
     tokio::select! {
         biased;
         event = session.link.event(silence) => Ok(Woken::Event(event?)),
         () = changed => Ok(Woken::Changed),
-        () = shutdown.begun() => Ok(Woken::Draining),
+        // A busy client may enter IDLE between two commands.
+        () = shutdown.grace_over(Grace::Commands, since) => Ok(Woken::Draining),
         () = sleep_until(keepalive) => Ok(Woken::KeepAlive),
     }
 }
