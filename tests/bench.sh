@@ -20,6 +20,7 @@
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot or --baseline DIR: see bench/imap.py
+#        bench.sh pop3 [--messages N…]                 POP3 downloads beside Dovecot: see bench/pop3.py
 #        bench.sh import --baseline DIR                exports beside another build: see bench/imports.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
@@ -52,7 +53,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 deploy/refuse-quick.sh "$bin/postino"
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(office|year|neighbours|providers|worlds|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(office|year|neighbours|providers|worlds|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|pop3|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

@@ -34,9 +34,9 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 pub use config::{AccessConfig, AccessRatesConfig};
-pub use imap::ImapConfig;
+pub use imap::{ImapConfig, ImapExtraConfig};
 pub use page::PageConfig;
-pub use pop3::Pop3Config;
+pub use pop3::{Pop3Config, Pop3ExtraConfig};
 pub use training::{Copied, TrainingConfig};
 
 use login::{Logins, PasswordLogins};
@@ -81,6 +81,12 @@ pub struct ExtraListeners {
     /// `access.message_memory`, if the web listener shares it.
     #[doc(hidden)]
     pub memory: Option<LetterMemory>,
+    /// Section `[imap_extra]`.
+    #[doc(hidden)]
+    pub imap: ImapExtraConfig,
+    /// Section `[pop3_extra]`.
+    #[doc(hidden)]
+    pub pop3: Pop3ExtraConfig,
 }
 
 impl ExtraListeners {
@@ -90,6 +96,8 @@ impl ExtraListeners {
             managesieve: listeners.take("managesieve"),
             copies: None,
             memory: None,
+            imap: ImapExtraConfig::default(),
+            pop3: Pop3ExtraConfig::default(),
         }
     }
 }
@@ -187,9 +195,10 @@ pub async fn run_with(
         shutdown.clone(),
         &registry,
     );
+    let imap = imap.hiding(&extra.imap.hidden_capabilities);
     let imap = Arc::new(imap.with_trainer(trainer.clone()));
     let pop3 = pop3::Server::new(
-        config.pop3,
+        (config.pop3, extra.pop3),
         hostname,
         plaintext,
         tls.clone(),

@@ -8,7 +8,7 @@ use postino_net::{Connection, TlsAcceptor, TlsError, Wire};
 use tokio::time::timeout;
 
 /// What is sent under one time limit.
-const PIECE: usize = 64 * 1024;
+pub(crate) const PIECE: usize = 64 * 1024;
 /// How long a client may take to hear goodbye.
 const FAREWELL: Duration = Duration::from_secs(5);
 

@@ -8,10 +8,11 @@ mod config;
 mod hold;
 mod inbox;
 mod metrics;
+mod read_ahead;
 mod server;
 mod session;
 
-pub use config::Pop3Config;
+pub use config::{Pop3Config, Pop3ExtraConfig};
 pub(crate) use server::Server;
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use postino_access::AccessConfig;
+use postino_access::{AccessConfig, ImapExtraConfig, Pop3ExtraConfig};
 use postino_admin::output;
 use postino_admin::target::DEFAULT_DATA;
 use postino_client::{
@@ -39,7 +39,7 @@ use postino_store::{
 use postino_telemetry::{TelemetryConfig, TelemetryReadsConfig};
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
-use postino_web::{EgressConfig, JmapConfig, WebConfig};
+use postino_web::{DavConfig, EgressConfig, JmapConfig, WebConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::{ConfigAction, RunArgs};
@@ -85,9 +85,12 @@ pub(crate) struct Config {
     pub(crate) inbound: InboundConfig,
     pub(crate) ingress_client: IngressClientConfig,
     pub(crate) access: AccessConfig,
+    pub(crate) imap_extra: ImapExtraConfig,
+    pub(crate) pop3_extra: Pop3ExtraConfig,
     pub(crate) web: WebConfig,
     pub(crate) web_egress: EgressConfig,
     pub(crate) jmap: JmapConfig,
+    pub(crate) dav: DavConfig,
     pub(crate) auth: AuthConfig,
     pub(crate) tls: TlsConfig,
     pub(crate) tls_extra: TlsExtraConfig,
@@ -196,6 +199,8 @@ impl Config {
             self.ingress.lmtp.check()?;
         }
         self.access.check()?;
+        self.imap_extra.check()?;
+        self.pop3_extra.check()?;
         self.auth.check()?;
         self.tls.check()?;
         self.web.check()?;

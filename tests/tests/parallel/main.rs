@@ -10,6 +10,7 @@ mod deleted_mail;
 mod directory;
 mod discovery;
 mod dkim;
+mod draining;
 mod extensions;
 mod forwarding;
 mod groups;

@@ -1,4 +1,4 @@
-//! Section `[access.pop3]`.
+//! Sections `[access.pop3]` and `[pop3_extra]`.
 
 use postino_config::{ByteSize, Duration, SettingError};
 use serde::{Deserialize, Serialize};
@@ -69,5 +69,42 @@ impl Pop3Config {
             ),
         ];
         postino_config::check("access.pop3", &rules)
+    }
+}
+
+/// Section `[pop3_extra]`: the POP3 lock and flags.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Pop3ExtraConfig {
+    /// Whether an account has only one active POP3 session at a time.
+    pub lock: bool,
+    /// How long a login waits for the lock.
+    pub lock_wait: Duration,
+    /// How long a silent session keeps the lock.
+    pub lock_idle: Duration,
+    /// Whether QUIT marks retrieved messages as read.
+    pub mark_seen: bool,
+}
+
+impl Default for Pop3ExtraConfig {
+    fn default() -> Self {
+        Self {
+            lock: true,
+            lock_wait: Duration::secs(5),
+            lock_idle: Duration::mins(1),
+            mark_seen: false,
+        }
+    }
+}
+
+impl Pop3ExtraConfig {
+    /// Checks what the types cannot.
+    pub fn check(&self) -> Result<(), SettingError> {
+        let rules = [(
+            self.lock_idle > Duration::default(),
+            "lock_idle must not be 0; to turn the lock off, set lock = false",
+        )];
+        postino_config::check("pop3_extra", &rules)
     }
 }

@@ -1,15 +1,17 @@
 //! Holding a maildrop for one session (RFC 1939 section 3), across all processes.
 //!
 //! The leader of the account's shard grants it and keeps it for as long as a stream from it is
-//! open. A stream that breaks, because the leader changes for example, is asked for again; if
-//! another session got the maildrop meanwhile, it is lost, and with it the right to delete.
+//! open. A session closes the stream while its client is silent. It asks again when the client
+//! returns, or when the stream breaks. Meanwhile it works without the lock: QUIT deletes by UID,
+//! which is always safe, and a refusal would make the client download its mail twice.
 
 use std::time::Duration;
 
 use postino_proto::store::v1::HoldMaildropEvent;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
+use super::Pop3ExtraConfig;
 use crate::account::{Incoming, MailAccount};
 use crate::store_error::StoreError;
 
@@ -17,39 +19,54 @@ use crate::store_error::StoreError;
 const SILENCE: Duration = Duration::from_secs(5);
 /// How long the store may take to grant a maildrop.
 const GRANT: Duration = Duration::from_secs(10);
-/// Pause before a broken stream is asked for again.
-const PAUSE: Duration = Duration::from_millis(200);
-
-/// How a maildrop is held at the moment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
-    Held,
-    /// The stream broke; it is being asked for again.
-    Uncertain,
-    /// Another session has it.
-    Lost,
-}
+/// Limits of the pause between two requests for the lock.
+const MIN_PAUSE: Duration = Duration::from_millis(50);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 /// A held maildrop; it is let go when this is dropped.
 pub(super) struct Hold {
-    state: watch::Receiver<State>,
+    /// When the client was last active.
+    active: watch::Sender<Instant>,
     task: tokio::task::JoinHandle<()>,
 }
 
 impl Hold {
-    /// Takes the maildrop; fails with [`StoreError::InUse`] if another session has it.
-    pub(super) async fn take(account: MailAccount, holder: String) -> Result<Self, StoreError> {
-        let granted = grant(&account, &holder).await?;
-        let (sender, state) = watch::channel(State::Held);
-        let task = keep(account, holder, granted, sender);
+    /// Takes the maildrop; fails with [`StoreError::InUse`] if another session keeps it for `lock_wait`.
+    pub(super) async fn take(
+        account: MailAccount,
+        holder: String,
+        config: &Pop3ExtraConfig,
+    ) -> Result<Self, StoreError> {
+        let began = Instant::now();
+        let granted = loop {
+            match grant(&account, &holder).await {
+                Err(StoreError::InUse) if began.elapsed() < config.lock_wait.get() => {
+                    back_off(began).await
+                }
+                granted => break granted?,
+            }
+        };
+        let (active, mut activity) = watch::channel(Instant::now());
+        let idle = config.lock_idle.get();
+        let task = async move {
+            let mut granted = Some(granted);
+            loop {
+                tokio::select! {
+                    () = keep(&account, &holder, granted.take()) => {}
+                    () = silent_for(idle, &mut activity) => {}
+                }
+                if activity.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
         let task = tokio::spawn(postino_telemetry::in_current_role(task));
-        Ok(Self { state, task })
+        Ok(Self { active, task })
     }
 
-    /// Whether the maildrop is held, waiting for some time while that is not certain.
-    pub(super) async fn confirm(&mut self, wait: Duration) -> bool {
-        let settled = self.state.wait_for(|state| *state != State::Uncertain);
-        matches!(timeout(wait, settled).await, Ok(Ok(state)) if *state == State::Held)
+    /// Records that the client has sent a command, or has read part of a reply.
+    pub(super) fn renew(&self) {
+        self.active.send_replace(Instant::now());
     }
 }
 
@@ -76,29 +93,33 @@ async fn grant(account: &MailAccount, holder: &str) -> Result<Events, StoreError
     granted.await.map_err(late)?
 }
 
-async fn keep(
-    account: MailAccount,
-    holder: String,
-    mut events: Events,
-    state: watch::Sender<State>,
-) {
+/// Holds the maildrop whenever no other session does. Never returns.
+async fn keep(account: &MailAccount, holder: &str, mut granted: Option<Events>) {
     loop {
-        while let Ok(Ok(Some(_))) = timeout(SILENCE, events.message()).await {}
-        drop(events);
-        state.send_replace(State::Uncertain);
-        events = loop {
-            match grant(&account, &holder).await {
-                Ok(events) => break events,
-                Err(StoreError::InUse) => {
-                    state.send_replace(State::Lost);
-                    return;
-                }
-                Err(error) => {
-                    tracing::debug!(%error, "retrying to lock a maildrop");
-                    tokio::time::sleep(PAUSE).await;
-                }
+        if let Some(mut events) = granted.take() {
+            while let Ok(Ok(Some(_))) = timeout(SILENCE, events.message()).await {}
+        }
+        let began = Instant::now();
+        granted = loop {
+            match grant(account, holder).await {
+                Ok(events) => break Some(events),
+                Err(error) => tracing::debug!(%error, "retrying to lock a maildrop"),
             }
+            back_off(began).await;
         };
-        state.send_replace(State::Held);
+    }
+}
+
+async fn back_off(began: Instant) {
+    sleep(began.elapsed().clamp(MIN_PAUSE, MAX_PAUSE)).await;
+}
+
+async fn silent_for(idle: Duration, activity: &mut watch::Receiver<Instant>) {
+    loop {
+        let left = idle.saturating_sub(activity.borrow_and_update().elapsed());
+        if left.is_zero() {
+            return;
+        }
+        sleep(left).await;
     }
 }

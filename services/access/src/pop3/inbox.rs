@@ -4,20 +4,22 @@ use std::sync::Arc;
 
 use postino_message::ByteRange;
 use postino_pop3::{Maildrop, Message};
-use postino_proto::store::v1::{BodyChunk, UidRange};
-use postino_types::{MailboxName, Uid, UidValidity};
+use postino_proto::store::v1::{BodyChunk, FlagOperation, UidRange};
+use postino_types::{Flag, FlagSet, MailboxName, Uid, UidValidity};
 
+use super::read_ahead::ReadAhead;
 use crate::account::{Incoming, MailAccount, Pass, Purpose};
 use crate::store_error::StoreError;
 use crate::training::Trainer;
 
-/// Runs of UIDs that one call removes at most.
+/// Runs of UIDs that one call removes, or UIDs that it flags, at most.
 const BATCH: usize = 1000;
 
 /// INBOX of the account that is logged in.
 pub(super) struct Inbox {
     account: MailAccount,
     mailbox: u64,
+    pub(super) ahead: ReadAhead,
 }
 
 impl Inbox {
@@ -45,6 +47,7 @@ impl Inbox {
             }
         }
         let inbox = Self {
+            ahead: ReadAhead::new(account.clone(), state.mailbox, messages.clone()),
             account,
             mailbox: state.mailbox,
         };
@@ -81,6 +84,17 @@ impl Inbox {
             self.mailbox,
             uids.iter().map(|uid| uid.get()),
         );
+    }
+
+    /// Sets `\Seen`. `uids` ascend.
+    pub(super) async fn mark_seen(&self, uids: &[Uid]) -> Result<(), StoreError> {
+        let seen = FlagSet::from([Flag::Seen]);
+        for batch in uids.chunks(BATCH) {
+            self.account
+                .store_flags(self.mailbox, runs(batch), FlagOperation::Add, &seen, None)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Removes messages for good, whatever their flags. `uids` ascend. Doing it twice is doing it

@@ -7,15 +7,19 @@ use postino_config::PlaintextPolicy;
 use postino_net::{Acceptor, NetConfig, NetworkRate, Shutdown, TlsAcceptor, serve_sessions};
 use postino_telemetry::Registry;
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 
-use super::Pop3Config;
 use super::metrics::Metrics;
 use super::session::Session;
+use super::{Pop3Config, Pop3ExtraConfig, read_ahead};
 use crate::login::Logins;
 
 /// What all POP3 sessions of the process share.
 pub(crate) struct Server {
     pub(super) config: Pop3Config,
+    pub(super) extra: Pop3ExtraConfig,
+    /// One permit for each byte that may be read ahead.
+    pub(super) memory: Arc<Semaphore>,
     /// The name that greetings give.
     pub(super) hostname: String,
     pub(super) plaintext: PlaintextPolicy,
@@ -29,7 +33,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new(
-        config: Pop3Config,
+        (config, extra): (Pop3Config, Pop3ExtraConfig),
         hostname: String,
         plaintext: PlaintextPolicy,
         tls: Option<TlsAcceptor>,
@@ -39,6 +43,8 @@ impl Server {
     ) -> Arc<Self> {
         Arc::new(Self {
             config,
+            extra,
+            memory: Arc::new(Semaphore::new(read_ahead::MEMORY)),
             hostname,
             plaintext,
             tls,

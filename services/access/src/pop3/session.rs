@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use postino_client::credential::sasl::Negotiation;
-use postino_net::{Connection, plaintext_allowed};
+use postino_net::{Connection, Grace, plaintext_allowed};
 use postino_pop3::{
     AuthenticateError, CommitError, Maildrop, MaildropError, Message, Plaintext, ReadError,
     Settings, Step, Tls, Wanted,
@@ -19,13 +20,11 @@ use super::inbox::Inbox;
 use super::metrics::Work;
 use super::server::Server;
 use crate::account::{MailAccount, Pass, unless_revoked};
-use crate::link::{Closed, Link};
+use crate::link::{Closed, Link, PIECE};
 use crate::login::{LoginError, Progress};
 use crate::store_error::StoreError;
 use crate::training::MAX_READS;
 
-/// How long QUIT waits until it is certain that the maildrop is still held.
-const CERTAINTY: Duration = Duration::from_secs(10);
 /// Pause before the store is asked again.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -38,7 +37,7 @@ pub(super) struct Session {
     /// The SASL exchange in progress.
     sasl: Negotiation,
     account: Option<MailAccount>,
-    maildrop: Option<(Hold, Inbox)>,
+    maildrop: Option<(Option<Hold>, Inbox)>,
     /// The messages that were sent in full, up to one more than [`MAX_READS`].
     retrieved: Vec<Uid>,
     /// Who has not logged in by then has to go.
@@ -52,6 +51,9 @@ impl Session {
         let log_in_by = tokio::time::Instant::now() + server.config.login_timeout.get();
         let mut machine = postino_pop3::Server::new(settings);
         machine.delegate_sasl(server.logins.mechanisms());
+        if server.extra.mark_seen {
+            machine.report_retrieved();
+        }
         Self {
             machine,
             sasl: Negotiation::default(),
@@ -106,15 +108,26 @@ impl Session {
 
     async fn flush(&mut self) -> Result<(), Closed> {
         let output = self.machine.take_output();
-        self.link.send(&output).await
+        for piece in output.chunks(PIECE) {
+            self.link.send(piece).await?;
+            // Every command has a reply.
+            if let Some((Some(hold), _)) = &self.maildrop {
+                hold.renew();
+            }
+        }
+        Ok(())
     }
 
     /// What a step waits for is boxed, so that a waiting session does not hold room for it.
     async fn take(&mut self, step: Step) -> Result<(), Closed> {
-        self.flush().await?;
+        // Messages that were read ahead share a write.
+        if !matches!(step, Step::Read(_)) {
+            self.flush().await?;
+        }
         if let (Step::Read(_) | Step::Commit(_), Some((_, inbox))) = (&step, &self.maildrop)
             && !Box::pin(inbox.is_open()).await
         {
+            self.flush().await?;
             return Err(Closed::LoggedOut);
         }
         let began = Instant::now();
@@ -127,10 +140,7 @@ impl Session {
                 self.server.metrics.asked(Work::Open, &opened, began);
                 self.machine.opened(opened);
             }
-            Step::Read(message) => {
-                let read = unless_revoked(self.pass(), Box::pin(self.read(message)));
-                return Box::pin(read).await.ok_or(Closed::LoggedOut)?;
-            }
+            Step::Read(message) => return Box::pin(self.read(message)).await,
             Step::Commit(uids) => {
                 let committed = Box::pin(self.commit(&uids)).await;
                 self.server.metrics.asked(Work::Delete, &committed, began);
@@ -150,7 +160,12 @@ impl Session {
         }
         let silence = self.server.config.idle_timeout.get();
         let shutdown = self.server.shutdown.clone();
-        let read = unless_revoked(self.pass(), shutdown.until_begun(self.link.read(silence)));
+        let grace = match self.machine.is_authenticated() {
+            true => Grace::Session,
+            false => Grace::Commands,
+        };
+        let pass = self.pass();
+        let read = unless_revoked(pass, shutdown.within_grace(grace, self.link.read(silence)));
         match Box::pin(read).await.ok_or(Closed::LoggedOut)? {
             Some(octets) => self.machine.input(&octets?),
             None => self.machine.shut_down(),
@@ -207,7 +222,7 @@ impl Session {
             Err(LoginError::Throttled) => {
                 metrics.login("throttled");
                 tokio::time::sleep(self.server.config.login_failure_delay.get()).await;
-                // SYS/TEMP (RFC 3206 section 4): the user need not be asked for another password.
+                // SYS/TEMP (RFC 3206 section 4) does not blame the password, though Thunderbird asks for it.
                 // LOGIN-DELAY is for who has logged in (RFC 2449 section 8.1.1).
                 Err(AuthenticateError::Unavailable)
             }
@@ -223,8 +238,12 @@ impl Session {
     async fn open(&mut self) -> Result<Maildrop, MaildropError> {
         let account = self.account.take().ok_or(MaildropError::Unavailable)?;
         let holder = format!("pop3 {} {:016x}", self.peer, fastrand::u64(..));
+        let extra = &self.server.extra;
         let opened = async {
-            let hold = Hold::take(account.clone(), holder).await?;
+            let hold = match extra.lock {
+                true => Some(Hold::take(account.clone(), holder, extra).await?),
+                false => None,
+            };
             let (inbox, maildrop) = Inbox::open(account).await?;
             Ok(((hold, inbox), maildrop))
         };
@@ -241,10 +260,48 @@ impl Session {
         }
     }
 
-    /// Sends a message as it comes from the store. If it breaks off there, it is taken up again
-    /// where it was, since the client could not be told.
+    /// Answers RETR or TOP.
     async fn read(&mut self, message: Message) -> Result<(), Closed> {
         let began = Instant::now();
+        let result = match self.answer_from_memory(message).now_or_never().flatten() {
+            Some(()) => Ok(()),
+            None => {
+                let read = unless_revoked(self.pass(), Box::pin(self.wait_for(message)));
+                Box::pin(read).await.ok_or(Closed::LoggedOut)??
+            }
+        };
+        self.server.metrics.asked(Work::Read, &result, began);
+        self.machine.read(result);
+        if let (Ok(()), Some((_, inbox))) = (result, &mut self.maildrop) {
+            self.server.metrics.read.inc();
+            inbox.ahead.advance(message, &self.server.memory).await;
+        }
+        Ok(())
+    }
+
+    /// `None` if the message was not read ahead. The wait can be dropped without loss.
+    async fn answer_from_memory(&mut self, message: Message) -> Option<()> {
+        let (_, inbox) = self.maildrop.as_mut()?;
+        let body = inbox.ahead.get(message).await?;
+        if self.machine.chunk(&body) == Wanted::More {
+            self.sent_in_full(message);
+        }
+        Some(())
+    }
+
+    fn sent_in_full(&mut self, message: Message) {
+        if self.retrieved.len() <= MAX_READS {
+            self.retrieved.push(message.uid);
+        }
+    }
+
+    /// Sends a message as it comes from the store. If it breaks off there, it is taken up again
+    /// where it was, since the client could not be told.
+    async fn wait_for(&mut self, message: Message) -> Result<Result<(), ReadError>, Closed> {
+        self.flush().await?;
+        if self.answer_from_memory(message).await.is_some() {
+            return Ok(Ok(()));
+        }
         let mut offset = 0;
         let mut retries = self.server.config.store_retries;
         let result = loop {
@@ -264,12 +321,7 @@ impl Session {
                 }
             }
         };
-        self.server.metrics.asked(Work::Read, &result, began);
-        if result.is_ok() {
-            self.server.metrics.read.inc();
-        }
-        self.machine.read(result);
-        Ok(())
+        Ok(result)
     }
 
     async fn read_from(
@@ -298,9 +350,7 @@ impl Session {
                     }
                 }
                 Ok(None) if *offset == message.size => {
-                    if self.retrieved.len() <= MAX_READS {
-                        self.retrieved.push(message.uid);
-                    }
+                    self.sent_in_full(message);
                     return Ok(Ok(()));
                 }
                 Ok(None) => {
@@ -313,11 +363,7 @@ impl Session {
     }
 
     async fn commit(&mut self, uids: &[Uid]) -> Result<(), CommitError> {
-        let (hold, inbox) = self.maildrop.as_mut().ok_or(CommitError)?;
-        if !hold.confirm(CERTAINTY).await {
-            tracing::warn!(peer = %self.peer, "a maildrop was lost to another session");
-            return Err(CommitError);
-        }
+        let (_, inbox) = self.maildrop.as_ref().ok_or(CommitError)?;
         let mut retries = self.server.config.store_retries;
         while let Err(error) = inbox.remove(uids).await {
             if retries == 0 || !matches!(error, StoreError::Unavailable(_)) {
@@ -328,6 +374,10 @@ impl Session {
             tokio::time::sleep(PAUSE).await;
         }
         self.server.metrics.deleted.inc_by(uids.len() as u64);
+        // A client would take an error to mean that nothing was deleted.
+        if let Err(error) = inbox.mark_seen(&self.machine.retrieved()).await {
+            tracing::warn!(%error, "messages could not be marked as read");
+        }
         Ok(())
     }
 }

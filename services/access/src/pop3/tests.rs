@@ -6,16 +6,16 @@ use std::sync::Arc;
 use postino_config::{Duration, PlaintextPolicy};
 use postino_message::{Limits, Scanner, keep};
 use postino_net::{Connection, Shutdown};
-use postino_proto::store::v1::{AppendBegin, AppendFinish, MailboxState};
+use postino_proto::store::v1::{AppendBegin, AppendFinish, MailboxState, UidRange};
 use postino_telemetry::Registry;
 use postino_types::{MailboxName, Secret};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{Pop3Config, Server};
+use super::{Pop3Config, Pop3ExtraConfig, Server, read_ahead};
 use crate::account::{MailAccount, Purpose};
 use crate::login::{LoginError, Logins};
-use crate::test_store::TestStore;
+use crate::test_store::{Faults, TestStore};
 
 /// One user, whose password is "secret".
 struct OneUser(MailAccount);
@@ -37,10 +37,31 @@ impl Logins for OneUser {
     }
 }
 
+/// With these, neither a login nor the lock times out.
+fn patient() -> Pop3ExtraConfig {
+    Pop3ExtraConfig {
+        lock_wait: Duration::mins(2),
+        lock_idle: Duration::mins(10),
+        ..Pop3ExtraConfig::default()
+    }
+}
+
+fn server(account: &MailAccount, config: Pop3Config, extra: Pop3ExtraConfig) -> Arc<Server> {
+    Server::new(
+        (config, extra),
+        "mx.example.org".to_owned(),
+        PlaintextPolicy::Loopback,
+        None,
+        Arc::new(OneUser(account.clone())),
+        Shutdown::new(std::time::Duration::from_millis(100)),
+        &Registry::new(),
+    )
+}
+
 struct House {
     account: MailAccount,
+    faults: Faults,
     server: Arc<Server>,
-    shutdown: Shutdown,
     listener: TcpListener,
 }
 
@@ -55,24 +76,24 @@ impl House {
 
     async fn with(config: Pop3Config) -> Self {
         // A prime, so that chunk boundaries fall on every position of a repeated line.
-        let account = TestStore::with_chunks_of(997).await.account;
-        let shutdown = Shutdown::new(std::time::Duration::from_secs(5));
-        let server = Server::new(
-            config,
-            "mx.example.org".to_owned(),
-            PlaintextPolicy::Loopback,
-            None,
-            Arc::new(OneUser(account.clone())),
-            shutdown.clone(),
-            &Registry::new(),
-        );
+        let TestStore {
+            account, faults, ..
+        } = TestStore::with_chunks_of(997).await;
+        let server = server(&account, config, patient());
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
         Self {
             account,
+            faults,
             server,
-            shutdown,
             listener,
         }
+    }
+
+    /// Later clients connect to another server, on the same store.
+    fn configure(&mut self, set: fn(&mut Pop3ExtraConfig)) {
+        let mut extra = patient();
+        set(&mut extra);
+        self.server = server(&self.account, self.server.config.clone(), extra);
     }
 
     async fn inbox(&self) -> MailboxState {
@@ -207,33 +228,83 @@ async fn messages_come_as_they_are_and_go_at_quit() {
 }
 
 #[tokio::test]
-async fn a_lost_connection_deletes_nothing() {
-    let house = House::new().await;
+async fn a_maildrop_has_one_active_session() {
+    const IN_USE: &str = "-ERR [IN-USE] the maildrop is in use by another session";
+    const OPEN: &str = "+OK 1 messages, 13 octets";
+    let mut house = House::new().await;
     house.append(b"A: b\r\n\r\none\r\n").await;
-    let (mut client, _) = house.logged_in().await;
-    assert_eq!(client.ask("DELE 1").await, "+OK message 1 deleted");
-    drop(client);
-    // The maildrop is free only once the session has noticed.
-    let (mut client, answer) = wait_for_maildrop(&house).await;
-    assert_eq!(answer, "+OK 1 messages, 13 octets");
-    assert_eq!(client.ask("STAT").await, "+OK 1 13");
+    let (mut first, answer) = house.logged_in().await;
+    assert_eq!(answer, OPEN);
+    house.configure(|it| it.lock_idle = Duration::millis(50));
+    let mut waiting = house.client().await;
+    waiting.ask("USER alice\r\nPASS secret").await;
+    house.configure(|it| it.lock_wait = Duration::millis(100));
+    let (mut refused, answer) = house.logged_in().await;
+    assert_eq!(answer, IN_USE);
+    house.configure(|it| it.lock = false);
+    assert_eq!(house.logged_in().await.1, OPEN);
+    assert_eq!(first.ask("QUIT").await, "+OK goodbye");
+    first.closed().await;
+    assert_eq!(waiting.line().await, OPEN);
+
+    // A silent session loses the lock, but not its deletions.
+    assert_eq!(waiting.ask("DELE 1").await, "+OK message 1 deleted");
+    house.configure(|_| {});
+    let (_last, answer) = house.logged_in().await;
+    assert_eq!(answer, OPEN);
+    assert_eq!(waiting.ask("QUIT").await, "+OK goodbye");
+    assert_eq!(house.inbox().await.exists, 0);
+    assert_eq!(refused.log_in().await, IN_USE);
 }
 
 #[tokio::test]
-async fn a_maildrop_has_one_session() {
-    let house = House::new().await;
-    let (mut first, answer) = house.logged_in().await;
-    assert_eq!(answer, "+OK 0 messages, 0 octets");
-    let (mut second, answer) = house.logged_in().await;
+async fn messages_are_read_ahead_and_only_retr_marks_them() {
+    let mut house = House::new().await;
+    for number in 1..=8 {
+        house.append(format!("\r\n.{number}\r\n").as_bytes()).await;
+    }
+    let (mut client, _) = house.logged_in().await;
+    let (inbox, gone) = (house.inbox().await.mailbox, UidRange { first: 5, last: 5 });
+    let removed = house.account.remove_messages(inbox, vec![gone]).await;
+    removed.expect("removed");
+    let mut download = async |numbers: &[u32]| {
+        house.faults.reads();
+        let commands = numbers.iter().map(|number| format!("RETR {number}\r\n"));
+        client.send(&commands.collect::<Vec<_>>().concat()).await;
+        for number in numbers {
+            if *number == gone.first {
+                assert_eq!(client.line().await, "-ERR the message no longer exists");
+            } else {
+                assert_eq!(
+                    client.lines().await,
+                    ["+OK 6 octets", "", &format!("..{number}")]
+                );
+            }
+        }
+        house.faults.reads()
+    };
+    let all = u32::try_from(read_ahead::MEMORY).expect("small");
+    let in_use = house.server.memory.try_acquire_many(all).expect("free");
+    assert_eq!(download(&[6, 7, 8]).await, "ReadMessage 3");
+    drop(in_use);
+    // The session itself reads the first two, and the one that is gone.
     assert_eq!(
-        answer,
-        "-ERR [IN-USE] the maildrop is in use by another session"
+        download(&[1, 2, 3, 4, 5, 6, 8]).await,
+        "Fetch 1, ReadMessage 3"
     );
-    assert_eq!(first.ask("QUIT").await, "+OK goodbye");
-    first.closed().await;
-    let (_third, answer) = wait_for_maildrop(&house).await;
-    assert!(answer.starts_with("+OK"), "{answer}");
-    assert!(second.log_in().await.starts_with("-ERR [IN-USE]"));
+    assert_eq!(download(&[7, 6, 6, 4, 2, 1]).await, "Fetch 1");
+    assert_eq!(client.ask("QUIT").await, "+OK goodbye");
+    client.closed().await;
+    assert_eq!(house.server.memory.available_permits(), read_ahead::MEMORY);
+    assert_eq!(house.inbox().await.unseen, 7);
+
+    house.configure(|it| it.mark_seen = true);
+    let (mut client, _) = house.logged_in().await;
+    client
+        .send("RETR 1\r\nRSET\r\nRETR 2\r\nTOP 3 9\r\nRETR 4\r\nQUIT\r\n")
+        .await;
+    client.0.read_to_end(&mut Vec::new()).await.expect("read");
+    assert_eq!(house.inbox().await.unseen, 5);
 }
 
 #[tokio::test]
@@ -292,31 +363,19 @@ async fn a_log_in_that_came_in_time_is_answered() {
 }
 
 #[tokio::test]
-async fn a_shutdown_is_told_and_deletes_nothing() {
+async fn a_lost_connection_and_the_end_of_the_drain_delete_nothing() {
     let house = House::new().await;
     house.append(b"A: b\r\n\r\none\r\n").await;
     let (mut client, _) = house.logged_in().await;
     assert_eq!(client.ask("DELE 1").await, "+OK message 1 deleted");
-    house.shutdown.begin();
+    drop(client);
+    let (mut client, answer) = house.logged_in().await;
+    assert_eq!(answer, "+OK 1 messages, 13 octets");
+    assert_eq!(client.ask("STAT").await, "+OK 1 13");
+    assert_eq!(client.ask("DELE 1").await, "+OK message 1 deleted");
+    house.server.shutdown.begin();
     let told = "-ERR [SYS/TEMP] server is shutting down, try again later";
     assert_eq!(client.line().await, told);
     client.closed().await;
     assert_eq!(house.inbox().await.exists, 1);
-}
-
-/// Logs in again and again until nobody else has the maildrop.
-async fn wait_for_maildrop(house: &House) -> (Client, String) {
-    let granted = async {
-        loop {
-            let (client, answer) = house.logged_in().await;
-            if !answer.starts_with("-ERR [IN-USE]") {
-                return (client, answer);
-            }
-            tokio::task::yield_now().await;
-        }
-    };
-    let limit = std::time::Duration::from_secs(20);
-    tokio::time::timeout(limit, granted)
-        .await
-        .expect("granted in time")
 }

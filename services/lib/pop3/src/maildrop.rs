@@ -30,6 +30,8 @@ pub struct Maildrop {
 struct Entry {
     message: Message,
     mark: Mark,
+    /// RETR has sent all of it.
+    is_retrieved: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +46,7 @@ impl Maildrop {
         let kept = |message| Entry {
             message,
             mark: Mark::Kept,
+            is_retrieved: false,
         };
         Self {
             validity,
@@ -81,7 +84,21 @@ impl Maildrop {
     pub(crate) fn reset(&mut self) {
         for entry in &mut self.entries {
             entry.mark = Mark::Kept;
+            entry.is_retrieved = false;
         }
+    }
+
+    pub(crate) fn set_retrieved(&mut self, number: MessageNumber) {
+        if let Some(entry) = index(number).and_then(|index| self.entries.get_mut(index)) {
+            entry.is_retrieved = true;
+        }
+    }
+
+    /// UIDs of the messages that were retrieved and are not marked as deleted.
+    pub(crate) fn retrieved(&self) -> Vec<Uid> {
+        let entries = self.entries.iter();
+        let retrieved = entries.filter(|entry| entry.is_retrieved && entry.mark == Mark::Kept);
+        retrieved.map(|entry| entry.message.uid).collect()
     }
 
     /// UIDs of messages marked as deleted, ascending as they are listed.

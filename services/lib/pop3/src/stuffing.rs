@@ -18,29 +18,39 @@ enum Place {
 impl Stuffing {
     /// Appends the encoded form of the next octets.
     pub fn feed(&mut self, octets: &[u8], out: &mut Vec<u8>) {
-        let mut rest = octets;
-        while let Some(&first) = rest.first() {
-            if self.place == Place::LineStart && first == b'.' {
-                out.push(b'.');
-            }
-            let Some(lf) = memchr::memchr(b'\n', rest) else {
-                out.extend_from_slice(rest);
-                self.place = if rest.last() == Some(&b'\r') {
-                    Place::AfterCr
-                } else {
-                    Place::Inside
-                };
-                return;
-            };
-            out.extend_from_slice(&rest[..lf]);
+        let Some(&last) = octets.last() else {
+            return;
+        };
+        // With room for a few dots and the end of the response.
+        out.reserve(octets.len() + 64);
+        if self.place == Place::LineStart && octets[0] == b'.' {
+            out.push(b'.');
+        }
+        // Lines that need no change are copied together.
+        let mut copied = 0;
+        let mut insert = |at: usize, octet: u8| {
+            out.extend_from_slice(&octets[copied..at]);
+            out.push(octet);
+            copied = at;
+        };
+        for lf in memchr::memchr_iter(b'\n', octets) {
             let after_cr = match lf.checked_sub(1) {
-                Some(before) => rest[before] == b'\r',
+                Some(before) => octets[before] == b'\r',
                 None => self.place == Place::AfterCr,
             };
-            out.extend_from_slice(if after_cr { b"\n" } else { b"\r\n" });
-            self.place = Place::LineStart;
-            rest = &rest[lf + 1..];
+            if !after_cr {
+                insert(lf, b'\r');
+            }
+            if octets.get(lf + 1) == Some(&b'.') {
+                insert(lf + 1, b'.');
+            }
         }
+        out.extend_from_slice(&octets[copied..]);
+        self.place = match last {
+            b'\n' => Place::LineStart,
+            b'\r' => Place::AfterCr,
+            _ => Place::Inside,
+        };
     }
 
     /// Appends the end of the response; a last line without its end gets one.

@@ -103,6 +103,7 @@ mod tests {
             ("auth.waiting=0", "auth.waiting"),
             ("access.imap.batch=0", "access.imap.batch"),
             ("access.pop3.max_line=10", "access.pop3.max_line"),
+            ("pop3_extra.lock_idle=0s", "pop3_extra.lock_idle"),
             ("ingress.max_errors=0", "ingress.max_errors"),
             (
                 "store_client.directory_ttl=2s",

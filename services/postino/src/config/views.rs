@@ -141,9 +141,12 @@ views! {
     access: AccessSettings for Access {
         public: super::PublicConfig = public,
         access: postino_access::AccessConfig = access,
+        imap_extra: postino_access::ImapExtraConfig = imap_extra,
+        pop3_extra: postino_access::Pop3ExtraConfig = pop3_extra,
         web: postino_web::WebConfig = web,
         web_egress: postino_web::EgressConfig = web_egress,
         jmap: postino_web::JmapConfig = jmap,
+        dav: postino_web::DavConfig = dav,
         acme: postino_web::acme::AcmeConfig = acme,
         ingress_client: postino_client::IngressClientConfig = ingress_client,
         net: postino_net::NetConfig = net,

@@ -26,6 +26,8 @@ pub(crate) fn start(
     let mut extra = ExtraListeners::take(&mut process.listeners);
     extra.copies = process.copied.take();
     extra.memory = Some(memory);
+    extra.pop3 = config.pop3_extra.clone();
+    extra.imap = config.imap_extra.clone();
     let clients = Clients {
         store: process.store.clone(),
         authenticator: process.authenticator()?,

@@ -21,9 +21,6 @@ use postino_types::sasl::Plain;
 use transaction::Transaction;
 pub use transaction::Wanted;
 
-/// Output that is collected before it has to be sent.
-const FLUSH_AT: usize = 32 << 10;
-
 /// Whether the connection is protected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tls {
@@ -159,6 +156,7 @@ pub struct Server {
     /// The SASL mechanisms, if the driver runs their exchanges.
     delegated: Option<&'static [&'static str]>,
     sasl_input: Option<SaslInput>,
+    reports_retrieved: bool,
 }
 
 impl Server {
@@ -175,6 +173,7 @@ impl Server {
             failures: 0,
             delegated: None,
             sasl_input: None,
+            reports_retrieved: false,
         }
     }
 
@@ -205,7 +204,7 @@ impl Server {
     /// Tells what is to be done next.
     pub fn step(&mut self) -> Step {
         loop {
-            if self.output.len() >= FLUSH_AT {
+            if self.output.is_full() {
                 return Step::Flush;
             }
             let limit = match &mut self.state {

@@ -1,5 +1,11 @@
 //! Replies.
 
+/// Output that is collected before it has to be sent.
+const FLUSH_AT: usize = 32 << 10;
+/// The same for pipelined messages, and the buffer that they get.
+const BULK_FLUSH_AT: usize = 112 << 10;
+const BULK_BUFFER: usize = 128 << 10;
+
 /// A response code (RFC 2449 section 8, RFC 3206).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Code {
@@ -25,15 +31,28 @@ impl Code {
 #[derive(Debug, Default)]
 pub(super) struct Output {
     octets: Vec<u8>,
+    is_bulk: bool,
 }
 
 impl Output {
-    pub(super) fn len(&self) -> usize {
-        self.octets.len()
+    pub(super) fn is_full(&self) -> bool {
+        match self.is_bulk {
+            true => self.octets.len() >= BULK_FLUSH_AT,
+            false => self.octets.len() >= FLUSH_AT,
+        }
+    }
+
+    /// A message behind an unsent reply was pipelined, so more are likely to follow.
+    pub(super) fn begin_message(&mut self) {
+        self.is_bulk = !self.octets.is_empty();
+        if self.is_bulk {
+            let room = BULK_BUFFER.saturating_sub(self.octets.len());
+            self.octets.reserve(room);
+        }
     }
 
     pub(super) fn take(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.octets)
+        std::mem::take(self).octets
     }
 
     pub(super) fn buffer(&mut self) -> &mut Vec<u8> {

@@ -1,7 +1,9 @@
 //! The TRANSACTION state (RFC 1939 section 5) and, at its end, UPDATE (section 6).
 
+use postino_types::Uid;
+
 use super::output::{Code, Output};
-use super::{CommitError, FLUSH_AT, ReadError, Server, State, Step};
+use super::{CommitError, ReadError, Server, State, Step};
 use crate::command::Command;
 use crate::maildrop::{Maildrop, Message, MessageNumber};
 use crate::stuffing::{Stuffing, TopLines};
@@ -33,6 +35,7 @@ enum Listing {
 
 #[derive(Debug)]
 struct Reading {
+    number: MessageNumber,
     progress: Progress,
     top: Option<TopLines>,
     stuffing: Stuffing,
@@ -73,7 +76,7 @@ impl Transaction {
             return false;
         };
         for (number, message) in self.maildrop.from(*from) {
-            if output.len() >= FLUSH_AT {
+            if output.is_full() {
                 return true;
             }
             *from = number;
@@ -163,6 +166,7 @@ impl Server {
             return None;
         };
         transaction.activity = Activity::Reading(Reading {
+            number,
             progress: Progress::NotStarted,
             top: top.map(TopLines::new),
             stuffing: Stuffing::default(),
@@ -207,6 +211,9 @@ impl Server {
             (Ok(()), _) => {
                 reading.start(&mut self.output);
                 std::mem::take(&mut reading.stuffing).finish(self.output.buffer());
+                if self.reports_retrieved && reading.top.is_none() {
+                    transaction.maildrop.set_retrieved(reading.number);
+                }
             }
             (Err(error @ ReadError::Gone), Progress::NotStarted) => {
                 self.output.error(None, &error.to_string());
@@ -222,12 +229,28 @@ impl Server {
         transaction.activity = Activity::Idle;
     }
 
+    /// Makes QUIT ask for [`Step::Commit`] also if there are only [`retrieved`](Self::retrieved) messages.
+    #[doc(hidden)]
+    pub fn report_retrieved(&mut self) {
+        self.reports_retrieved = true;
+    }
+
+    /// The messages that RETR has sent since the last RSET, without those marked as deleted. Empty
+    /// without [`report_retrieved`](Self::report_retrieved).
+    #[doc(hidden)]
+    pub fn retrieved(&self) -> Vec<Uid> {
+        match &self.state {
+            State::Transaction(transaction) => transaction.maildrop.retrieved(),
+            _ => Vec::new(),
+        }
+    }
+
     fn quit(&mut self) -> Option<Step> {
         let State::Transaction(transaction) = &mut self.state else {
             return None;
         };
         let deleted = transaction.maildrop.deleted();
-        if deleted.is_empty() {
+        if deleted.is_empty() && transaction.maildrop.retrieved().is_empty() {
             self.output.ok("goodbye");
             self.state = State::Closing;
             return None;
@@ -256,6 +279,7 @@ impl Server {
 impl Reading {
     fn start(&mut self, output: &mut Output) {
         if std::mem::replace(&mut self.progress, Progress::Started) == Progress::NotStarted {
+            output.begin_message();
             match self.top {
                 None => output.ok(&format!("{} octets", self.size)),
                 Some(_) => output.ok("top of message follows"),
