@@ -6,6 +6,8 @@ import { button } from "./mailbox";
 export const composer = (page: Page): Locator => page.locator(".composer.expanded");
 export const field = (page: Page, name: string): Locator => composer(page).getByLabel(name, { exact: true });
 export const status = (page: Page): Locator => composer(page).getByRole("status");
+/** The link that appears while messages wait. */
+export const outbox = (page: Page): Locator => page.getByRole("link", { name: /^Outbox/ });
 
 /** Opens a composer and fills it in. */
 export async function write(page: Page, to: string, subject: string, text = "Hello"): Promise<void> {

@@ -33,7 +33,7 @@ test("a draft that two devices change becomes two drafts", async ({ page, server
   expect(drafts[0].messageId).not.toEqual(drafts[1].messageId);
   await button(page, "Discard draft").click();
   await expect(page.getByText("Draft discarded.")).toBeVisible();
-  expect(await emailsIn(server, alice, "drafts")).toMatchObject([{ subject: "Theirs" }]);
+  await expect.poll(() => emailsIn(server, alice, "drafts")).toMatchObject([{ subject: "Theirs" }]);
 });
 
 test("a draft that was sent elsewhere is sent again only on request", async ({ page, server, alice, bob }) => {
@@ -90,7 +90,6 @@ test("a forward stays readable, and can carry the original", async ({ page, serv
   await screenshots(page, "forward");
   await button(page, "Attach the original").click();
   await button(page, "Send").click();
-  // Bob may have the message before the composer closes.
   await expect(page.locator(".composer")).toHaveCount(0);
   const inline = await until("the forward", async () => (await emailsIn(server, bob, "inbox"))[0]);
   expect(inline.html).toMatch(/Sale.*rgb\(255, 255, 0\).*Today/s);

@@ -1,13 +1,25 @@
 import type { Page } from "@playwright/test";
-import { blockRequests, composer, dropResponse, emailsIn, setUndo, write } from "./composer";
-import { expect, logIn, screenshots, test, until } from "./harness";
-import { button, item } from "./mailbox";
+import { blockRequests, composer, dropResponse, emailsIn, field, outbox, setUndo, status, write } from "./composer";
+import { expect, expectAccessible, logIn, screenshots, proxiedTest as test, until } from "./harness";
+import { button, folder, item, row } from "./mailbox";
 
-const outbox = (page: Page) => page.locator(".composer.minimised").filter({ hasText: "Outbox" });
+test.use({ viewport: { width: 1366, height: 768 } });
+
+const [SAVE, SUBMIT] = ['"create":{"draft"', '"create":{"send"'];
+const listed = (page: Page) => page.getByRole("list", { name: "Outbox" }).getByRole("listitem");
 const copies = (page: Page) =>
-  page.evaluate(() => Object.entries(localStorage).filter(([key]) => key.startsWith("postino.draft")));
+  page.evaluate(() => Object.entries(localStorage).filter(([key]) => /^postino\.(?:draft|action) /.test(key)));
+const keptFiles = (page: Page) => page.evaluate(async () => (await (await caches.open("files")).keys()).length);
+const attach = (page: Page) =>
+  composer(page)
+    .locator("[type=file]")
+    .setInputFiles({ name: "plan.pdf", mimeType: "application/pdf", buffer: Buffer.alloc(200_000) });
+const refused = (method: string, notCreated: object) => ({
+  json: { methodResponses: [[method, { notCreated }, "0"]] },
+});
+const ATTACHED = [{ name: "plan.pdf", size: 200_000 }];
 
-test("the outbox sends once, with two tabs, a lost answer and a crash", async ({
+test("the outbox sends in order and once, with two tabs, a lost answer and a crash", async ({
   page,
   context,
   server,
@@ -20,32 +32,44 @@ test("the outbox sends once, with two tabs, a lost answer and a crash", async ({
   await other.goto("/");
   await button(other, "Compose").click();
   await button(other, "Discard draft").click();
-  await write(page, bob.address, "Tunnel");
-  await context.setOffline(true);
-  await composer(page)
-    .locator("[type=file]")
-    .setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("first") });
-  await button(page, "Send").click();
-  await expect(composer(page)).toContainText("attaching files needs a connection");
-  await button(page, "Remove a.txt").click();
-  await button(page, "Send").click();
-  await button(outbox(page), "Continue writing").click();
-  await button(page, "Cancel sending").click();
-  await button(page, "Send").click();
-  await expect(outbox(page)).toBeVisible();
+  for (const subject of ["Last", "First", "Second", "Third"]) {
+    await write(page, bob.address, subject);
+    await context.setOffline(true);
+    if (subject === "Last") await attach(page);
+    await button(page, "Send").click();
+  }
+  await expect.poll(() => keptFiles(page)).toBe(1);
+  await outbox(other).click();
+  await button(listed(other).first(), "Cancel sending").click();
+  await expect(composer(other)).toContainText("plan.pdf");
+  await button(other, "Send").click();
+  await outbox(page).click();
+  await expect(listed(page)).toHaveText([/First/, /Second/, /Third/, /Last.*plan.pdf/]);
+  await expectAccessible(page);
   await screenshots(page, "outbox");
-  const queued = await copies(page);
-  await expect(other.locator(".composer")).toHaveCount(0);
+  const queued = (await copies(page)).filter(([, value]) => value.includes("Second"));
 
   await page.close();
-  await expect(outbox(other)).toBeVisible();
-  const allowSending = await blockRequests(other, "EmailSubmission/set");
-  const sent = dropResponse(other, "EmailSubmission/set");
+  const allowSending = await blockRequests(other, SUBMIT);
+  const sent = dropResponse(other, SUBMIT);
   await context.setOffline(false);
   await sent;
   await other.reload();
   allowSending();
-  await expect(other.getByText("Message sent.")).toBeVisible();
+  await expect(other.getByText("No messages are waiting.")).toBeVisible();
+  await expect.poll(() => emailsIn(server, bob, "inbox")).toHaveLength(4);
+  const emails = await emailsIn(server, alice, "sent");
+  const submissions: { emailId: string; sendAt: string }[] = (await server.jmap(alice, "EmailSubmission/get")).list;
+  expect(new Set(submissions.map(({ sendAt }) => sendAt)).size).toBe(4);
+  submissions.sort((a, b) => a.sendAt.localeCompare(b.sendAt));
+  expect(submissions.map(({ emailId }) => emails.find(({ id }) => id === emailId))).toMatchObject([
+    { subject: "First" },
+    { subject: "Second" },
+    { subject: "Third" },
+    { subject: "Last", attachments: ATTACHED },
+  ]);
+  expect(await emailsIn(server, alice, "drafts")).toEqual([]);
+  await expect.poll(() => keptFiles(other)).toBe(0);
 
   // A crash has lost the browser's later writes. An open page would take the message over before the next load.
   await other.goto("/assets/licences.txt");
@@ -54,7 +78,186 @@ test("the outbox sends once, with two tabs, a lost answer and a crash", async ({
   }, queued);
   await other.goto("/");
   await expect(other.locator("dialog")).toContainText("sent or deleted elsewhere");
-  await until("the message", async () => (await emailsIn(server, bob, "inbox"))[0]);
+  expect((await server.jmap(alice, "EmailSubmission/query")).ids).toHaveLength(4);
+});
+
+test("Undo outlasts an outage, defeats late requests, and says whether the message left", async ({
+  page,
+  network,
+  server,
+  alice,
+  bob,
+}) => {
+  await logIn(page, alice);
+  await write(page, bob.address, "Doubts");
+  // A hold that no slow test outlasts.
+  network.fateOf = ({ body }) => ({ hasLateCopy: body.includes(SUBMIT) });
+  await button(page, "Send later").click();
+  await button(page, "Schedule").click();
+  await expect(button(page, "Undo")).toBeVisible();
+  network.fateOf = ({ body }) => (body.includes("/withdraw") ? { isLost: true, failure: 503 } : {});
+  await button(page, "Undo").click();
+  await outbox(page).click();
+  await expect(listed(page)).toHaveText([/Doubts.*Canceling/]);
+  await setUndo(server, alice, 0);
+  await page.reload();
+  network.fateOf = ({ body }) => (body.includes(SUBMIT) ? { isLost: true, failure: 504, hasLateCopy: true } : {});
+  await expect(page.getByText("It is a draft again.")).toBeVisible();
+
+  // The request has not arrived yet. The second round meets a process of 0.4.0.
+  for (const method of ["/withdraw", "/unknown"]) {
+    await page.route("/jmap/api", (route) =>
+      route.continue({ postData: route.request().postData()?.replace("/withdraw", method) }),
+    );
+    await button(page, "Send").click();
+    await expect(listed(page)).toHaveText([/Not confirmed/]);
+    await button(page, "Cancel sending").click();
+    await expect(field(page, "Subject")).toHaveValue("Doubts");
+    await network.deliverLate();
+    expect((await server.jmap(alice, "EmailSubmission/get")).list).toMatchObject([{ undoStatus: "canceled" }]);
+    await page.unroute("/jmap/api");
+  }
+
+  // Only the answer is lost.
+  network.fateOf = ({ body }) => (body.includes(SUBMIT) ? { failure: 504 } : {});
+  await button(page, "Send").click();
+  await expect.poll(() => emailsIn(server, bob, "inbox")).toHaveLength(1);
+  await button(page, "Cancel sending").click();
+  await expect(page.getByText("It is too late")).toBeVisible();
+  expect(await emailsIn(server, alice, "drafts")).toEqual([]);
+
+  // The answer comes after the hold.
+  await setUndo(server, alice, 5);
+  await page.reload();
+  await write(page, bob.address, "Late");
+  const hasLeft = () => until("the message", async () => (await emailsIn(server, bob, "inbox"))[1]);
+  network.fateOf = ({ body }) => (body.includes(SUBMIT) ? { responseDelay: hasLeft() } : {});
+  await button(page, "Send").click();
+  await expect(page.getByText("Message sent.")).toBeVisible();
+  expect(await button(page, "Undo").count()).toBe(0);
+});
+
+test("a broken, stalled or lost upload restarts, and a late save leaves no draft", async ({
+  page,
+  network,
+  server,
+  alice,
+  bob,
+}) => {
+  await setUndo(server, alice, 0);
+  await page.clock.install();
+  await logIn(page, alice);
+  let saves = 0;
+  network.fateOf = ({ path, body }) => {
+    if (path.includes("/upload/")) return { isLost: true, failure: "reset" };
+    return body.includes(SAVE) ? { isLost: true, hasLateCopy: ++saves > 0 } : {};
+  };
+  await write(page, bob.address, "Plan");
+  await attach(page);
+  await expect.poll(() => keptFiles(page)).toBe(1);
+  await expect.poll(() => saves).toBeGreaterThan(0);
+  await page.reload();
+  await expect(composer(page)).toContainText("plan.pdf");
+  await button(page, "Send").click();
+  // The server loses the first upload that it gets.
+  let isLost = true;
+  await page.route("/jmap/api", (route) => {
+    const blobId = route.request().postDataJSON().methodCalls[0][1].create?.draft?.attachments[0]?.blobId;
+    if (!blobId || !isLost) return route.fallback();
+    isLost = false;
+    return route.fulfill(refused("Email/set", { draft: { type: "blobNotFound", notFound: [blobId] } }));
+  });
+  let uploads = 0;
+  network.fateOf = ({ path }) => ({ isLost: path.includes("/upload/") && ++uploads === 1 });
+  await until("the next upload", async () => {
+    if (uploads === 1) await page.clock.fastForward(15_000);
+    return uploads > 2;
+  });
+  await expect.poll(() => copies(page)).toEqual([]);
+  await network.deliverLate();
+  await expect.poll(() => emailsIn(server, bob, "inbox")).toMatchObject([{ attachments: ATTACHED }]);
+  expect(await emailsIn(server, alice, "drafts")).toEqual([]);
+});
+
+test("drafts keep invalid recipients, and are finished or discarded offline", async ({
+  page,
+  context,
+  server,
+  alice,
+  bob,
+}) => {
+  await setUndo(server, alice, 0);
+  await logIn(page, alice, "/#/settings/general");
+  for (const subject of ["Finished", "Dropped"]) {
+    await write(page, `${bob.address},Zoë <z@>,lee.far.test,Kim Lee`, subject);
+    await button(page, "Save and close").click();
+    await expect(page.locator(".composer")).toHaveCount(0);
+  }
+  await page.getByLabel("This is my own device").check();
+  await expect(page.getByText("Recent mail is available offline.")).toBeVisible();
+  await context.setOffline(true);
+  await folder(page, "Drafts").click();
+  await row(page, "Finished").click();
+  await expect(composer(page).locator(".recipient")).toHaveText([/bob/, /Zoë <z@>/, /lee.far.test/, /Kim Lee/]);
+  for (const text of ["z@", "lee.far.test", "Kim Lee"]) {
+    await button(page, "Send").click();
+    await expect(page.getByRole("alert")).toHaveText(`“${text}” is not an email address.`);
+    await button(page, `Remove ${text}`).click();
+  }
+  await button(page, "Send").click();
+  await row(page, "Dropped").click();
+  await button(page, "Discard draft").click();
+  await write(page, bob.address, "New");
+  await expect(status(page)).toHaveText("Saved on this device");
+  await button(page, "Discard draft").click();
+  await page.reload();
+  await expect(page.getByText("No messages here.")).toBeVisible();
+  await context.setOffline(false);
+  await expect.poll(() => emailsIn(server, bob, "inbox")).toMatchObject([{ subject: "Finished" }]);
+  await expect.poll(() => copies(page)).toEqual([]);
+  expect(await emailsIn(server, alice, "drafts")).toEqual([]);
+});
+
+test("the outbox of 0.4.0 is taken over, and a deferred message does not block it", async ({
+  page,
+  server,
+  alice,
+  bob,
+}) => {
+  await logIn(page, alice, "/assets/licences.txt");
+  const { accountId: owner, list } = await server.jmap(alice, "Identity/get");
+  for (const subject of ["One", "Two"]) {
+    const recipients = { to: [{ name: null, email: bob.address }], cc: [], bcc: [] };
+    const unrelated = { inReplyTo: null, references: null, origin: null };
+    const content = {
+      identityId: list[0].id,
+      ...recipients,
+      subject,
+      format: "text",
+      body: "",
+      attachments: [],
+      ...unrelated,
+    };
+    const messageId = `${subject}@example.org`;
+    const copy = { messageId, emailId: null, queued: { undoSeconds: 0 }, request: null, missing: [], content, owner };
+    const entry = [`postino.draft ${alice.address} ${messageId}`, JSON.stringify(copy)] as const;
+    await page.evaluate(([key, value]) => localStorage.setItem(key, value), entry);
+  }
+  let deferred: string | undefined;
+  await page.route("/jmap/api", (route) => {
+    const emailId = route.request().postDataJSON().methodCalls[0][1].create?.send?.emailId;
+    deferred ??= emailId;
+    if (!emailId || emailId !== deferred) return route.fallback();
+    const notCreated = { send: { type: "serverUnavailable", description: "451 4.3.0 Lookup failed" } };
+    return route.fulfill(refused("EmailSubmission/set", notCreated));
+  });
+  await page.goto("/");
+  await until("the other message", async () => {
+    // This ends the pause between two attempts.
+    await page.evaluate(() => dispatchEvent(new Event("online")));
+    return (await emailsIn(server, bob, "inbox"))[0];
+  });
+  await expect(page.getByRole("alert")).toHaveText("The message was not sent. 451 4.3.0 Lookup failed");
   expect((await server.jmap(alice, "EmailSubmission/query")).ids).toHaveLength(1);
 });
 
@@ -68,7 +271,7 @@ test("unsent mail waits for its own account, and a logout warns", async ({
 }) => {
   await setUndo(server, alice, 0);
   await logIn(page, alice);
-  const allowSaving = await blockRequests(page, '"create":{"draft"');
+  const allowSaving = await blockRequests(page, SAVE);
   await write(page, bob.address, "Private");
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
@@ -85,21 +288,19 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await expect(page.getByText("Message sent.")).toBeVisible();
   expect(await emailsIn(server, alice, "sent")).toMatchObject([{ subject: "Private" }]);
 
-  await blockRequests(page, '"create":{"draft"');
+  await blockRequests(page, SAVE);
   await write(page, bob.address, "Abandoned");
+  await attach(page);
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
   await page.setViewportSize({ width: 390, height: 844 });
-  for (const subject of ["Second", "Third"]) {
-    await write(page, bob.address, subject);
-    await button(page, "Send").click();
-    await expect(outbox(page).getByRole("heading", { name: subject })).toBeVisible();
-  }
-  expect(await page.locator(".toast", { hasText: "is in the outbox" }).count()).toBeLessThan(2);
+  await expect(outbox(page)).toHaveText("Outbox, 1 message");
+  await screenshots(page, "outbox-banner");
   for (const link of await page.locator(".area-link").all()) await link.click({ trial: true });
   await button(page, "Account").click();
   await item(page, "Log out").click();
   await expect(page.getByLabel("Email address")).toHaveValue("");
   expect(incidents.splice(0)).toEqual([expect.stringContaining("still in the outbox")]);
   expect(await copies(page)).toEqual([]);
+  expect(await keptFiles(page)).toBe(0);
 });

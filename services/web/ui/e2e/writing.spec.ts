@@ -1,4 +1,4 @@
-import { blockRequests, composer, dropResponse, emailsIn, field, setUndo, status, write } from "./composer";
+import { blockRequests, composer, dropResponse, emailsIn, field, outbox, setUndo, status, write } from "./composer";
 import { deliver, expect, expectAccessible, logIn, png, screenshots, test, until } from "./harness";
 import { button, folder, item, row } from "./mailbox";
 
@@ -136,7 +136,7 @@ test("a reply and a forward quote the message, and its markup stays inert", asyn
 test("dropped responses leave one draft and send one message", async ({ page, server, alice, bob }) => {
   await setUndo(server, alice, 0);
   await logIn(page, alice);
-  // The composer repeats a failed request after 3 s, which would end the states that are checked here.
+  // The queue repeats a failed request, which would end the states that are checked here.
   const allowSaving = await blockRequests(page, '"create":{"draft"');
   const saved = dropResponse(page, '"create":{"draft"');
   await write(page, bob.address, "Once");
@@ -151,7 +151,8 @@ test("dropped responses leave one draft and send one message", async ({ page, se
   const sent = dropResponse(page, "EmailSubmission/set");
   await button(page, "Send").click();
   await sent;
-  await expect(composer(page)).toContainText("has not confirmed");
+  await outbox(page).click();
+  await expect(page.getByRole("main")).toContainText("has not confirmed");
   // The next page repeats the request.
   await page.reload();
   allowSending();
@@ -197,7 +198,7 @@ test("a draft survives a server restart and a closed tab, for its account only",
   await row(next, "Kept").click();
   await button(composer(next), "Discard draft").click();
   await expect(next.getByText("Draft discarded.")).toBeVisible();
-  expect(await emailsIn(server, alice, "drafts")).toEqual([]);
+  await expect.poll(() => emailsIn(server, alice, "drafts")).toEqual([]);
 });
 
 test("undo and a canceled schedule bring the draft back", async ({ page, server, alice, bob }) => {

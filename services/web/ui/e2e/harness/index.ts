@@ -72,12 +72,12 @@ export const test = plainTest.extend<Fixtures, { server: Postino }>({
 });
 
 /** The browser reaches the shared server through `proxy`. */
-export const proxiedTest = test.extend<{ proxy: FaultyProxy }>({
-  proxy: async ({ server }, use) => {
+export const proxiedTest = test.extend<{ network: FaultyProxy }>({
+  network: async ({ server }, use) => {
     const proxy = new FaultyProxy(server.url);
     await proxy.start();
     await use(proxy);
     proxy.stop();
   },
-  baseURL: ({ proxy }, use) => use(proxy.url),
+  baseURL: ({ network }, use) => use(network.url),
 });

@@ -6,6 +6,7 @@ import { IconButton } from "../shared/Button";
 import { size } from "../shared/format";
 import { common } from "../shared/messages";
 import type { Draft } from "./Draft";
+import { progress } from "./files";
 import { t } from "./messages";
 
 /** A draft's files and uploads. */
@@ -34,23 +35,21 @@ export function AttachmentList({ draft }: { draft: Draft }): JSX.Element | null 
           />
         </li>
       ))}
-      {uploads.map((upload) => (
-        <li key={upload.key} class={upload.error ? "row wrong" : "row"}>
+      {uploads.map(({ file, error, canRetry }) => (
+        <li key={file.key} class={error ? "row wrong" : "row"}>
           <Paperclip size={14} aria-hidden />
-          <span class="truncate">{upload.name}</span>
-          {upload.error ? (
-            <span role="alert">{upload.error}</span>
+          <span class="truncate">{file.name}</span>
+          {error ? (
+            <span role="alert">{error}</span>
           ) : (
-            <progress value={upload.progress} aria-label={t.uploading(upload.name)} />
+            <progress value={progress.value[file.key] ?? 0} aria-label={t.uploading(file.name)} />
           )}
-          {upload.error && upload.file && (
-            <IconButton icon={RotateCw} label={common.retry} onClick={() => draft.uploads.retry(upload)} />
-          )}
+          {canRetry && <IconButton icon={RotateCw} label={common.retry} onClick={() => draft.uploads.start(file)} />}
           <IconButton
             icon={X}
-            label={t.remove(upload.name)}
+            label={t.remove(file.name)}
             onClick={() => {
-              draft.uploads.remove(upload.key);
+              draft.uploads.remove(file);
               draft.remember();
             }}
           />

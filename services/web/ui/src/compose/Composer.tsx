@@ -2,7 +2,6 @@ import { ChevronUp, CircleAlert, Maximize2, Minimize2, Minus, SquareArrowOutUpRi
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { IconButton } from "../shared/Button";
-import { Badge } from "../shared/Status";
 import { isPhone } from "../shared/theme";
 import { ComposerForm } from "./ComposerForm";
 import { hasCaret, noteCaret, restoreCaret } from "./caret";
@@ -21,8 +20,7 @@ export function Composer({ draft, isInline }: { draft: Draft; isInline?: boolean
   const [dropping, setDropping] = useState<"attach" | "embed" | false>(false);
   const isExpanded = expanded.value === draft;
   const title = draft.content.value.subject.trim() || t.newMessage;
-  const needsAttention =
-    draft.problem.value || draft.conflict.value || draft.sending.value === "unsure" || draft.saving.value === "failed";
+  const needsAttention = draft.problem.value || draft.conflict.value || draft.saving.value === "failed";
 
   useLayoutEffect(() => {
     if (!isExpanded) return;
@@ -95,7 +93,6 @@ export function Composer({ draft, isInline }: { draft: Draft; isInline?: boolean
         {!isExpanded && needsAttention && (
           <CircleAlert class="attention" size={16} role="img" aria-label={t.attention} />
         )}
-        {!isExpanded && draft.sending.value === "waiting" && <Badge>{t.outbox}</Badge>}
         <h2 class="truncate" dir="auto">
           {title}
         </h2>

@@ -9,15 +9,15 @@ import { ask } from "../shared/overlays";
 import { Notice } from "../shared/Status";
 import { AttachmentList } from "./AttachmentList";
 import { convert } from "./body";
-import type { Timing } from "./content";
+import { filesOf, type Timing } from "./content";
 import type { Draft } from "./Draft";
-import { discard, sendDraft } from "./drafts";
+import { discard } from "./discard";
 import { HeaderFields } from "./HeaderFields";
 import { htmlToText } from "./html";
 import { t } from "./messages";
 import { RichEditor } from "./RichEditor";
 import { attachmentWord } from "./reminder";
-import { obstacle, unqueue } from "./send";
+import { obstacle, send } from "./send";
 import { askSendTime } from "./sendLater";
 
 function toggleFormat(draft: Draft): void {
@@ -34,8 +34,8 @@ function toggleFormat(draft: Draft): void {
 }
 
 function confirmDiscard(draft: Draft): void {
-  if (!draft.content.value.attachments.length || !draft.exists) void discard(draft);
-  else ask({ title: t.discardQuestion, submit: t.discard, isDestructive: true, onSubmit: () => discard(draft) });
+  if (!filesOf(draft.snapshot()).length || !draft.exists) discard(draft);
+  else ask({ title: t.discardQuestion, submit: t.discard, isDestructive: true, onSubmit: async () => discard(draft) });
 }
 
 /** The word with which the user's own text announces a file, if there is none. */
@@ -53,20 +53,20 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
   const sendButton = useRef<HTMLButtonElement>(null);
   const { format, body, attachments, original, isQuoteUnchecked } = draft.content.value;
   const conflict = draft.conflict.value;
-  const [sending, problem] = [draft.sending.value, draft.problem.value];
-  const isLocked = sending !== "no";
+  const problem = draft.problem.value;
 
   function isReady(): boolean {
     // An address that is being typed becomes a recipient when its field loses the focus.
     sendButton.current?.focus();
-    const text = obstacle(draft.content.value);
+    const hasFailedFile = draft.uploads.list.value.some(({ error }) => error);
+    const text = obstacle(draft.content.value) ?? (hasFailedFile && t.filesMissing);
     draft.problem.value = text ? { text } : null;
     return !text;
   }
 
   function start(timing: Timing): void {
-    if (isLocked || !isReady()) return;
-    const run = async () => void sendDraft(draft, timing);
+    if (!isReady()) return;
+    const run = async () => send(draft, timing);
     const checkSubject = async (): Promise<void> => {
       if (draft.content.value.subject.trim()) void run();
       else ask({ title: t.noSubjectQuestion, submit: t.send, onSubmit: run });
@@ -99,7 +99,7 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
         sendNow();
       }}
     >
-      <div class="composer-fields" inert={isLocked}>
+      <div class="composer-fields">
         <HeaderFields draft={draft} />
         {format === "html" ? (
           <RichEditor
@@ -123,21 +123,13 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
       {original && !attachments.some(({ key }) => key === original.key) && (
         <Notice>
           {t.withoutImages}{" "}
-          <Button disabled={isLocked} onClick={() => draft.edit({ attachments: [...attachments, original] })}>
-            {t.attachOriginal}
-          </Button>
+          <Button onClick={() => draft.edit({ attachments: [...attachments, original] })}>{t.attachOriginal}</Button>
         </Notice>
       )}
       {isQuoteUnchecked && <Notice tone="warning">{t.quoteUnchecked}</Notice>}
       <div class="conflict" aria-live="polite">
         {conflict && <Notice tone="warning">{t.conflicts[conflict]}</Notice>}
       </div>
-      {sending === "waiting" && (
-        <Notice>
-          {t.queued} <Button onClick={() => unqueue(draft)}>{t.unqueue}</Button>
-        </Notice>
-      )}
-      {sending === "unsure" && <Notice tone="warning">{t.unsure}</Notice>}
       {problem && (
         <Notice tone="danger">
           {problem.text}
@@ -149,16 +141,11 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
         </Notice>
       )}
       <div class="composer-foot row">
-        <Button ref={sendButton} variant="primary" icon={Send} aria-disabled={isLocked} onClick={sendNow}>
+        <Button ref={sendButton} variant="primary" icon={Send} onClick={sendNow}>
           {t.send}
         </Button>
-        <IconButton
-          icon={Clock}
-          label={t.sendLater}
-          disabled={isLocked}
-          onClick={() => isReady() && askSendTime((at) => start({ at }))}
-        />
-        <IconButton icon={Paperclip} label={t.attach} disabled={isLocked} onClick={() => picker.current?.click()} />
+        <IconButton icon={Clock} label={t.sendLater} onClick={() => isReady() && askSendTime((at) => start({ at }))} />
+        <IconButton icon={Paperclip} label={t.attach} onClick={() => picker.current?.click()} />
         <input
           ref={picker}
           type="file"
@@ -173,13 +160,12 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
           icon={Type}
           label={t.richText}
           aria-pressed={format === "html"}
-          disabled={isLocked}
           onClick={() => toggleFormat(draft)}
         />
         <span class="composer-status muted" role="status">
-          {sending === "waiting" ? t.outbox : isLocked ? t.sending : t.saving[draft.saving.value]}
+          {t.saving[draft.saving.value]}
         </span>
-        <IconButton icon={Trash2} label={t.discard} disabled={isLocked} onClick={() => confirmDiscard(draft)} />
+        <IconButton icon={Trash2} label={t.discard} onClick={() => confirmDiscard(draft)} />
       </div>
     </div>
   );

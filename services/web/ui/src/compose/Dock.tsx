@@ -7,6 +7,8 @@ import "./back";
 import "./compose.css";
 
 export { closeAll, open, recover } from "./drafts";
+export { Outbox } from "./Outbox";
+export { adoptOldOutbox } from "./send";
 
 /**
  * A reply whose conversation is closed waits in the dock, so that it does not cover the next one. It stays open if

@@ -1,34 +1,20 @@
 import { signal } from "@preact/signals";
-import { isTemporary, JmapError, session } from "../jmap/client";
+import { perform } from "../actions";
+import { isTemporary, type Jmap, JmapError, session, within } from "../jmap/client";
 import { size } from "../shared/format";
 import { errorText } from "../shared/http";
-import {
-  type Conflict,
-  type Content,
-  newMessageId,
-  randomId,
-  type SendRequest,
-  type Snapshot,
-  type Timing,
-} from "./content";
-import { identityOf } from "./identities";
+import { type Conflict, type Content, newMessageId, type Problem, type Snapshot } from "./content";
+import { dropFiles } from "./files";
 import { forget, keepCopy } from "./local";
 import { reasonFor, t } from "./messages";
 import { Uploads } from "./Uploads";
-import { createVersion, destroyVersions, findVersions, isInSent } from "./versions";
+import { createVersion, destroyVersions, findConflict, laneOf, takeLost, withVersion } from "./versions";
 
 /** A save follows this long after the last change, and at most `MAX_DELAY_MS` after the first. */
 const IDLE_MS = 2000;
 const MAX_DELAY_MS = 20_000;
 /** Each save writes the attachments again, so automatic saves are 10 seconds apart for each megabyte. */
 const SAVED_BYTES_PER_MS = 100;
-export const RETRY_MS = 3000;
-
-export interface Problem {
-  text: string;
-  /** The server's reply for each refused recipient. */
-  replies?: Record<string, string>;
-}
 
 /** An open draft. It keeps each change in the browser at once, and on the server soon after. */
 export class Draft {
@@ -38,20 +24,14 @@ export class Draft {
   readonly writer: string;
   readonly conflict = signal<Conflict | null>(null);
   readonly content;
-  readonly uploads = new Uploads((file) => this.edit({ attachments: [...this.content.value.attachments, file] }));
+  readonly uploads;
   /** "local": the server cannot be reached or the save is postponed, and the browser has the changes. */
   readonly saving = signal<"idle" | "saving" | "saved" | "local" | "failed">("idle");
-  /** "waiting": in the outbox. "unsure": a request to send has no answer yet, so the message may have been sent. */
-  readonly sending = signal<"no" | "waiting" | "sending" | "unsure">("no");
   readonly problem = signal<Problem | null>(null);
   /** The local address of each pasted image, by Content-ID. */
   readonly previews = new Map<string, string>();
   emailId: string | null;
-  queued: Timing | null = null;
-  request: SendRequest | null;
 
-  /** Whether it was restored from the outbox, from which another page may have sent it. */
-  private readonly wasQueued: boolean;
   private isDirty = false;
   /** Whether the server may have other versions than `emailId`. */
   private hasStrays = false;
@@ -59,41 +39,56 @@ export class Draft {
   private isOutsideDrafts: boolean;
   private saveProblem: Problem | undefined;
   private hasCopy = false;
-  private isEnded = false;
+  private readonly ended = new AbortController();
   private firstChangeAt: number | undefined;
   /** The earliest time of the next automatic save, by `performance.now()`. */
   private nextSaveAt = 0;
   /** Whether the next automatic save comes later than `MAX_DELAY_MS`. */
   private isPostponed = false;
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private queue: Promise<unknown> = Promise.resolve();
+  /** A save that has not begun. It takes all changes until then. */
+  private nextSave: Promise<void> | undefined;
 
   constructor(snapshot: Snapshot, source: "server" | "browser") {
     this.messageId = snapshot.messageId;
     this.content = signal(snapshot.content);
     this.emailId = snapshot.emailId;
-    this.request = snapshot.request;
-    this.wasQueued = Boolean(snapshot.queued);
-    // Without locks, another tab may be sending it.
-    if (navigator.locks) this.queued = snapshot.queued ?? null;
-    else if (snapshot.queued) this.problem.value = { text: t.notResumed };
-    this.writer = snapshot.writer ?? randomId();
-    this.replaced = snapshot.replaced ?? [];
+    this.writer = snapshot.writer;
+    this.replaced = snapshot.replaced;
     this.isOutsideDrafts = snapshot.isOutsideDrafts ?? false;
     this.conflict.value = snapshot.conflict ?? null;
-    for (const name of snapshot.missing) this.uploads.addMissing(name);
-    if (source === "browser" && !this.request) this.edit({});
+    this.uploads = new Uploads(this.writer, (file) =>
+      this.edit({ attachments: [...this.content.value.attachments, file] }),
+    );
+    for (const file of snapshot.files) void this.uploads.start(file);
+    if (source === "browser") {
+      // An earlier save may have had no answer.
+      this.hasStrays = true;
+      this.edit({});
+    }
+  }
+
+  get mayBeOnServer(): boolean {
+    return this.emailId !== null || this.hasStrays;
   }
 
   /** Whether the server has, or will get, a version. */
   get exists(): boolean {
-    return this.emailId !== null || this.isDirty || this.hasStrays;
+    return this.mayBeOnServer || this.isDirty;
+  }
+
+  /** Whether the server lacks a change or a file. */
+  get isUnsaved(): boolean {
+    return this.isDirty || this.uploads.isRunning;
   }
 
   /** Whether closing the tab now would lose or delay something. */
   get isAtRisk(): boolean {
-    const isUploading = this.uploads.list.value.some(({ file }) => file);
-    return (this.isDirty && (!this.hasCopy || this.isPostponed)) || isUploading || this.sending.value !== "no";
+    return (this.isDirty && (!this.hasCopy || this.isPostponed)) || this.uploads.isRunning;
+  }
+
+  get isEnded(): boolean {
+    return this.ended.signal.aborted;
   }
 
   private get attachedBytes(): number {
@@ -101,6 +96,9 @@ export class Draft {
   }
 
   edit(patch: Partial<Content>): void {
+    if (this.isEnded) return;
+    const kept = patch.attachments && [...patch.attachments, ...this.snapshot().files].map(({ key }) => key);
+    if (kept) dropFiles(this.content.value.attachments.filter(({ key }) => !kept.includes(key)));
     this.content.value = { ...this.content.value, ...patch };
     this.isDirty = true;
     if (this.saving.value === "saved") this.saving.value = "idle";
@@ -139,7 +137,6 @@ export class Draft {
 
   /** The files that fit. The others become the draft's problem. */
   private admit(files: File[]): File[] {
-    if (this.sending.value !== "no") return [];
     const limit = Math.min(session().maxSizeAttachments, session().maxSizeUpload);
     let room = limit - this.attachedBytes - this.uploads.bytes;
     const refused: File[] = [];
@@ -156,68 +153,43 @@ export class Draft {
   remember(): void {
     if (this.isEnded) return;
     const snapshot = this.snapshot();
-    if (this.isDirty || this.hasStrays || this.queued || this.request || snapshot.missing.length)
-      this.hasCopy = keepCopy(snapshot, session().ownId);
+    if (this.isDirty || this.hasStrays || snapshot.files.length) this.hasCopy = keepCopy(snapshot, session().ownId);
     else forget(this.messageId);
   }
 
-  /** Saves the changes. With `date`, it always makes a new version, which has that Date field. */
-  save(date?: number): Promise<void> {
-    return this.inTurn(async () => {
-      // The version that a request names must not be replaced.
-      if (this.isEnded || this.request) return;
-      clearTimeout(this.timer);
-      this.firstChangeAt = undefined;
-      if (!this.isDirty && !this.hasStrays && date === undefined) return;
-      if (this.saving.value !== "local" || this.isPostponed) this.saving.value = "saving";
-      this.nextSaveAt = performance.now() + this.attachedBytes / SAVED_BYTES_PER_MS;
-      this.isPostponed = false;
-      try {
-        await this.write(date);
-        if (this.problem.value === this.saveProblem) this.problem.value = null;
-        this.saving.value = !this.isDirty ? "saved" : this.isPostponed ? "local" : "idle";
-      } catch (error) {
-        this.failed(error);
-        throw error;
-      } finally {
-        this.remember();
-      }
+  /** Saves the changes. Without a connection, it waits. */
+  save(): Promise<void> {
+    if (this.nextSave) return this.nextSave;
+    // The server recognises a repeat only if its date is the same.
+    const date = Date.now();
+    const saved = perform(
+      laneOf(this),
+      (attempt) => {
+        if (!attempt.isRepeat) this.nextSave = undefined;
+        return this.trySave(within(attempt), date);
+      },
+      this.ended.signal,
+    );
+    this.nextSave = saved.catch((error) => {
+      this.failed(error);
+      throw error;
     });
+    return this.nextSave;
   }
 
-  /** Destroys this composer's versions on the server. */
-  destroy(): Promise<void> {
-    return this.inTurn(async () => {
-      if (this.emailId || this.hasStrays) await destroyVersions(this.snapshot(), null);
-      this.end();
-    });
-  }
-
-  /** Stops all work and removes the browser's copy. */
+  /** Stops saving, and removes the browser's copy. The files stay, because the outbox may need them. */
   end(): void {
-    this.isEnded = true;
-    this.queued = null;
+    this.ended.abort();
     clearTimeout(this.timer);
-    for (const { key } of this.uploads.list.value) this.uploads.remove(key);
     for (const url of this.previews.values()) URL.revokeObjectURL(url);
     forget(this.messageId);
   }
 
-  private snapshot(): Snapshot {
-    const { messageId, emailId, queued, request, writer, replaced, isOutsideDrafts } = this;
-    const missing = this.uploads.list.value.map(({ name }) => name);
+  snapshot(): Snapshot {
+    const { messageId, emailId, writer, replaced, isOutsideDrafts } = this;
+    const files = this.uploads.list.value.map(({ file }) => file);
     const [content, conflict] = [this.content.value, this.conflict.value];
-    return { messageId, emailId, queued, request, writer, replaced, isOutsideDrafts, missing, content, conflict };
-  }
-
-  private knownIds(): string[] {
-    return this.emailId ? [...this.replaced, this.emailId] : this.replaced;
-  }
-
-  private inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.queue.then(work);
-    this.queue = done.catch(() => undefined);
-    return done;
+    return { messageId, emailId, writer, replaced, isOutsideDrafts, files, content, conflict, request: null };
   }
 
   private saveIn(ms: number): void {
@@ -226,52 +198,61 @@ export class Draft {
     this.timer = setTimeout(() => this.save().catch(() => undefined), ms);
   }
 
-  /** Continues as a new message if another client has changed, sent or deleted the draft. */
-  private async resolveConflict(): Promise<void> {
-    const { own, hasForeign, isGone } = await findVersions(this.snapshot());
-    if (!hasForeign && !isGone && !(this.wasQueued && (await isInSent(this.messageId)))) return;
-    this.conflict.value = hasForeign ? "changed" : "gone";
-    forget(this.messageId);
-    this.messageId = newMessageId(identityOf(this.content.value.identityId).email);
-    [this.replaced, this.emailId] = [own, null];
-    await this.onRenamed?.();
-    this.remember();
-  }
-
-  private async write(date: number | undefined): Promise<void> {
-    if (this.isDirty || date !== undefined) {
-      this.hasStrays = true;
-      await this.resolveConflict();
-      const snapshot = this.snapshot();
-      const { emailId, blobs } = await createVersion(snapshot, date ?? Date.now());
-      const now = this.content.value;
-      this.isDirty = now !== snapshot.content;
-      const attachments = now.attachments.map((file) => ({ ...file, blobId: blobs.get(file.key) ?? file.blobId }));
-      this.content.value = { ...now, attachments };
-      [this.replaced, this.emailId] = [this.knownIds(), emailId];
-      this.isOutsideDrafts = false;
-      // The copy must name the new blobs before the old ones are destroyed.
+  private async trySave(jmap: Jmap, date: number): Promise<void> {
+    clearTimeout(this.timer);
+    this.firstChangeAt = undefined;
+    if (!this.isDirty && !this.hasStrays) return;
+    if (this.saving.value !== "local" || this.isPostponed) this.saving.value = "saving";
+    this.nextSaveAt = performance.now() + this.attachedBytes / SAVED_BYTES_PER_MS;
+    this.isPostponed = false;
+    try {
+      await this.write(jmap, date);
+      if (this.problem.value === this.saveProblem) this.problem.value = null;
+      this.saving.value = !this.isDirty ? "saved" : this.isPostponed ? "local" : "idle";
+    } catch (error) {
+      this.nextSaveAt = 0;
+      this.saving.value = isTemporary(error) && this.hasCopy ? "local" : "failed";
+      throw error;
+    } finally {
       this.remember();
     }
-    await destroyVersions(this.snapshot(), this.emailId);
+  }
+
+  /** Continues as a new message if another client has changed, sent or deleted the draft. */
+  private async resolveConflict(jmap: Jmap): Promise<void> {
+    const found = await findConflict(jmap, this.snapshot());
+    if (!found) return;
+    this.conflict.value = found.conflict;
+    forget(this.messageId);
+    [this.messageId, this.replaced, this.emailId] = [found.messageId, found.replaced, found.emailId];
+    this.remember();
+    await this.onRenamed?.();
+  }
+
+  private async write(jmap: Jmap, date: number): Promise<void> {
+    if (this.isDirty) {
+      await this.resolveConflict(jmap);
+      this.hasStrays = true;
+      const snapshot = this.snapshot();
+      const version = await createVersion(jmap, snapshot, date);
+      this.isDirty = this.content.value !== snapshot.content;
+      const { content, replaced, emailId } = withVersion(this.snapshot(), version);
+      [this.content.value, this.replaced, this.emailId, this.isOutsideDrafts] = [content, replaced, emailId, false];
+      this.remember();
+      dropFiles(snapshot.content.attachments);
+    }
+    await destroyVersions(jmap, this.snapshot(), this.emailId);
     [this.replaced, this.hasStrays] = [[], false];
   }
 
   private failed(error: unknown): void {
-    this.nextSaveAt = 0;
-    this.saving.value = isTemporary(error) && this.hasCopy ? "local" : "failed";
-    if (isTemporary(error)) {
-      this.saveIn(RETRY_MS);
-      return;
-    }
-    const failure = error instanceof JmapError ? error.failure : undefined;
-    const isLost = ({ blobId }: { blobId: string }): boolean => [failure?.notFound].flat().includes(blobId);
-    const { attachments } = this.content.value;
-    if (attachments.some(isLost)) {
-      for (const { name } of attachments.filter(isLost)) this.uploads.addMissing(name);
-      this.edit({ attachments: attachments.filter((file) => !isLost(file)) });
+    const { lost, attachments } = takeLost(this.content.value, error);
+    if (lost.length) {
+      for (const file of lost) void this.uploads.start(file);
+      this.edit({ attachments });
     } else {
-      this.saveProblem = { text: t.notSaved(reasonFor(failure?.type) ?? errorText(error)) };
+      const reason = error instanceof JmapError ? reasonFor(error.failure.type) : undefined;
+      this.saveProblem = { text: t.notSaved(reason ?? errorText(error)) };
       this.problem.value = this.saveProblem;
     }
   }

@@ -1,71 +1,66 @@
 import { signal } from "@preact/signals";
-import { upload } from "../jmap/blobs";
 import { errorText } from "../shared/http";
-import { type Attachment, randomId } from "./content";
-import { t } from "./messages";
+import { when } from "../shared/when";
+import { type Attachment, type LocalFile, randomId } from "./content";
+import { dropFiles, keepFile, readFile, uploadFile } from "./files";
 
 /** A file that is not attached: it is on its way, or has an error. */
-export interface Upload {
-  key: string;
-  name: string;
-  /** Absent if the browser no longer has the content. */
-  file?: File;
-  /** Set for an image that the body shows. */
-  cid?: string | null;
-  progress: number;
+interface Upload {
+  file: LocalFile;
   error?: string;
-  abort?: AbortController;
+  /** Whether it has failed, and the browser still has the content. */
+  canRetry?: boolean;
 }
 
-/** A draft's uploads. They run one at a time, in the order in which they were added. */
+/** The uploads that a composer shows. */
 export class Uploads {
   readonly list = signal<Upload[]>([]);
-  private queue = Promise.resolve();
 
-  constructor(private readonly onDone: (attachment: Attachment) => void) {}
+  constructor(
+    private readonly writer: string,
+    private readonly onDone: (attachment: Attachment) => void,
+  ) {}
 
   get bytes(): number {
-    return this.list.value.reduce((sum, { file }) => sum + (file?.size ?? 0), 0);
+    return this.list.value.reduce((sum, { file }) => sum + file.size, 0);
   }
 
-  add(file: File, cid: string | null = null): void {
-    const [key, abort] = [randomId(), new AbortController()];
-    this.list.value = [...this.list.value, { key, name: file.name, file, cid, progress: 0, abort }];
-    this.queue = this.queue.then(() => this.run(key, file, cid, abort.signal));
+  get isRunning(): boolean {
+    return this.list.value.some(({ error }) => !error);
   }
 
-  /** Lists a file that the user has to attach again. */
-  addMissing(name: string): void {
-    this.list.value = [...this.list.value, { key: randomId(), name, progress: 0, error: t.attachAgain }];
+  add(content: File, cid: string | null = null): void {
+    const { name, size, type } = content;
+    const key = randomId();
+    keepFile(key, content);
+    void this.start({ key, name, size, type: type || "application/octet-stream", cid });
   }
 
-  remove(key: string): void {
-    this.list.value.find((entry) => entry.key === key)?.abort?.abort();
-    this.list.value = this.list.value.filter((entry) => entry.key !== key);
-  }
-
-  retry({ key, file, cid }: Upload): void {
-    this.remove(key);
-    if (file) this.add(file, cid);
-  }
-
-  /** Resolves when the uploads that were added so far have ended. */
-  settled(): Promise<void> {
-    return this.queue;
-  }
-
-  private change(key: string, patch: Partial<Upload>): void {
-    this.list.value = this.list.value.map((entry) => (entry.key === key ? { ...entry, ...patch } : entry));
-  }
-
-  private async run(key: string, file: File, cid: string | null, signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return;
+  /** Uploads a file that the browser keeps. */
+  async start(file: LocalFile): Promise<void> {
+    const entry = { file };
+    this.list.value = [...this.without(file), entry];
     try {
-      const { blobId, size } = await upload(file, { signal, onProgress: (progress) => this.change(key, { progress }) });
-      this.remove(key);
-      this.onDone({ key, blobId, size, name: file.name, type: file.type || "application/octet-stream", cid });
+      const attachment = await uploadFile(file, this.writer);
+      if (!this.list.value.includes(entry)) return;
+      this.list.value = this.without(file);
+      this.onDone(attachment);
     } catch (error) {
-      this.change(key, { error: errorText(error) });
+      const failed = { file, error: errorText(error), canRetry: Boolean(await readFile(file.key)) };
+      this.list.value = this.list.value.map((other) => (other === entry ? failed : other));
     }
+  }
+
+  remove(file: LocalFile): void {
+    this.list.value = this.without(file);
+    dropFiles([file]);
+  }
+
+  settled(): Promise<void> {
+    return when(() => !this.isRunning);
+  }
+
+  private without({ key }: LocalFile): Upload[] {
+    return this.list.value.filter(({ file }) => file.key !== key);
   }
 }

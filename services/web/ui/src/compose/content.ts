@@ -19,6 +19,9 @@ export interface Attachment {
   cid: string | null;
 }
 
+/** A file that the user has chosen, and that the server does not have yet. */
+export type LocalFile = Omit<Attachment, "blobId">;
+
 /** What the user writes. */
 export interface Content extends Recipients {
   identityId: string;
@@ -52,8 +55,14 @@ export interface SendRequest {
 /** Another client has saved its own version of the draft, or has sent or deleted it. */
 export type Conflict = "changed" | "gone";
 
-/** All that is needed to continue a draft in another tab. */
-export interface Snapshot {
+export interface Problem {
+  text: string;
+  /** The server's reply for each refused recipient. */
+  replies?: Record<string, string>;
+}
+
+/** Identifies a draft's versions on the server. */
+export interface Versioned {
   /** Every saved version has this Message-ID. */
   messageId: string;
   /** The last version that is known to be on the server. */
@@ -61,17 +70,25 @@ export interface Snapshot {
   /** Whether that version was opened from another mailbox than Drafts. */
   isOutsideDrafts?: boolean;
   /** Marks the versions that this composer wrote. */
-  writer?: string;
+  writer: string;
   /** Earlier versions that this composer opened or wrote, and has yet to destroy. */
-  replaced?: string[];
+  replaced: string[];
+}
+
+/** All that is needed to continue a draft in another tab. */
+export interface Snapshot extends Versioned {
   conflict?: Conflict | null;
   content: Content;
-  /** The names of files that were chosen but are not attached. */
-  missing: string[];
-  /** Set from the Send button until there is a `request`: the draft is in the outbox. */
-  queued?: Timing | null;
+  files: LocalFile[];
   request: SendRequest | null;
 }
+
+export function newSnapshot(messageId: string, content: Content): Snapshot {
+  return { messageId, emailId: null, writer: randomId(), replaced: [], content, files: [], request: null };
+}
+
+export const filesOf = ({ content, files }: Snapshot): LocalFile[] => [...content.attachments, ...files];
+export const versionIds = ({ emailId, replaced }: Versioned): string[] => (emailId ? [...replaced, emailId] : replaced);
 
 export const newMessageId = (address: string): string => `${randomId()}@${address.split("@").pop()}`;
 

@@ -1,20 +1,22 @@
 // The open composers.
 import { computed, signal } from "@preact/signals";
-import { isTemporary, session } from "../jmap/client";
-import { common } from "../shared/messages";
-import { toast, toastError } from "../shared/overlays";
+import { session } from "../jmap/client";
+import { isOffline } from "../shared/http";
+import { toast } from "../shared/overlays";
 import { hasEnded, onNews } from "../shared/session";
 import { isPhone } from "../shared/theme";
-import type { Snapshot, Timing } from "./content";
-import { Draft, RETRY_MS } from "./Draft";
+import { when } from "../shared/when";
+import { type Snapshot, versionIds } from "./content";
+import { Draft } from "./Draft";
+import { readFile } from "./files";
 import { knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
-import { claim, localCopies, readCopy, unsentCopies } from "./local";
+import { claim, keepCopy, localCopies, readCopy, unsentCopies } from "./local";
 import { confirmLoss, LOGOUT_WAIT_MS } from "./logout";
 import { t } from "./messages";
+import { departing, outbox } from "./outgoing";
 import { earlierReply, prepare } from "./prepare";
 import { slots } from "./ReplySlot";
-import { deliver, send } from "./send";
 
 interface Entry {
   draft: Draft;
@@ -48,31 +50,46 @@ const entryOf = (messageId: string): Entry | undefined =>
   entries.value.find(({ draft }) => draft.messageId === messageId);
 
 /** Opens the browser's copy of this draft if there is one, since it is newer. Null if another tab has the draft. */
-async function add(messageId: string, fromServer?: Snapshot): Promise<Draft | null> {
+async function add(
+  messageId: string,
+  given?: Snapshot,
+  source: "server" | "browser" = "server",
+): Promise<Draft | null> {
+  if (unsentCopies().includes(messageId)) return null;
   const release = await claim(messageId);
   if (!release) return null;
   const copy = readCopy(messageId, session().ownId);
-  const snapshot = copy ?? fromServer;
+  const snapshot = copy ?? given;
   if (!snapshot) {
     release();
     return null;
   }
-  const draft = new Draft(snapshot, copy ? "browser" : "server");
+  const draft = new Draft(snapshot, copy ? "browser" : source);
+  for (const { key, cid } of snapshot.files) {
+    const image = cid && (await readFile(key));
+    if (image) draft.previews.set(cid, URL.createObjectURL(image));
+  }
   const entry = { draft, release, opener: document.activeElement };
   draft.onRenamed = async () => {
     entry.release();
     entry.release = (await claim(draft.messageId)) ?? entry.release;
+    if (draft.isEnded) entry.release();
   };
   entries.value = [...entries.value, entry];
-  draft.sending.subscribe((state) => {
-    if (state === "waiting" && expanded.value === draft) expanded.value = null;
-  });
-  if (draft.request) void deliver(draft, () => remove(draft));
-  else if (draft.queued) void sendDraft(draft, draft.queued);
   return draft;
 }
 
-function remove(draft: Draft): void {
+/** Opens a draft that was discarded or in the outbox. It stays minimised while the user writes another one. */
+export async function restore(returned: Snapshot): Promise<Draft | null> {
+  const snapshot = { ...returned, request: null };
+  keepCopy(snapshot, session().ownId);
+  await knownIdentities();
+  const draft = entryOf(snapshot.messageId)?.draft ?? (await add(snapshot.messageId, snapshot, "browser"));
+  expanded.value ??= draft;
+  return draft;
+}
+
+export function remove(draft: Draft): void {
   const entry = entryOf(draft.messageId);
   const hasFocus = document.activeElement === document.body || document.activeElement?.closest(".composer");
   draft.end();
@@ -90,7 +107,8 @@ async function unsentReply(emailId: string): Promise<Draft | string | undefined>
   const { messageId, draftId } = await earlierReply(emailId);
   const answers = (draft: Draft): boolean => draft.content.value.inReplyTo?.[0] === messageId;
   const drafts = messageId ? entries.value.map(({ draft }) => draft).filter(answers) : [];
-  return drafts.length ? drafts.find((draft) => draft.sending.value === "no") : draftId;
+  const isDeparting = departing.value.some(({ data }) => draftId && versionIds(data).includes(draftId));
+  return drafts[0] ?? (isDeparting ? undefined : draftId);
 }
 
 function show(draft: Draft, anchor: string | undefined): void {
@@ -111,6 +129,7 @@ export async function open(request: ComposeRequest, below?: string): Promise<voi
   let draft = entries.value.find(isOpen)?.draft ?? null;
   if (!draft) {
     const snapshot = await prepare(request);
+    if (departing.value.some(({ data }) => data.messageId === snapshot.messageId)) throw new Error(t.notDraft);
     draft = entryOf(snapshot.messageId)?.draft ?? (await add(snapshot.messageId, snapshot));
   }
   draft ??= entries.value.find(isOpen)?.draft ?? null;
@@ -119,68 +138,41 @@ export async function open(request: ComposeRequest, below?: string): Promise<voi
 }
 
 /** Opens the drafts that a closed tab has left in the browser. */
-export async function recover(messageIds = localCopies()): Promise<void> {
+export async function recover(): Promise<void> {
   await knownIdentities();
-  for (const messageId of messageIds.filter((id) => !entryOf(id))) {
+  for (const messageId of localCopies().filter((id) => !entryOf(id))) {
     const draft = await add(messageId);
-    if (!draft || draft.request || draft.queued) continue;
+    if (!draft) continue;
     expanded.value ??= draft;
     toast({ text: t.recovered });
   }
 }
 
-// Takes over the outbox of a tab that has closed.
-setInterval(() => {
-  const unsent = navigator.locks && !hasEnded.value ? unsentCopies() : [];
-  if (unsent.length) recover(unsent).catch(() => undefined);
-}, RETRY_MS);
-
 /** Saves and closes. A draft that the server does not have yet stays, minimised. */
 export async function close(draft: Draft): Promise<void> {
   if (expanded.value === draft) expanded.value = null;
-  if (draft.sending.value !== "no") return;
+  const stopWatching = isOffline.subscribe((is) => is && draft.isUnsaved && toast({ text: t.staysOpen }));
   try {
     await draft.uploads.settled();
     await draft.save();
-  } catch (error) {
-    if (isTemporary(error)) toast({ text: t.staysOpen });
-    else expanded.value = draft;
+  } catch {
+    if (!draft.isEnded) expanded.value ??= draft;
     return;
+  } finally {
+    stopWatching();
   }
   // The user has opened it again, and may have changed it.
-  if (expanded.value === draft || draft.sending.value !== "no") return;
+  if (expanded.value === draft || draft.isEnded) return;
   if (draft.uploads.list.value.length) {
     draft.problem.value = { text: t.filesMissing };
     expanded.value = draft;
     return;
   }
+  if (draft.isUnsaved) return close(draft);
   remove(draft);
   const conflict = draft.conflict.value;
   if (conflict) toast({ text: t.conflicts[conflict], durationMs: 15_000 });
   else if (draft.exists) toast({ text: t.draftSaved });
-}
-
-export async function discard(draft: Draft): Promise<void> {
-  const { exists, messageId } = draft;
-  try {
-    await draft.destroy();
-  } catch (error) {
-    toastError(error);
-    return;
-  }
-  remove(draft);
-  if (!exists) return;
-  const [content, conflict] = [draft.content.value, draft.conflict.value];
-  const restore = async (): Promise<void> => {
-    expanded.value = await add(messageId, { messageId, emailId: null, content, missing: [], request: null, conflict });
-    expanded.value?.edit({});
-  };
-  // The attachments were destroyed with the draft.
-  toast({ text: t.discarded, action: content.attachments.length ? undefined : { label: common.undo, run: restore } });
-}
-
-export function sendDraft(draft: Draft, timing: Timing): Promise<void> {
-  return send(draft, timing, () => remove(draft));
 }
 
 onNews("loggingOut", () => Promise.allSettled(entries.value.map(({ draft }) => draft.save())));
@@ -189,14 +181,13 @@ onNews("loggingOut", () => Promise.allSettled(entries.value.map(({ draft }) => d
 export async function closeAll(): Promise<void> {
   const drafts = entries.value.map(({ draft }) => draft);
   const timeout = new Promise((resolve) => setTimeout(resolve, LOGOUT_WAIT_MS));
-  await Promise.race([Promise.allSettled(drafts.map((draft) => draft.save())), timeout]);
-  const isUnsaved = (draft: Draft): boolean => !["idle", "saved"].includes(draft.saving.value) || draft.isAtRisk;
-  // A message may have been sent meanwhile.
-  const left = drafts.filter(({ messageId }) => entryOf(messageId));
-  if (left.some(isUnsaved)) confirmLoss(left.some((draft) => draft.sending.value !== "no"));
+  const saved = Promise.allSettled(drafts.map((draft) => draft.save()));
+  await Promise.race([saved, timeout, when(() => isOffline.value)]);
+  if (drafts.some((draft) => !draft.isEnded && draft.isUnsaved)) confirmLoss(false);
   drafts.forEach(remove);
 }
 
 addEventListener("beforeunload", (event) => {
-  if (!hasEnded.value && entries.value.some(({ draft }) => draft.isAtRisk)) event.preventDefault();
+  if (!hasEnded.value && (outbox.value.length || entries.value.some(({ draft }) => draft.isAtRisk)))
+    event.preventDefault();
 });

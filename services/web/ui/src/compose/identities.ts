@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { call } from "../jmap/client";
+import { call, direct } from "../jmap/client";
 import { onChange } from "../jmap/push";
 import type { GetResponse, Identity } from "../jmap/types";
 
@@ -15,7 +15,7 @@ export async function loadIdentities(): Promise<Identity[]> {
   const { list } = await call<GetResponse<Identity>>("Identity/get");
   identities.value = list.filter(({ name }) => name !== TRIAL);
   const destroy = list.filter(({ name }) => name === TRIAL).map(({ id }) => id);
-  if (destroy.length) setTimeout(() => call("Identity/set", { destroy }).catch(() => undefined), TRIAL_MS);
+  if (destroy.length) setTimeout(() => direct.call("Identity/set", { destroy }).catch(() => undefined), TRIAL_MS);
   return identities.value;
 }
 

@@ -9,6 +9,7 @@ import { href, navigate, type Route, route } from "../shared/router";
 import { beforeLogout } from "../shared/session";
 import { localCopies } from "./local";
 import { parseMailto } from "./mailtoUrl";
+import { departing } from "./outgoing";
 import { holdKeys } from "./typeAhead";
 
 export type ComposeRequest =
@@ -47,15 +48,18 @@ function followMailto({ path, query }: Route): void {
     .then(() => compose(request));
 }
 
-/** A browser does not repeat a failed import, so the composer loads soon after the mailbox, while the server answers. */
+/** The composer loads soon after the mailbox, so that it also opens during an outage or after an upgrade. */
 const PRELOAD_MS = 3000;
 
 /** Renders the open composers, and reopens the drafts that a closed tab had not saved. Needs the JMAP session. */
 export function Composers(): JSX.Element | null {
   useEffect(() => route.subscribe(followMailto), []);
   useEffect(() => {
-    const start = (): Promise<void> => load().then(({ recover }) => recover());
-    const timer = setTimeout(() => start().catch(() => undefined), localCopies().length ? 0 : PRELOAD_MS);
+    const start = (): Promise<void> => load().then(({ adoptOldOutbox, recover }) => adoptOldOutbox().then(recover));
+    const timer = setTimeout(
+      () => start().catch(() => undefined),
+      localCopies().length || departing.value.length ? 0 : PRELOAD_MS,
+    );
     return () => clearTimeout(timer);
   }, []);
   return Dock.value && <Dock.value />;

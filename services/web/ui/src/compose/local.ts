@@ -1,56 +1,51 @@
 // The browser's copies of drafts that have changes which the server has not confirmed.
 import { hasEnded, me } from "../shared/session";
-import type { Snapshot } from "./content";
+import { readItem, storedKeys, writeItem } from "../shared/stored";
+import { newSnapshot, randomId, type Snapshot, type Timing } from "./content";
+
+interface Copy extends Snapshot {
+  owner?: string;
+  /** The names of `files`. Pages of 0.4.0 read and write only these. */
+  missing: string[];
+  /** This or `request` is set in the outbox of 0.4.0. */
+  queued?: Timing | null;
+}
 
 const prefix = (): string => `postino.draft ${me.peek()?.address} `;
 
-function ownKeys(): string[] {
-  try {
-    return Object.keys(localStorage).filter((key) => key.startsWith(prefix()));
-  } catch {
-    return [];
-  }
-}
+const ownKeys = (): string[] => storedKeys(prefix());
 
 /** The Message-IDs of this account's copies. */
 export function localCopies(): string[] {
   return ownKeys().map((key) => key.slice(prefix().length));
 }
 
-/** Those of them that are in the outbox. */
+/** Those of them that a page of 0.4.0 has put into its outbox. */
 export function unsentCopies(): string[] {
   return localCopies().filter((messageId) => {
-    try {
-      const { queued, request }: Snapshot = JSON.parse(localStorage.getItem(prefix() + messageId) ?? "");
-      return queued || request;
-    } catch {
-      return false;
-    }
+    const copy = readItem<Copy>(prefix() + messageId);
+    return copy?.queued || copy?.request;
   });
 }
 
 /** `owner` is the account's id. A copy of an earlier account with the same address is removed. */
-export function readCopy(messageId: string, owner: string): Snapshot | null {
-  try {
-    const copy = JSON.parse(localStorage.getItem(prefix() + messageId) ?? "null");
-    if ((copy?.owner ?? owner) === owner) return copy;
+export function readCopy(messageId: string, owner: string): Copy | null {
+  const copy = readItem<Copy>(prefix() + messageId);
+  if (!copy || (copy.owner ?? owner) !== owner) {
     forget(messageId);
     return null;
-  } catch {
-    return null;
   }
+  const files = copy.files ?? copy.missing.map((name) => ({ key: randomId(), name, type: "", size: 0, cid: null }));
+  return { ...newSnapshot(messageId, copy.content), ...copy, files };
 }
 
 /** Returns false if the browser refuses it. An older copy is then removed: it must not replace newer work. */
 export function keepCopy(snapshot: Snapshot, owner: string): boolean {
   if (hasEnded.peek()) return false;
-  try {
-    localStorage.setItem(prefix() + snapshot.messageId, JSON.stringify({ ...snapshot, owner }));
-    return true;
-  } catch {
-    forget(snapshot.messageId);
-    return false;
-  }
+  const copy: Copy = { ...snapshot, owner, missing: snapshot.files.map(({ name }) => name) };
+  const isKept = writeItem(prefix() + snapshot.messageId, copy);
+  if (!isKept) forget(snapshot.messageId);
+  return isKept;
 }
 
 export function forget(messageId: string): void {

@@ -6,9 +6,9 @@ import { fileName } from "../mail/files";
 import { findRole, ownMailboxId } from "../mail/mailboxes";
 import { preferences } from "../settings/preferences";
 import { me } from "../shared/session";
-import { distinct } from "./addresses";
+import { distinct, fromSaved } from "./addresses";
 import { firstBody, forwarded, hasHtml, type Original, plainText, quoted } from "./body";
-import { type Attachment, type Content, newMessageId, randomId, type Snapshot } from "./content";
+import { type Attachment, type Content, newMessageId, newSnapshot, randomId, type Snapshot } from "./content";
 import { exportHtml } from "./html";
 import { identityOf, knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
@@ -128,9 +128,9 @@ export async function earlierReply(id: string): Promise<Record<"messageId" | "dr
 async function reopened(email: Original): Promise<Partial<Content>> {
   const format = hasHtml(email) ? "html" : "text";
   return {
-    to: email.to ?? [],
-    cc: email.cc ?? [],
-    bcc: email.bcc ?? [],
+    to: fromSaved(email.to),
+    cc: fromSaved(email.cc),
+    bcc: fromSaved(email.bcc),
     subject: email.subject ?? "",
     format,
     body: format === "html" ? email.safeHtml : plainText(email),
@@ -179,9 +179,7 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
     origin: null,
   };
   const messageId = newMessageId(identity.email);
-  const start = (rest: Partial<Content>): Snapshot => {
-    return { messageId, emailId: null, content: { ...content, ...rest }, missing: [], request: null };
-  };
+  const start = (rest: Partial<Content>): Snapshot => newSnapshot(messageId, { ...content, ...rest });
   if (request.kind === "new") {
     const { cc = [], subject = "", text } = request;
     return start({ cc: distinct(cc, content.to), subject, body: firstBody(identity, format, "", text) });

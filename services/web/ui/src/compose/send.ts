@@ -1,19 +1,64 @@
-// From the Send button to the server's answer.
-import { call, isTemporary, session } from "../jmap/client";
-import type { Failure } from "../jmap/types";
-import { unsend } from "../sent/submission";
+// The outbox: the actions that send a message and take it back, and what the user is told about them.
+import { defineAction } from "../actions";
+import { call, JmapError, session } from "../jmap/client";
+import { t as delivery } from "../sent/messages";
 import { dateTime } from "../shared/format";
-import { errorText, isExpired } from "../shared/http";
+import { errorText, isOffline } from "../shared/http";
 import { common } from "../shared/messages";
-import { ask, toast } from "../shared/overlays";
-import { hasEnded, refreshMe } from "../shared/session";
+import { ask, toast, toastError } from "../shared/overlays";
 import { isValid } from "./addresses";
-import type { Content, SendRequest, Timing } from "./content";
-import { type Draft, type Problem, RETRY_MS } from "./Draft";
-import { hasIdentity } from "./identities";
-import { compose } from "./index";
+import { type Conflict, type Content, filesOf, type Problem, type Snapshot, type Timing } from "./content";
+import type { Draft } from "./Draft";
+import { dispatch } from "./dispatch";
+import { expanded, remove, restore } from "./drafts";
+import { dropFiles } from "./files";
+import { remainingMs } from "./holds";
+import { identityOf, knownIdentities } from "./identities";
+import { claim, forget, readCopy, unsentCopies } from "./local";
 import { reasonFor, t } from "./messages";
-import { type Outcome, sendRequest, submit } from "./submit";
+import { type Outgoing, outbox, SEND, UNSEND } from "./outgoing";
+import type { Accepted } from "./submit";
+import { type Submitted, withdraw } from "./withdraw";
+
+/** The offer to undo ends this long before the server releases the message. */
+const UNDO_MARGIN_MS = 500;
+/** For a toast that the user must not miss. */
+const LONG_MS = 15_000;
+
+/** The Message-IDs of the waiting messages that this page has put into the outbox. */
+const queuedHere = new Set<string>();
+
+const sends = defineAction<Outgoing, Accepted | undefined>(SEND, {
+  lane: "sends",
+  isAlwaysStored: true,
+  run: (message, attempt) => dispatch(message, attempt, { isInherited: !queuedHere.has(message.messageId) }),
+  done(message, accepted) {
+    const { request } = message;
+    if (accepted && request) announce({ ...message, request, isConfirmed: true }, accepted);
+    else reopen(message);
+  },
+  failed(message, error) {
+    // The user has found it in Sent, and has canceled it there.
+    if (error instanceof JmapError && error.failure.type === "withdrawn") dropFiles(filesOf(message));
+    else takeBack({ ...message, problem: problemOf(error) });
+  },
+});
+
+const unsends = defineAction<Submitted, boolean>(UNSEND, {
+  lane: "urgent",
+  isAlwaysStored: true,
+  run: withdraw,
+  done(message, isCanceled) {
+    if (isCanceled) {
+      if (message.isConfirmed) markOrigin(message.content, null);
+      reopen(message);
+    } else {
+      if (!message.isConfirmed) finish(message);
+      toast({ text: message.problem ? t.sent : delivery.tooLate, durationMs: LONG_MS });
+    }
+  },
+  failed: (message, error) => reopen({ ...message, problem: { text: `${t.maybeSent} ${errorText(error)}` } }),
+});
 
 /** Why the draft cannot be sent as it is. */
 export function obstacle({ to, cc, bcc }: Content): string | null {
@@ -23,7 +68,9 @@ export function obstacle({ to, cc, bcc }: Content): string | null {
   return recipients.length ? null : t.noRecipients;
 }
 
-function problemOf({ type, description, replies, invalidRecipients }: Failure): Problem {
+function problemOf(error: unknown): Problem {
+  if (!(error instanceof JmapError)) return { text: t.notSent(errorText(error)) };
+  const { type, description, replies, invalidRecipients } = error.failure;
   const refused = Array.isArray(invalidRecipients) ? invalidRecipients.map((address) => [address, ""]) : [];
   const text = t.notSent(reasonFor(type) ?? description ?? type);
   return { text, replies: { ...Object.fromEntries(refused), ...(replies as object) } };
@@ -38,118 +85,100 @@ function markOrigin({ origin }: Content, value: true | null): void {
   );
 }
 
-function announce(content: Content, request: SendRequest, id: string | null): void {
-  const { HOLDFOR, HOLDUNTIL } = request.envelope.mailFrom.parameters ?? {};
-  const undo = async (submissionId: string): Promise<void> => {
-    await unsend(submissionId);
-    markOrigin(content, null);
-    compose({ kind: "draft", emailId: request.emailId });
+function finish(message: Outgoing): void {
+  dropFiles(filesOf(message));
+  markOrigin(message.content, true);
+}
+
+function announce(message: Submitted, { submission, isFiled }: Accepted): void {
+  finish(message);
+  const { timing, request } = message;
+  const { HOLDFOR = 0, HOLDUNTIL } = request.envelope.mailFrom.parameters ?? {};
+  const action = submission.undoStatus === "pending" ? { label: common.undo, run: () => takeBack(message) } : undefined;
+  const hold = { seconds: Number(HOLDFOR), startedAt: request.startedAt, sendAt: Date.parse(submission.sendAt) };
+  const durationMs = remainingMs(hold, Date.now()) - UNDO_MARGIN_MS;
+  const isOffered = action && durationMs > 0 && "undoSeconds" in timing && timing.undoSeconds > 0;
+  if (HOLDUNTIL) toast({ text: t.scheduled(dateTime(HOLDUNTIL)), action });
+  else toast({ text: t.sent, ...(isOffered && { action, durationMs }) });
+  if (!isFiled) toast({ text: t.notFiled, durationMs: LONG_MS });
+}
+
+/** Returns a message to its composer. After any request to send it, the server must first confirm that it stays. */
+function takeBack(message: Outgoing): void {
+  const { request, problem } = message;
+  if (!request) {
+    reopen(message);
+    return;
+  }
+  const { result } = unsends.add({ ...message, request });
+  if (!problem) void Promise.allSettled([result]).then(toast({ text: t.canceling, durationMs: LONG_MS }));
+}
+
+function reopen(message: Outgoing): void {
+  const { problem, conflict, timing } = message;
+  const explain = (draft: Draft | null): void => {
+    if (draft) draft.problem.value = problem ?? null;
+    if (!problem && !conflict) toast({ text: t.canceled });
+    else if (!draft || expanded.value !== draft) toast({ text: t.leftOutbox, durationMs: LONG_MS });
+    else if (conflict) confirmConflict(draft, conflict, timing);
   };
-  toast({
-    text: HOLDUNTIL ? t.scheduled(dateTime(HOLDUNTIL)) : t.sent,
-    action: id ? { label: common.undo, run: () => undo(id) } : undefined,
-    // The offer ends a little before the server releases the message.
-    durationMs: id && HOLDFOR ? Number(HOLDFOR) * 1000 - 500 : undefined,
+  restore(message).then(explain, toastError);
+}
+
+function confirmConflict(draft: Draft, conflict: Conflict, timing: Timing): void {
+  const onSubmit = async (): Promise<void> => {
+    draft.conflict.value = null;
+    send(draft, timing);
+  };
+  ask({ title: t.conflictQuestion, body: t.conflicts[conflict], submit: t.sendAnyway, onSubmit });
+}
+
+const enqueue = (snapshot: Snapshot, timing: Timing) =>
+  sends.add({ ...snapshot, timing, queuedAt: Date.now(), from: identityOf(snapshot.content.identityId).email });
+
+/** Moves a draft from its composer to the outbox. */
+export function send(draft: Draft, timing: Timing): void {
+  if (draft.isEnded) return;
+  const { messageId, conflict } = draft;
+  if (conflict.value) {
+    confirmConflict(draft, conflict.value, timing);
+    return;
+  }
+  queuedHere.add(messageId);
+  const { id, result } = enqueue(draft.snapshot(), timing);
+  remove(draft);
+  const action = { label: common.cancel, run: () => cancelSend(id) };
+  const dismiss = toast(isOffline.value || !navigator.onLine ? { text: t.queued } : { text: t.sending, action });
+  void Promise.allSettled([result]).then(() => {
+    queuedHere.delete(messageId);
+    dismiss();
   });
 }
 
-/** Repeats the draft's request until the server answers. The draft cannot be edited meanwhile. */
-export async function deliver(draft: Draft, onSent: () => void): Promise<void> {
-  const { request } = draft;
-  if (!request) return;
-  draft.sending.value = "sending";
-  let outcome: Outcome | undefined;
-  while (!outcome) {
-    outcome = isExpired.value ? undefined : await submit(request).catch(() => undefined);
-    if (outcome) break;
-    draft.sending.value = "unsure";
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-  }
-  draft.sending.value = "no";
-  if ("refusal" in outcome) {
-    draft.request = null;
-    draft.problem.value = problemOf(outcome.refusal);
-    draft.remember();
-    return;
-  }
-  const { id, undoStatus } = outcome.submission;
-  onSent();
-  markOrigin(draft.content.value, true);
-  announce(draft.content.value, request, undoStatus === "pending" ? id : null);
-  if (!outcome.isFiled) toast({ text: t.notFiled, durationMs: 15_000 });
+/** `id` is that of the action. */
+export function cancelSend(id: string): void {
+  const message = sends.cancel(id);
+  if (message) takeBack(message);
 }
 
-/** Takes the draft out of the outbox. That is possible until its request exists. */
-export function unqueue(draft: Draft): void {
-  if (!draft.queued) return;
-  draft.queued = null;
-  draft.sending.value = "no";
-  draft.remember();
-}
-
-/** Why the draft's files are not all attached, after another attempt to upload them. */
-async function uploadProblem({ uploads }: Draft): Promise<Problem | null> {
-  for (const upload of uploads.list.value) if (upload.file && upload.error) uploads.retry(upload);
-  await uploads.settled();
-  const failed = uploads.list.value;
-  if (!failed.length) return null;
-  return { text: failed.some(({ error }) => error === common.offline) ? t.filesOffline : t.filesMissing };
-}
-
-/** Saves the version that will be sent, and waits in the outbox while that cannot work. Returns what prevents it. */
-async function saveFinal(draft: Draft, timing: Timing): Promise<Problem | null> {
-  while (draft.queued === timing) {
-    const hasWaited = draft.sending.value === "waiting";
-    try {
-      // The cookie may be another user's by now.
-      if (hasWaited && !isExpired.value) await refreshMe();
-      if (!isExpired.value && !hasEnded.value) {
-        await draft.save("at" in timing ? Math.max(timing.at, Date.now()) : Date.now());
-        const isRemoved = hasWaited && !hasIdentity(draft.content.value.identityId);
-        if (isRemoved) return { text: t.notSent(t.reasons.forbiddenFrom) };
-        return draft.uploads.list.value.length ? { text: t.filesMissing } : null;
-      }
-    } catch (error) {
-      if (!isTemporary(error) && !isExpired.value) {
-        return draft.problem.value ?? { text: draft.uploads.list.value.length ? t.filesMissing : errorText(error) };
+/** Takes over the outbox that a closed page of 0.4.0 has left in the copies of its drafts. */
+export async function adoptOldOutbox(): Promise<void> {
+  for (const messageId of unsentCopies()) {
+    await knownIdentities();
+    const release = await claim(messageId);
+    const copy = release && readCopy(messageId, session().ownId);
+    if (copy) {
+      const { queued, ...snapshot } = copy;
+      // Without locks, that page may still be open, and would send a version of its own.
+      if (queued && !navigator.locks) {
+        const draft = await restore(snapshot);
+        if (draft) draft.problem.value = { text: t.notResumed };
+      } else if (queued || snapshot.request) {
+        const isAdopted = outbox.value.some(({ data }) => data.messageId === messageId);
+        if (!isAdopted) enqueue(snapshot, queued ?? { undoSeconds: 0 });
+        forget(messageId);
       }
     }
-    if (draft.queued !== timing) break;
-    if (!hasWaited) toast({ text: t.queued });
-    draft.sending.value = "waiting";
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    release?.();
   }
-  return null;
-}
-
-/** Puts the draft into the outbox, or continues with one that was restored there. */
-export async function send(draft: Draft, timing: Timing, onSent: () => void): Promise<void> {
-  if (draft.sending.value !== "no") return;
-  draft.problem.value = null;
-  draft.sending.value = draft.queued ? "waiting" : "sending";
-  draft.queued = timing;
-  draft.remember();
-  const problem = (await uploadProblem(draft)) ?? (await saveFinal(draft, timing));
-  // The user has taken it back, or has logged out.
-  if (draft.queued !== timing) return;
-  const { emailId } = draft;
-  const conflict = draft.conflict.value;
-  if (problem || conflict || !emailId) {
-    if (problem && draft.sending.value === "waiting") toast({ text: t.leftOutbox, durationMs: 15_000 });
-    unqueue(draft);
-    draft.problem.value = problem;
-    const onSubmit = async (): Promise<void> => {
-      draft.conflict.value = null;
-      void send(draft, timing, onSent);
-    };
-    if (!problem && conflict) {
-      ask({ title: t.conflictQuestion, body: t.conflicts[conflict], submit: t.sendAnyway, onSubmit });
-    }
-    return;
-  }
-  const isOverdue = "at" in timing && timing.at <= Date.now();
-  draft.request = sendRequest(emailId, draft.content.value, isOverdue ? { undoSeconds: 0 } : timing);
-  draft.queued = null;
-  draft.remember();
-  await deliver(draft, onSent);
 }

@@ -1,5 +1,5 @@
 // Addresses that the user may send from without having an identity for them: subaddresses and those of a catch-all.
-import { batch } from "../jmap/client";
+import { direct } from "../jmap/client";
 import type { Address, Identity } from "../jmap/types";
 import { stalls } from "../offline/stall";
 import { isOffline } from "../shared/http";
@@ -14,7 +14,7 @@ const MAX_ADDRESSES = 4;
 /** Whether the user may send from the address, and it reaches nobody else. The server tells only of an identity. */
 async function isPersonal(email: string): Promise<boolean> {
   if (isOffline.value) return false;
-  const check = batch<[unknown, { shared: string[] }, { destroyed?: string[] | null }]>(
+  const check = direct.batch<[unknown, { shared: string[] }, { destroyed?: string[] | null }]>(
     ["Identity/set", { create: { trial: { email, name: TRIAL } } }],
     ["Address/shared", { addresses: [email] }],
     ["Identity/set", { destroy: ["#trial"] }],

@@ -1,66 +1,74 @@
 // Sends a saved draft, at most once.
-import { callWithImplicit, inOwn, isTemporary, JmapError, set } from "../jmap/client";
-import type { Failure, SetResponse } from "../jmap/types";
-import { ownMailboxId } from "../mail/mailboxes";
-import { findSubmission, type Submission } from "../sent/submission";
+import { isTemporary, type Jmap, JmapError } from "../jmap/client";
+import type { SetResponse } from "../jmap/types";
+import { findPending } from "../mail/scheduled";
+import { findSubmission, moveTo, patchFor, type Submission } from "../sent/submission";
+import { verdictOf } from "../shared/http";
+import { readItem, writeItem } from "../shared/stored";
 import { distinct } from "./addresses";
-import type { Content, SendRequest, Timing } from "./content";
+import type { SendRequest, Timing } from "./content";
+import { holdSeconds, releaseTime } from "./holds";
 import { identityOf } from "./identities";
 import { utcDate } from "./localTime";
 import { t } from "./messages";
+import type { Outgoing } from "./outgoing";
 
-export function sendRequest(emailId: string, content: Content, timing: Timing): SendRequest {
+/** In localStorage: the latest time at which the hold of this browser's last message ends. */
+const LAST_HOLD = "postino.hold";
+
+async function holdFor(jmap: Jmap, timing: Timing): Promise<SendRequest["envelope"]["mailFrom"]["parameters"]> {
+  if ("at" in timing && timing.at > Date.now()) {
+    const others = (await findPending(jmap)).map(({ sendAt }) => Date.parse(sendAt));
+    return { HOLDUNTIL: utcDate(releaseTime(timing.at, others)) };
+  }
+  const seconds = holdSeconds("at" in timing ? 0 : timing.undoSeconds, readItem<number>(LAST_HOLD) ?? 0, Date.now());
+  return seconds > 0 ? { HOLDFOR: String(seconds) } : null;
+}
+
+export async function sendRequest(jmap: Jmap, { emailId, content, timing }: Outgoing): Promise<SendRequest> {
+  if (!emailId) throw new Error(t.gone);
   const identity = identityOf(content.identityId);
-  const hold = "at" in timing ? { HOLDUNTIL: utcDate(timing.at) } : { HOLDFOR: String(timing.undoSeconds) };
   const rcptTo = distinct([...content.to, ...content.cc, ...content.bcc]).map(({ email }) => ({ email }));
-  const mailFrom = { email: identity.email, parameters: hold.HOLDFOR === "0" ? null : hold };
+  const mailFrom = { email: identity.email, parameters: await holdFor(jmap, timing) };
   return { startedAt: Date.now(), emailId, identityId: identity.id, envelope: { mailFrom, rcptTo } };
 }
 
 /** The server recognises a repeated request for a day. */
 const REPEAT_MS = 20 * 3600_000;
 
-export type Outcome = { submission: Pick<Submission, "id" | "undoStatus">; isFiled: boolean } | { refusal: Failure };
-
-const MOVE_DELAYS_MS = [0, 500, 2000];
-
-/** Moves a sent message out of Drafts. Returns whether that worked. */
-async function file(emailId: string, patch: object): Promise<boolean> {
-  for (const delay of MOVE_DELAYS_MS) {
-    await new Promise((resolve) => setTimeout(resolve, delay));
-    try {
-      await set("Email", inOwn({ update: { [emailId]: patch } }));
-      return true;
-    } catch (error) {
-      if (error instanceof JmapError && error.failure.type === "notFound") return true;
-    }
-  }
-  return false;
+export interface Accepted {
+  submission: Pick<Submission, "undoStatus" | "sendAt">;
+  isFiled: boolean;
 }
 
-/** Throws if it is unknown whether the message was sent. The same request must then be made again. */
-export async function submit({ startedAt, ...send }: SendRequest): Promise<Outcome> {
-  const filed = { mailboxIds: { [await ownMailboxId("sent")]: true }, "keywords/$draft": null };
-  let refusal: Failure = { type: "expired", description: t.notSentInTime };
-  if (Date.now() - startedAt < REPEAT_MS) {
-    try {
-      const given = { create: { send }, onSuccessUpdateEmail: { "#send": filed } };
-      const [{ created, notCreated }, moved] = await callWithImplicit<SetResponse<Submission>>(
-        "EmailSubmission/set",
-        given,
-      );
-      if (created?.send) {
-        const isMoved = moved && !moved.notUpdated?.[send.emailId];
-        return { submission: created.send, isFiled: isMoved || (await file(send.emailId, filed)) };
-      }
-      throw new JmapError(notCreated?.send ?? { type: "serverFail" });
-    } catch (error) {
-      if (isTemporary(error) || !(error instanceof JmapError)) throw error;
-      refusal = error.failure;
-    }
-  }
-  // A refusal of this attempt says nothing about an earlier one.
-  const submission = await findSubmission(send.emailId);
-  if (!submission) return { refusal };
-  return { submission, isFiled: await file(send.emailId, filed) };
+/** Moves a sent message out of Drafts. Returns false if the server refuses. */
+export function fileAsSent(jmap: Jmap, emailId: string): Promise<boolean> {
+  return moveTo("sent", emailId, jmap).then(
+    () => true,
+    (error) => (verdictOf(error) === "outage" ? Promise.reject(error) : false),
+  );
+}
+
+async function create(jmap: Jmap, { startedAt, ...send }: SendRequest): Promise<Accepted> {
+  if (Date.now() - startedAt >= REPEAT_MS) throw new Error(t.notSentInTime);
+  const given = { create: { send }, onSuccessUpdateEmail: { "#send": await patchFor("sent") } };
+  const [{ created, notCreated }, moved] = await jmap.callWithImplicit<SetResponse<Submission>>(
+    "EmailSubmission/set",
+    given,
+  );
+  if (!created?.send) throw new JmapError(notCreated?.send ?? { type: "serverFail" });
+  return { submission: created.send, isFiled: Boolean(moved && !moved.notUpdated?.[send.emailId]) };
+}
+
+/** After a temporary error, the message may have been sent. The same request must then be made again. */
+export async function submit(jmap: Jmap, request: SendRequest): Promise<Accepted> {
+  const { submission, isFiled } = await create(jmap, request).catch(async (error) => {
+    // A refusal of this attempt says nothing about an earlier one.
+    const earlier = !isTemporary(error) && (await findSubmission(request.emailId, jmap));
+    if (!earlier) throw error;
+    return { submission: earlier, isFiled: false };
+  });
+  const { HOLDFOR = 0, HOLDUNTIL } = request.envelope.mailFrom.parameters ?? {};
+  if (!HOLDUNTIL) writeItem(LAST_HOLD, Date.now() + Number(HOLDFOR) * 1000);
+  return { submission, isFiled: isFiled || (await fileAsSent(jmap, request.emailId)) };
 }

@@ -1,16 +1,23 @@
 // A draft's versions on the server. An Email cannot change, so a save creates one and destroys its earlier ones.
-import { batch, call, inOwn, JmapError, ref, set } from "../jmap/client";
+import type { Attempt, Lane } from "../actions";
+import { inOwn, type Jmap, JmapError, ref, within } from "../jmap/client";
 import type { Address, Email, GetResponse, SetResponse } from "../jmap/types";
 import { ownMailboxId } from "../mail/mailboxes";
-import { isValid } from "./addresses";
-import type { Attachment, Content, Snapshot } from "./content";
+import { isValid, toSaved } from "./addresses";
+import { type Attachment, type Content, newMessageId, type Snapshot, type Versioned, versionIds } from "./content";
 import { withImageParts } from "./dataImages";
+import { forgetUpload } from "./files";
 import { exportHtml, htmlToText } from "./html";
 import { identityOf } from "./identities";
 import { utcDate } from "./localTime";
 
 /** A random value that identifies a composer's versions, also one whose creation was never answered. */
 export const WRITER = "header:X-Draft-Writer:asText";
+
+export const laneOf = ({ writer }: { writer: string }): Lane => `local-${writer}`;
+
+/** The writes for one draft share a sequence, whichever lane runs them. So a late save cannot leave a stray version. */
+export const forDraft = (attempt: Attempt, draft: Versioned): Jmap => within({ ...attempt, lane: laneOf(draft) });
 
 /** With this browser's offset from UTC. */
 function localDate(ms: number): string {
@@ -25,9 +32,10 @@ const oneLine = (text: string): string => text.replace(/\p{Cc}+/gu, " ");
 const fileType = (type: string): string =>
   /^(?!multipart\/)[\w.+-]{1,127}\/[\w.+-]{1,127}$/i.test(type) ? type : "application/octet-stream";
 
-function addresses(list: Address[] | null): Address[] | null {
-  const valid = (list ?? []).filter(isValid).map(({ name, email }) => ({ name: name ? oneLine(name) : null, email }));
-  return valid.length ? valid : null;
+function addresses(list: Address[]): Address[] | null {
+  return list.length
+    ? list.map(toSaved).map(({ name, email }) => ({ name: name ? oneLine(name) : null, email }))
+    : null;
 }
 
 function bodyOf({ format, body, attachments }: Content): { parts: object; attached: Attachment[] } {
@@ -58,7 +66,11 @@ export interface Version {
   blobs: Map<string, string>;
 }
 
-export async function createVersion({ messageId, writer, content }: Snapshot, date: number): Promise<Version> {
+export async function createVersion(
+  { call, set }: Jmap,
+  { messageId, writer, content }: Snapshot,
+  date: number,
+): Promise<Version> {
   const identity = identityOf(content.identityId);
   const { parts, attached } = bodyOf(await withImageParts(content, identity.email));
   const draft = {
@@ -68,8 +80,8 @@ export async function createVersion({ messageId, writer, content }: Snapshot, da
     [WRITER]: writer,
     inReplyTo: content.inReplyTo,
     references: content.references,
-    from: addresses([identity]),
-    replyTo: addresses(identity.replyTo),
+    from: addresses([identity].filter(isValid)),
+    replyTo: addresses(identity.replyTo?.filter(isValid) ?? []),
     to: addresses(content.to),
     cc: addresses(content.cc),
     bcc: addresses(content.bcc),
@@ -95,7 +107,25 @@ export async function createVersion({ messageId, writer, content }: Snapshot, da
   return { emailId, blobs };
 }
 
-export interface Versions {
+/** The draft with a new version. Store it before the earlier versions and their blobs are destroyed. */
+export function withVersion<T extends Snapshot>(draft: T, { emailId, blobs }: Version): T {
+  const attachments = draft.content.attachments.map((file) => ({
+    ...file,
+    blobId: blobs.get(file.key) ?? file.blobId,
+  }));
+  const content = { ...draft.content, attachments };
+  return { ...draft, content, emailId, replaced: versionIds(draft), isOutsideDrafts: false };
+}
+
+/** Separates the attachments whose blobs an error of `createVersion` reports as lost. They need a new upload. */
+export function takeLost({ attachments }: Content, error: unknown): Record<"lost" | "attachments", Attachment[]> {
+  const blobIds = error instanceof JmapError ? [error.failure.notFound].flat() : [];
+  const lost = attachments.filter(({ blobId }) => blobIds.includes(blobId));
+  for (const { key } of lost) forgetUpload(key);
+  return { lost, attachments: attachments.filter((file) => !lost.includes(file)) };
+}
+
+interface Versions {
   /** Those that this composer opened or wrote. A version that was sent is no longer a draft, and is not listed. */
   own: string[];
   /** Whether Drafts has a version that this composer neither opened nor wrote. */
@@ -104,9 +134,9 @@ export interface Versions {
   isGone: boolean;
 }
 
-export async function findVersions(snapshot: Snapshot): Promise<Versions> {
-  const { messageId, emailId, writer, replaced = [] } = snapshot;
-  const known = emailId ? [...replaced, emailId] : replaced;
+async function findVersions({ batch }: Jmap, snapshot: Versioned): Promise<Versions> {
+  const { messageId, emailId, writer } = snapshot;
+  const known = versionIds(snapshot);
   const drafts = await ownMailboxId("drafts");
   const properties = ["messageId", "keywords", "mailboxIds", WRITER];
   type Found = GetResponse<Email & { [WRITER]: string | null }>;
@@ -126,16 +156,28 @@ export async function findVersions(snapshot: Snapshot): Promise<Versions> {
   };
 }
 
-export async function isInSent(messageId: string): Promise<boolean> {
+/** If another client has changed, sent or deleted the draft: the changes that make this one a new message. */
+export async function findConflict(
+  jmap: Jmap,
+  snapshot: Snapshot,
+  { isSent } = { isSent: false },
+): Promise<Required<Pick<Snapshot, "conflict" | "messageId" | "emailId" | "replaced">> | undefined> {
+  const { own, hasForeign, isGone } = await findVersions(jmap, snapshot);
+  if (!hasForeign && !isGone && !isSent) return undefined;
+  const messageId = newMessageId(identityOf(snapshot.content.identityId).email);
+  return { conflict: hasForeign ? "changed" : "gone", messageId, emailId: null, replaced: own };
+}
+
+export async function isInSent({ call }: Jmap, messageId: string): Promise<boolean> {
   const filter = { inMailbox: await ownMailboxId("sent"), header: ["Message-ID", messageId] };
   return (await call<{ ids: string[] }>("Email/query", inOwn({ filter, limit: 1 }))).ids.length > 0;
 }
 
 /** Destroys this composer's versions, except `keep`. */
-export async function destroyVersions(snapshot: Snapshot, keep: string | null): Promise<void> {
-  const destroy = (await findVersions(snapshot)).own.filter((id) => id !== keep);
+export async function destroyVersions(jmap: Jmap, snapshot: Versioned, keep: string | null): Promise<void> {
+  const destroy = (await findVersions(jmap, snapshot)).own.filter((id) => id !== keep);
   if (!destroy.length) return;
-  const { notDestroyed } = await call<SetResponse>("Email/set", inOwn({ destroy }));
+  const { notDestroyed } = await jmap.call<SetResponse>("Email/set", inOwn({ destroy }));
   const failure = Object.values(notDestroyed ?? {}).find(({ type }) => type !== "notFound");
   if (failure) throw new JmapError(failure);
 }

@@ -3,10 +3,13 @@ import { Mail, Pencil } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { compose } from "../compose";
+import { OutboxBanner } from "../compose/OutboxLink";
 import { openShared, sharedId } from "../jmap/accounts";
+import { searchTitle } from "../labels/Labels";
 import { Button } from "../shared/Button";
 import { Dialog } from "../shared/Dialog";
 import { count } from "../shared/format";
+import { useLoad } from "../shared/hooks";
 import { isOffline } from "../shared/http";
 import { route } from "../shared/router";
 import { Await, Empty } from "../shared/Status";
@@ -16,7 +19,7 @@ import { AreaLinks } from "./AreaLinks";
 import { area, t as areas } from "./areas";
 import { Header } from "./Header";
 import { HelpDialog } from "./HelpDialog";
-import { LazyPage, useScript } from "./LazyPage";
+import { LazyPage } from "./LazyPage";
 import { ListPane } from "./ListPane";
 import { MoveDialog } from "./MoveDialog";
 import { findRole, nameOf } from "./mailboxes";
@@ -26,11 +29,17 @@ import { Sidebar } from "./Sidebar";
 import { onShortcut } from "./shortcuts";
 import { openThread } from "./thread";
 import { VacationBanner } from "./VacationBanner";
-import { currentMailbox, isRecovery, isSettings, isSplit } from "./view";
+import { currentMailbox, isOutbox, isRecovery, isSettings, isSplit } from "./view";
 
 function title(): string {
   const unread = findRole("inbox")?.unreadEmails;
-  const other = isSettings.value ? t.settings : isRecovery.value ? t.recover : t.results;
+  const other = isSettings.value
+    ? t.settings
+    : isRecovery.value
+      ? t.recover
+      : isOutbox.value
+        ? t.outbox
+        : searchTitle();
   const page = area.value !== "mail" ? areas[area.value] : currentMailbox.value ? nameOf(currentMailbox.value) : other;
   return `${unread ? `(${count(unread)}) ` : ""}${page} – ${openShared.value?.address ?? "Postino"}`;
 }
@@ -42,15 +51,19 @@ async function loadReader(): Promise<typeof import("./Conversation")> {
 }
 
 function Page(): JSX.Element {
-  const reader = useScript(loadReader);
+  const reader = useLoad(loadReader);
   if (area.value !== "mail") return <LazyPage name={area.value} />;
   const thread = openThread.value;
   return (
     <>
       {!isPhone.value && <Sidebar />}
-      {isSettings.value || isRecovery.value ? (
+      {isSettings.value || isRecovery.value || isOutbox.value ? (
         <main class="panes settings-pane" tabIndex={-1}>
-          {!sharedId && <LazyPage name={isSettings.value ? "settings" : "recover"} />}
+          {isOutbox.value ? (
+            <LazyPage name="outbox" />
+          ) : (
+            !sharedId && <LazyPage name={isSettings.value ? "settings" : "recover"} />
+          )}
         </main>
       ) : (
         <main class="panes" tabIndex={-1}>
@@ -97,6 +110,7 @@ export function Shell(): JSX.Element {
         <Page />
         <div class="connection" role="status">
           {sharedId ? <SharedBanner /> : <VacationBanner />}
+          {(isPhone.value || area.value !== "mail") && <OutboxBanner />}
           {isOffline.value && <div class="notice tone-warning">{t.offline}</div>}
         </div>
         {isPhone.value && !thread && <AreaLinks />}

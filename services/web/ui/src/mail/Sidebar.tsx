@@ -1,6 +1,7 @@
 import { ArchiveRestore, FolderPlus, Pencil, Star } from "lucide-preact";
 import type { JSX } from "preact";
 import { compose } from "../compose";
+import { OutboxFolder } from "../compose/OutboxLink";
 import { sharedId } from "../jmap/accounts";
 import { session } from "../jmap/client";
 import { LabelLinks } from "../labels/Labels";
@@ -16,6 +17,8 @@ import { isRecovery, RECOVERY_HREF, STARRED, searchHref, searchText } from "./vi
 /** `onLeave` closes the drawer that holds it on a phone. */
 export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
   const top = mailboxes.value.filter(({ parentId }) => !parentId);
+  const folders = top.map((mailbox) => <Folder key={mailbox.id} mailbox={mailbox} depth={0} onLeave={onLeave} />);
+  const ownFrom = top.findLastIndex(({ role }) => role) + 1;
   const isStarred = searchText.value === STARRED;
   return (
     <nav class="sidebar" aria-label={t.folders}>
@@ -27,9 +30,9 @@ export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
       <div class="folders">
         <AccountList />
         <ul>
-          {top.map((mailbox) => (
-            <Folder key={mailbox.id} mailbox={mailbox} depth={0} onLeave={onLeave} />
-          ))}
+          {folders.slice(0, ownFrom)}
+          <OutboxFolder onLeave={onLeave} />
+          {folders.slice(ownFrom)}
           <li class={isStarred ? "folder is-current" : "folder"}>
             <a class="row" href={searchHref(STARRED)} aria-current={isStarred ? "page" : undefined} onClick={onLeave}>
               <Star size={16} aria-hidden />

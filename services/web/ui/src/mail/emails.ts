@@ -40,12 +40,15 @@ export interface Change {
 
 /** Changes by email id that are shown before the server has confirmed them, oldest first. */
 export const pending = signal<Map<string, Change>[]>([]);
+/** The same for drafts that wait to be sent or discarded. */
+export const hiddenDrafts = signal<Map<string, Change>[]>([]);
 
 function changed(members: IdSet, change: Record<string, boolean> = {}): IdSet {
   return Object.fromEntries(Object.entries({ ...members, ...change }).filter(([, is]) => is)) as IdSet;
 }
 
-export const withPending = <T extends Filed>(email: T): T => withChanges(email, pending.value);
+export const withPending = <T extends Filed>(email: T): T =>
+  withChanges(email, [...pending.value, ...hiddenDrafts.value]);
 
 export function withChanges<T extends Filed>(email: T, all: Map<string, Change>[]): T {
   let { mailboxIds, keywords } = email;

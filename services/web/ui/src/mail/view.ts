@@ -1,4 +1,4 @@
-// The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT, #/settings/PAGE and #/recover.
+// The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT, #/settings/PAGE, #/outbox and #/recover.
 // A list also takes `unread=1` and `sort=ORDER`.
 
 import { computed, signal } from "@preact/signals";
@@ -24,6 +24,8 @@ document.addEventListener("visibilitychange", () => {
 export const isSettings = computed(() => route.value.path[0] === "settings");
 export const isRecovery = computed(() => route.value.path[0] === "recover");
 export const RECOVERY_HREF = href(["recover"]);
+export const isOutbox = computed(() => route.value.path[0] === "outbox");
+export const OUTBOX_HREF = href(["outbox"]);
 
 /** Undefined outside a search. */
 export const searchText = computed(() => {

@@ -1,4 +1,5 @@
-import { batch, JmapError, ref, set } from "../jmap/client";
+import { perform } from "../actions";
+import { direct, inOwn, type Jmap, ref, unless, within } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
 import { ownMailboxId } from "../mail/mailboxes";
 import { t } from "./messages";
@@ -24,7 +25,7 @@ interface Details {
 const PROPERTIES = ["sendAt", "undoStatus", "deliveryStatus", "deliveryDetails"];
 
 /** The email's latest submission that was not canceled. */
-export async function findSubmission(emailId: string): Promise<Submission | undefined> {
+export async function findSubmission(emailId: string, { batch } = direct): Promise<Submission | undefined> {
   const [, { list }] = await batch<[unknown, GetResponse<Submission>]>(
     ["EmailSubmission/query", { filter: { emailIds: [emailId] } }],
     ["EmailSubmission/get", { "#ids": ref(0, "EmailSubmission/query", "/ids"), properties: PROPERTIES }],
@@ -33,15 +34,25 @@ export async function findSubmission(emailId: string): Promise<Submission | unde
   return live.toSorted((a, b) => Date.parse(b.sendAt) - Date.parse(a.sendAt))[0];
 }
 
-/** Cancels a delayed message and moves it back to Drafts. */
+/** Makes an email a draft, or a sent message. */
+export async function patchFor(role: "drafts" | "sent"): Promise<object> {
+  return { mailboxIds: { [await ownMailboxId(role)]: true }, "keywords/$draft": role === "drafts" || null };
+}
+
+export async function moveTo(role: "drafts" | "sent", emailId: string, { set }: Jmap): Promise<void> {
+  await set("Email", inOwn({ update: { [emailId]: await patchFor(role) } })).catch(unless("notFound"));
+}
+
+/** Cancels a delayed message and moves it back to Drafts. False if it has left. */
+export async function cancelSubmission(id: string, { set }: Jmap): Promise<boolean> {
+  const given = {
+    update: { [id]: { undoStatus: "canceled" } },
+    onSuccessUpdateEmail: { [id]: await patchFor("drafts") },
+  };
+  return Boolean(await set("EmailSubmission", given).catch(unless("cannotUnsend")));
+}
+
+/** The same as an action, which throws if it is too late. */
 export async function unsend(id: string): Promise<void> {
-  const draft = { mailboxIds: { [await ownMailboxId("drafts")]: true }, "keywords/$draft": true };
-  try {
-    await set("EmailSubmission", {
-      update: { [id]: { undoStatus: "canceled" } },
-      onSuccessUpdateEmail: { [id]: draft },
-    });
-  } catch (error) {
-    throw error instanceof JmapError && error.failure.type === "cannotUnsend" ? new Error(t.tooLate) : error;
-  }
+  if (!(await perform("urgent", (attempt) => cancelSubmission(id, within(attempt))))) throw new Error(t.tooLate);
 }

@@ -113,14 +113,19 @@ export const compose: Texts["compose"] = {
   noRecipients: "Geben Sie mindestens einen Empfänger an.",
   invalidAddress: (text) => `„${text}“ ist keine E-Mail-Adresse.`,
   unsure: "Der Server hat die Nachricht noch nicht bestätigt. Postino versucht es weiter und sendet sie nur einmal.",
-  outbox: "Postausgang",
+  aboutOutbox:
+    "Diese Nachrichten werden der Reihe nach gesendet, sobald der Server erreichbar ist. Lassen Sie Postino geöffnet.",
+  outboxEmpty: "Keine Nachrichten warten.",
+  waiting: "Wartet",
+  unconfirmed: "Nicht bestätigt",
+  canceling: "Wird abgebrochen…",
+  canceled: "Die Nachricht wurde nicht gesendet. Sie ist wieder ein Entwurf.",
+  maybeSent: "Die Nachricht wurde vielleicht gesendet. Prüfen Sie „Gesendet“, bevor Sie sie erneut senden.",
   queued:
     "Die Nachricht liegt im Postausgang. Sie wird gesendet, sobald der Server erreichbar und Postino geöffnet ist.",
   unqueue: "Senden abbrechen",
   leftOutbox: "Eine Nachricht im Postausgang konnte nicht gesendet werden. Sie ist wieder ein Entwurf.",
   notResumed: "Diese Nachricht lag im Postausgang. Senden Sie sie erneut, falls kein anderer Tab sie gesendet hat.",
-  filesOffline:
-    "Die Nachricht wurde nicht gesendet: Anhänge brauchen eine Verbindung. Entfernen Sie sie, oder senden Sie später.",
   notSent: (reason) => `Die Nachricht wurde nicht gesendet. ${reason}`,
   notSentInTime: "Der Server war nicht rechtzeitig erreichbar.",
   reasons: {
