@@ -26,7 +26,7 @@ mod span;
 mod tree;
 mod wire_name;
 
-pub use config::ImapConfig;
+pub use config::{ImapConfig, ImapExtraConfig};
 pub(crate) use server::Server;
 
 #[cfg(test)]

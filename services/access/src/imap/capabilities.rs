@@ -2,6 +2,7 @@
 
 use postino_client::credential::sasl::{OAUTHBEARER, SCRAM};
 
+use super::failure::Failure;
 use super::session::{Session, Stage};
 
 /// Advertised before login too: some clients ask only once.
@@ -53,10 +54,56 @@ pub(super) const EXTENSIONS: &[&str] = &[
     "PARTIAL",
 ];
 
+/// Extensions, and those that imply or need them.
+const DEPENDENTS: &[(&str, &[&str])] = &[
+    ("ENABLE", &["IMAP4rev2", "UTF8=ACCEPT", "QRESYNC"]),
+    ("CONDSTORE", &["QRESYNC"]),
+    ("ACL", &["RIGHTS=texk"]),
+    ("SPECIAL-USE", &["CREATE-SPECIAL-USE"]),
+    ("LIST-EXTENDED", &["LIST-STATUS"]),
+    ("QUOTA", &["QUOTA=RES-STORAGE", "QUOTA=RES-MESSAGE"]),
+    ("ESEARCH", &["SEARCHRES", "ESORT", "PARTIAL"]),
+    ("SORT", &["SORT=DISPLAY", "ESORT"]),
+];
+
+/// Whether `imap_extra.hidden_capabilities` may have this name.
+pub(super) fn can_hide(name: &str) -> bool {
+    contains(EXTENSIONS, name) && !name.eq_ignore_ascii_case("IMAP4rev1")
+}
+
+/// The extensions without the hidden ones and their dependents.
+pub(super) fn without(hidden: &[String]) -> Vec<&'static str> {
+    let mut names = EXTENSIONS.to_vec();
+    names.retain(|name| !contains(hidden, name));
+    for (_, dependents) in DEPENDENTS.iter().filter(|it| contains(hidden, it.0)) {
+        names.retain(|name| !dependents.contains(name));
+    }
+    names
+}
+
+fn contains(names: &[impl AsRef<str>], name: &str) -> bool {
+    names
+        .iter()
+        .any(|it| it.as_ref().eq_ignore_ascii_case(name))
+}
+
 impl Session {
+    /// Whether an extension is advertised, and so may be turned on.
+    pub(super) fn offers(&self, name: &str) -> bool {
+        contains(&self.server.extensions, name)
+    }
+
+    /// Refuses a command that would turn a hidden extension on.
+    pub(super) fn require_offered(&self, name: &str) -> Result<(), Failure> {
+        match self.offers(name) {
+            true => Ok(()),
+            false => Err(Failure::bad("this extension is turned off")),
+        }
+    }
+
     /// The capabilities in the session's present state.
     pub(super) fn capabilities(&self) -> Vec<&'static str> {
-        let mut names = EXTENSIONS.to_vec();
+        let mut names = self.server.extensions.clone();
         names.push(self.server.append_limit);
         if matches!(self.stage, Stage::NotAuthenticated) {
             if self.link.tls().is_none() && self.server.tls.is_some() {
@@ -76,5 +123,21 @@ impl Session {
             }
         }
         names
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_extensions_can_be_hidden() {
+        for (name, dependents) in DEPENDENTS {
+            assert!(can_hide(name), "{name}");
+            assert!(dependents.iter().all(|it| EXTENSIONS.contains(it)));
+        }
+        for name in ["imap4rev1", "STARTTLS", "LOGINDISABLED", "UTF8", ""] {
+            assert!(!can_hide(name), "{name}");
+        }
     }
 }

@@ -1,8 +1,30 @@
-//! Section `[access.imap]`.
+//! Sections `[access.imap]` and `[imap_extra]`.
 
 use postino_config::{ByteSize, Duration, SettingError};
 use postino_imap::Limits;
 use serde::{Deserialize, Serialize};
+
+use super::capabilities::can_hide;
+
+/// Section `[imap_extra]`: workarounds for IMAP clients.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ImapExtraConfig {
+    /// Extensions that are not advertised and cannot be enabled, such as "UTF8=ACCEPT".
+    pub hidden_capabilities: Vec<String>,
+}
+
+impl ImapExtraConfig {
+    /// Checks what the types cannot.
+    pub fn check(&self) -> Result<(), SettingError> {
+        let rules = [(
+            self.hidden_capabilities.iter().all(|name| can_hide(name)),
+            "hidden_capabilities takes IMAP4rev2 and the extensions in imap.md, except APPENDLIMIT",
+        )];
+        postino_config::check("imap_extra", &rules)
+    }
+}
 
 /// Section `[access.imap]`: limits and timeouts of IMAP sessions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

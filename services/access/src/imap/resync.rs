@@ -12,11 +12,13 @@ use crate::cache::{Delta, runs};
 impl Session {
     /// For every command that enables CONDSTORE. The first one reports the HIGHESTMODSEQ of the
     /// selected mailbox (section 3.1).
-    pub(super) fn enable_cond_store(&mut self) {
+    pub(super) fn enable_cond_store(&mut self) -> Result<(), Failure> {
+        self.require_offered("CONDSTORE")?;
         let before = std::mem::replace(&mut self.cond_store, CondStore::On);
         if let (CondStore::Off, Stage::Selected(_, selected)) = (before, &self.stage) {
             notify::put_highest(self.link.out(), selected.complete);
         }
+        Ok(())
     }
 
     /// For the parameters of QRESYNC (sections 3.2.5 and 3.2.6).

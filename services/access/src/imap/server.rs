@@ -11,6 +11,7 @@ use postino_telemetry::Registry;
 use tokio::net::TcpListener;
 
 use super::ImapConfig;
+use super::capabilities;
 use super::metrics::Metrics;
 use super::session::Session;
 use crate::cache::Cache;
@@ -21,6 +22,8 @@ use crate::watch::Watches;
 /// What all IMAP sessions of the process share.
 pub(crate) struct Server {
     pub(super) config: ImapConfig,
+    /// The extensions that are not hidden.
+    pub(super) extensions: Vec<&'static str>,
     /// The capability `APPENDLIMIT=n` (RFC 7889).
     pub(super) append_limit: &'static str,
     /// For messages that are appended.
@@ -46,6 +49,7 @@ impl Server {
         registry: &Registry,
     ) -> Self {
         Self {
+            extensions: capabilities::EXTENSIONS.to_vec(),
             // Capabilities are static texts, and a process has one server.
             append_limit: format!("APPENDLIMIT={}", config.max_append.get()).leak(),
             cache: Cache::new(config.cache),
@@ -59,6 +63,12 @@ impl Server {
             metrics: Metrics::new(registry),
             trainer: None,
         }
+    }
+
+    /// Hides these extensions.
+    pub(crate) fn hiding(self, hidden: &[String]) -> Self {
+        let extensions = capabilities::without(hidden);
+        Self { extensions, ..self }
     }
 
     /// Passes the results of MOVE, COPY and STORE to the trainer.

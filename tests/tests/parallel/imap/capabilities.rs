@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use postino_tests::imap::Imap;
-use postino_tests::{BOB, PASSWORD};
+use postino_tests::{BOB, PASSWORD, Postino};
 
 use crate::imap::servers;
 
@@ -29,6 +29,33 @@ async fn every_extension_is_advertised_and_documented() -> Result<()> {
     for name in advertised {
         let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '=');
         assert!(MANUAL.contains(name), "not documented: {name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_hidden_extension_cannot_be_enabled() -> Result<()> {
+    let hidden = r#"["utf8=accept", "IMAP4rev2", "CONDSTORE", "COMPRESS=DEFLATE", "NOTIFY"]"#;
+    let postino = Postino::builder().set("imap_extra.hidden_capabilities", hidden);
+    let postino = postino.start().await?;
+    let mut imap = Imap::login(postino.imap(), BOB, PASSWORD).await?;
+    let advertised = imap.ok("CAPABILITY").await?;
+    assert!(advertised.find("IDLE").is_some());
+    for name in ["UTF8=ACCEPT", "IMAP4rev2", "CONDSTORE", "QRESYNC"] {
+        let enabled = imap.ok(&format!("ENABLE {name}")).await?;
+        assert!(advertised.find(name).is_none(), "{name}");
+        assert!(enabled.find(name).is_none(), "{name}");
+    }
+    imap.ok("SELECT INBOX").await?;
+    for command in [
+        "COMPRESS DEFLATE",
+        "NOTIFY NONE",
+        "STATUS INBOX (HIGHESTMODSEQ)",
+        "UID FETCH 1 (MODSEQ)",
+        "SELECT INBOX (CONDSTORE)",
+    ] {
+        let tagged = imap.command(command).await?.tagged;
+        assert!(tagged.ends_with("is turned off"), "{command}: {tagged}");
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use crate::imap::session::Session;
 
 /// The answer is the last that is sent uncompressed, so it is not left to the caller.
 pub(in crate::imap) async fn run(session: &mut Session, tag: &Tag, algorithm: &str) -> Outcome {
+    session.require_offered("COMPRESS=DEFLATE")?;
     if algorithm != "DEFLATE" {
         return Err(Failure::bad("unknown compression algorithm"));
     }

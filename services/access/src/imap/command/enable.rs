@@ -5,14 +5,15 @@ use postino_imap::response;
 use crate::imap::failure::{Done, Outcome};
 use crate::imap::session::Session;
 
-/// What is unknown is ignored (section 3.1).
+/// What is unknown or hidden is ignored (section 3.1).
 pub(in crate::imap) fn run(session: &mut Session, capabilities: &[String]) -> Outcome {
     let mut enabled = Vec::new();
     for name in capabilities {
         match name.as_str() {
-            "CONDSTORE" => session.enable_cond_store(),
+            name if !session.offers(name) => continue,
+            "CONDSTORE" => session.enable_cond_store()?,
             "QRESYNC" => {
-                session.enable_cond_store();
+                session.enable_cond_store()?;
                 session.enabled.qresync = true;
             }
             "UTF8=ACCEPT" => session.enabled.utf8 = true,

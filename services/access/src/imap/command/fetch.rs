@@ -90,7 +90,7 @@ pub(in crate::imap) async fn run(
         items.push(Item::Base(FetchItem::ModSeq));
     }
     if items.contains(&Item::Base(FetchItem::ModSeq)) {
-        session.enable_cond_store();
+        session.enable_cond_store()?;
     }
     let plan = Plan::new(items, numbering, access);
     if plan.is_only_uid() {

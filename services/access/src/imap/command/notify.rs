@@ -9,6 +9,7 @@ use crate::imap::session::{Session, Stage};
 use crate::imap::{events, notify};
 
 pub(in crate::imap) async fn run(session: &mut Session, request: Notify) -> Outcome {
+    session.require_offered("NOTIFY")?;
     if request.unsupported {
         return Err(Failure::no(Code::BadEvent, "this event is not supported"));
     }

@@ -46,7 +46,7 @@ async fn answer(
 ) -> Outcome {
     let matcher = prepare(session, search)?;
     if matcher.has_mod_seq() {
-        session.enable_cond_store();
+        session.enable_cond_store()?;
     }
     let reader = Reader {
         mailbox: session.mailbox()?,

@@ -33,7 +33,7 @@ pub(in crate::imap) async fn run(session: &mut Session, select: Select, access: 
         session.require_qresync()?;
     }
     if select.cond_store {
-        session.enable_cond_store();
+        session.enable_cond_store()?;
     }
     let place = Place::find(&session.store()?, &select.mailbox, Rights::READ).await?;
     let (state, selected) = open(session, &place, access).await?;

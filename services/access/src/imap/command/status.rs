@@ -54,7 +54,7 @@ pub(super) async fn put(
             }
             StatusAttribute::Base(StatusItem::HighestModSeq) => {
                 // RFC 7162 section 3.1: this enables CONDSTORE.
-                session.enable_cond_store();
+                session.enable_cond_store()?;
                 state.highest_mod_seq
             }
             StatusAttribute::AppendLimit => session.server.config.max_append.get(),

@@ -34,7 +34,7 @@ pub(in crate::imap) async fn run(
     let batches = selected.view.batches(&selection, BATCH_OF_ROWS);
     let condition = store.unchanged_since;
     if condition.is_some() {
-        session.enable_cond_store();
+        session.enable_cond_store()?;
     }
     let change = Change { numbering, store };
     let mut modified = Selection::default();

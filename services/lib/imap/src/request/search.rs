@@ -9,6 +9,7 @@ mod tests;
 use encoding_rs::{Encoding, UTF_8};
 
 pub use key::Key;
+use key::Strings;
 
 use super::Window;
 use crate::command::{self, Charset};
@@ -176,7 +177,7 @@ impl Search {
         let returns = Returns::parse(cursor)?;
         let charset = match cursor.take_word("CHARSET") {
             true => charset(cursor)?,
-            false => Some(UTF_8),
+            false => Some(Strings::Unlabelled),
         };
         Ok(Self {
             order: Order::Mailbox,
@@ -253,22 +254,19 @@ fn criterion(cursor: &mut Cursor<'_>) -> Parsed<Criterion> {
 }
 
 /// A charset name between spaces; `None` if it is unknown.
-fn charset(cursor: &mut Cursor<'_>) -> Parsed<Option<&'static Encoding>> {
+fn charset(cursor: &mut Cursor<'_>) -> Parsed<Option<Strings>> {
     spaces(cursor)?;
     let name = cursor.astring_bytes()?;
     spaces(cursor)?;
     // Clients send UTF-8 under this label, which encoding_rs reads as windows-1252.
     Ok(match name.eq_ignore_ascii_case(b"US-ASCII") {
-        true => Some(UTF_8),
-        false => Encoding::for_label_no_replacement(&name),
+        true => Some(Strings::In(UTF_8)),
+        false => Encoding::for_label_no_replacement(&name).map(Strings::In),
     })
 }
 
 /// The keys up to the end of the command.
-fn program(
-    cursor: &mut Cursor<'_>,
-    charset: Option<&'static Encoding>,
-) -> Parsed<Option<Vec<Key>>> {
+fn program(cursor: &mut Cursor<'_>, charset: Option<Strings>) -> Parsed<Option<Vec<Key>>> {
     let Some(charset) = charset else {
         cursor.word(|_| true, "a search key is missing")?;
         return Ok(None);

@@ -1,12 +1,20 @@
 //! Search keys, with those of the extensions.
 
-use encoding_rs::Encoding;
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 use super::spaces;
 use crate::command::{HEADER_KEYS, SearchKey};
 use crate::cursor::{Cursor, Parsed, SyntaxError};
 use crate::date::Date;
 use crate::sequence::SequenceSet;
+
+/// The charset of a search's strings.
+#[derive(Clone, Copy)]
+pub(super) enum Strings {
+    In(&'static Encoding),
+    /// UTF-8, or else Latin-1, which Jakarta Mail sends after it has enabled UTF8=ACCEPT.
+    Unlabelled,
+}
 
 /// One condition of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,10 +49,7 @@ pub enum Key {
 
 impl Key {
     /// Reads a key that is not `NOT`, `OR` or a list.
-    pub(super) fn parse_simple(
-        cursor: &mut Cursor<'_>,
-        charset: &'static Encoding,
-    ) -> Parsed<Self> {
+    pub(super) fn parse_simple(cursor: &mut Cursor<'_>, charset: Strings) -> Parsed<Self> {
         match cursor.peek() {
             Some(b'0'..=b'9' | b'*') => {
                 SequenceSet::parse(cursor).map(|set| Self::Base(SearchKey::Sequence(set)))
@@ -53,7 +58,7 @@ impl Key {
         }
     }
 
-    fn parse_named(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Self> {
+    fn parse_named(cursor: &mut Cursor<'_>, charset: Strings) -> Parsed<Self> {
         let name = cursor.keyword()?;
         let name = name.as_str();
         match (name, SearchKey::without_argument(name)) {
@@ -86,9 +91,14 @@ impl Key {
     }
 }
 
-fn text(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Box<str>> {
+fn text(cursor: &mut Cursor<'_>, charset: Strings) -> Parsed<Box<str>> {
     let octets = cursor.astring_bytes()?;
-    let text = charset.decode_without_bom_handling_and_without_replacement(&octets);
+    let encoding = match charset {
+        Strings::In(encoding) => encoding,
+        Strings::Unlabelled if std::str::from_utf8(&octets).is_ok() => UTF_8,
+        Strings::Unlabelled => WINDOWS_1252,
+    };
+    let text = encoding.decode_without_bom_handling_and_without_replacement(&octets);
     text.map(Into::into)
         .ok_or(SyntaxError("a string is not valid in the search's charset"))
 }

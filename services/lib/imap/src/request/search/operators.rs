@@ -6,9 +6,7 @@
 
 use std::collections::LinkedList;
 
-use encoding_rs::Encoding;
-
-use super::{Key, skip_spaces, spaces};
+use super::{Key, Strings, skip_spaces, spaces};
 use crate::cursor::{Cursor, Parsed, SyntaxError};
 
 /// An operator that lacks an operand.
@@ -67,7 +65,7 @@ fn any_of(mut keys: Vec<Key>) -> Key {
 }
 
 /// Reads one key with all its operands.
-pub(super) fn parse(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Key> {
+pub(super) fn parse(cursor: &mut Cursor<'_>, charset: Strings) -> Parsed<Key> {
     let mut parser = Parser::default();
     loop {
         while parser.open_operator(cursor)? {}

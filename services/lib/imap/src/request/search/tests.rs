@@ -62,6 +62,9 @@ fn strings_are_decoded_from_their_charset() {
             "café",
         ),
         (b"SEARCH CHARSET US-ASCII BODY \"caf\xc3\xa9\"", "café"),
+        (b"SEARCH BODY caf\xc3\xa9", "café"),
+        (b"SEARCH BODY caf\xe9", "café"),
+        (b"SEARCH BODY {5}\r\nGr\xf6\xdfe", "Größe"),
         (b"SORT (DATE) koi8-r BODY \"\xc4\xc1\"", "да"),
         (b"THREAD REFS Shift_JIS BODY {2}\r\n\x95\\", "表"),
         (
@@ -132,7 +135,7 @@ fn invalid_searches_are_refused() {
     ] {
         assert!(parse(command).is_err(), "{command}");
     }
-    assert!(parse(b"SEARCH BODY caf\xe9").is_err());
+    assert!(parse(b"SEARCH CHARSET UTF-8 BODY caf\xe9").is_err());
 }
 
 #[test]
