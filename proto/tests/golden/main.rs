@@ -67,6 +67,7 @@ fn envelopes_are_golden() {
         authenticated_address: "g@h".into(),
         ingress: "n".into(),
         relay_listener: false,
+        list_signer: String::new(),
         grant: None,
     };
     let envelope = Envelope {

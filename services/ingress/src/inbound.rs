@@ -61,6 +61,8 @@ pub struct InboundConfig {
     /// Whether the spam filter judges the sender's domain and display name, and lets a DMARC pass excuse
     /// reverse DNS and HELO: "on", "off", or "auto", which is on unless the cluster was created before 0.5.0.
     pub sender_checks: InboundSwitch,
+    /// Domains of mailing lists. Through `listen.relay`, an envelope sender in one of them may use any From.
+    pub list_domains: Vec<String>,
 }
 
 impl Default for InboundConfig {
@@ -79,6 +81,7 @@ impl Default for InboundConfig {
             network_size_per_day: ByteSize::gib(100),
             mailbox_size_per_day: ByteSize::gib(3),
             sender_checks: InboundSwitch::Auto,
+            list_domains: Vec::new(),
         }
     }
 }
@@ -110,6 +113,7 @@ impl InboundConfig {
     pub fn check(&self) -> Result<(), SettingError> {
         let is_narrow = |networks: &[IpNet]| networks.iter().all(|it| it.prefix_len() > 0);
         let mut ids = self.gateway_authserv_ids.iter();
+        let mut lists = self.list_domains.iter();
         let rules = [
             (
                 is_narrow(&self.gateways),
@@ -123,6 +127,10 @@ impl InboundConfig {
                 ids.all(|id| id.parse::<Domain>().is_ok()),
                 "gateway_authserv_ids must be host names",
             ),
+            (
+                lists.all(|name| name.parse::<Domain>().is_ok()),
+                "list_domains must be domain names, without patterns",
+            ),
         ];
         postino_config::check("inbound", &rules)
     }
@@ -131,6 +139,11 @@ impl InboundConfig {
     #[doc(hidden)]
     pub fn is_internal(&self, address: IpAddr) -> bool {
         self.peer_at(address) == Peer::Internal
+    }
+
+    pub(crate) fn is_list_domain(&self, domain: &Domain) -> bool {
+        let mut lists = self.list_domains.iter();
+        lists.any(|name| name.parse::<Domain>().is_ok_and(|list| list == *domain))
     }
 
     /// A gateway inside an internal network is a gateway, since it brings outsiders' mail.

@@ -45,6 +45,10 @@ impl World {
             .arguments(["--dns", &dns.address().to_string()])
             .arguments(["--route", &format!("remote.test={}", postfix.address())])
             .set("ingress.from_check", "any")
+            .set(
+                "inbound.list_domains",
+                r#"["lists.example.org", "lists.unit.example.org"]"#,
+            )
             .start()
             .await?;
         Ok(Self {
@@ -230,6 +234,40 @@ async fn submitted_mail_and_dsns_are_signed_and_forwarded_mail_is_not() -> Resul
     smtp::submit(port, ALICE, PASSWORD, &[FAR], passed_on.as_bytes()).await?;
     let (arrived, _) = world.arrived("passed on").await?;
     assert!(!arrived.contains("Authentication-Results"), "{arrived}");
+    lists_sign_for_no_author_but_themselves(&world, &pass).await
+}
+
+async fn lists_sign_for_no_author_but_themselves(world: &World, pass: &str) -> Result<()> {
+    // A hosted domain without keys does not borrow those of its parent.
+    let (postino, unit) = (&world.postino, "unit.example.org");
+    postino.done(&["domain", "add", unit]).await?;
+    let selector = world.first_selector(unit).await?;
+    let retire = ["domain", "dkim", "retire", unit, &selector, "--force"];
+    postino.done(&retire).await?;
+
+    let (list, keyless) = ("team@lists.example.org", "team@lists.unit.example.org");
+    let mut client = Smtp::greet(postino.address("relay")).await?;
+    for (sender, from, expected) in [
+        (list, list, pass),
+        (list, "fay@elsewhere.test", pass),
+        (list, "boss@second.test", pass),
+        (list, ALICE, ""),
+        (list, "boss@unit.example.org", ""),
+        (keyless, keyless, ""),
+    ] {
+        let subject = format!("post by {from}");
+        let post = message(from, &subject, "text\r\n");
+        let reply = client.transaction(sender, &[FAR], post.as_bytes()).await?;
+        assert_eq!(reply.code, 250, "{from}");
+        assert_eq!(world.arrived(&subject).await?.1, expected, "{from}");
+    }
+
+    // The exception needs both the list's sender and the relay listener.
+    let post = message("fay@elsewhere.test", "not a post", "text\r\n");
+    let reply = client.transaction(ALICE, &[FAR], post.as_bytes()).await?;
+    assert_eq!(reply.code, 550);
+    smtp::send(postino.smtp(), list, &["out@example.org"], post.as_bytes()).await?;
+    assert_eq!(world.arrived("not a post").await?.1, "");
     Ok(())
 }
 

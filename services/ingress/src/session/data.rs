@@ -149,6 +149,7 @@ impl Session {
             authenticated_address: user.map(|u| u.address.to_string()).unwrap_or_default(),
             ingress: self.server.surroundings.hostname.to_string(),
             relay_listener: self.port == Port::Relay,
+            list_signer: String::new(),
             grant: None,
         };
         Ok(Letter {

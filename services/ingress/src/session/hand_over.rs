@@ -101,9 +101,13 @@ impl Session {
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let (mut structure, mut part_headers) = scanner.finish_with_headers();
         let granted = self.granted_author(transaction, &structure).await?;
-        let authorship = match granted {
-            Some(_) => Authorship::Own,
-            None => self.check_from(transaction, &structure).await?,
+        let authorship = match (&granted, self.list_domain(&transaction.reverse_path)) {
+            (Some(_), _) => Authorship::Own,
+            (None, Some(list)) => {
+                Box::pin(self.mark_list_mail(list, &structure, &mut letter.origin)).await?;
+                Authorship::Outside
+            }
+            (None, None) => self.check_from(transaction, &structure).await?,
         };
         let assessment = self.assess(&structure, &outcome, authorship);
         let is_stopped = self

@@ -95,10 +95,14 @@ impl Session {
 
     async fn is_sender_domain(&self, domain: &Domain) -> Result<bool, Reply> {
         let config = &self.server.config.relay;
-        let is_listed = config.lists(domain);
+        let is_listed = config.lists(domain) || self.server.inbound.config.is_list_domain(domain);
         if is_listed || !config.lists_hosted() {
             return Ok(is_listed);
         }
+        self.is_hosted_domain(domain.as_str()).await
+    }
+
+    pub(super) async fn is_hosted_domain(&self, domain: &str) -> Result<bool, Reply> {
         let address = format!("@{domain}");
         let store = &self.server.clients.store;
         match store.cached_lookup(address).await {

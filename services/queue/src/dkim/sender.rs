@@ -13,6 +13,8 @@ pub(crate) enum Sender {
     Account { id: u64, domain: Option<Domain> },
     /// A client of the relay listener. Ingress has checked the domain of its From field.
     Application,
+    /// A mailing list, and the signing domain that ingress has chosen for this message.
+    List { signer: String },
     /// The queue, which made a DSN.
     System,
 }
@@ -29,6 +31,10 @@ impl Sender {
                 id: origin.authenticated_account,
                 domain: granted.or(address.ok().map(|address| address.domain().clone())),
             };
+        }
+        if !origin.list_signer.is_empty() {
+            let signer = origin.list_signer.clone();
+            return Self::List { signer };
         }
         if origin.relay_listener {
             return Self::Application;

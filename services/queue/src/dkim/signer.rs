@@ -51,7 +51,7 @@ impl Signer {
     }
 
     /// The keys for the domain of the From field, if the sender may use it: it is the account's own
-    /// domain, or the address is an alias of the account.
+    /// domain, or the address is an alias of the account. A mailing list signs with its own keys.
     pub(crate) async fn keys(
         &self,
         sender: &Sender,
@@ -63,6 +63,7 @@ impl Signer {
         match sender {
             Sender::Unauthenticated => Ok(None),
             Sender::Application => self.keyring.of(from.domain().as_str()).await,
+            Sender::List { signer } => self.keyring.of(signer).await,
             Sender::System => self.keyring.enclosing(from.domain()).await,
             Sender::Account { id, domain } => {
                 let Some(keys) = self.keyring.of(from.domain().as_str()).await? else {
