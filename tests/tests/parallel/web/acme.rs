@@ -110,7 +110,7 @@ async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
         dev.address("admin")
     );
     let directory = tempfile::tempdir()?;
-    let start = async |name: &str| {
+    let start_with = async |name: &str, flags: &[&str]| {
         let data = directory.path().join(name);
         let mut command = Command::new(binary()?);
         command.args([
@@ -126,13 +126,23 @@ async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
             command.args([&format!("--{listener}"), "127.0.0.1:0"]);
         }
         command.args(pebble.flags()).arg("--data").arg(&data);
+        command.args(flags);
         let process = Process::start(&mut command, &data.with_extension("log"))?;
         let ports = until("ports.json", seconds(60), async || read_ports(&data)).await?;
         anyhow::Ok((process, ports))
     };
-    let ((mut one, ports), (mut two, other)) = tokio::try_join!(start("one"), start("two"))?;
+    let start = async |name: &str| start_with(name, &[]).await;
+    let no_rsa = ["--set", "tls_extra.acme_rsa=false"];
+    let ((mut old_one, ports), (mut old_two, other)) = tokio::try_join!(
+        start_with("old-one", &no_rsa),
+        start_with("old-two", &no_rsa)
+    )?;
     let first = pebble.certificate(ports["imaps"], HOST).await?;
     assert_eq!(pebble.certificate(other["imaps"], HOST).await?, first);
+    assert_eq!(pebble.issued(), 1);
+
+    // A rollout turns RSA on, long before a renewal is due.
+    let ((mut one, ports), (mut two, other)) = tokio::try_join!(start("one"), start("two"))?;
     pebble.rsa_certificate(ports["imaps"], HOST, None).await?;
 
     // Once no name is missing, no order is in progress when the processes stop.
@@ -145,8 +155,9 @@ async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
         pebble.rsa_certificate(other["imaps"], late, None).await?,
         rsa
     );
-    one.stop(seconds(40)).await?;
-    two.stop(seconds(40)).await?;
+    for process in [&mut old_one, &mut old_two, &mut one, &mut two] {
+        process.stop(seconds(40)).await?;
+    }
     dev.stop().await?;
     let (_one, ports) = start("one").await?;
     assert_eq!(
