@@ -10,6 +10,9 @@ use crate::jmap::{Jmap, Reply, basic, http};
 use crate::status::{HIGHEST, list, until_status};
 use crate::{Cluster, PASSWORD};
 
+/// The header by which the server recognises Thunderbird.
+pub const THUNDERBIRD: (&str, &str) = ("User-Agent", "Gecko/20100101 Thunderbird/153.9");
+
 /// Three stores with two account shards at the newest level, and a web listener.
 pub struct Site {
     /// The processes.

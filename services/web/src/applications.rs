@@ -4,10 +4,11 @@ use axum::Router;
 use postino_client::credential::Authenticator;
 use postino_client::{DirectoryCache, IngressClient, RoutingClient};
 use postino_web_console::Console;
+use postino_web_dav::StandIn;
 use postino_web_jmap::Outside;
 use postino_web_login::{Applications, Logins};
 
-use crate::WebConfig;
+use crate::{DavConfig, WebConfig};
 
 /// What the applications need from their process.
 pub struct Backends {
@@ -33,7 +34,7 @@ impl Backends {
         directory: &DirectoryCache,
         applications: Applications,
         outside: Option<&Outside>,
-        jmap: &postino_web_jmap::JmapConfig,
+        (jmap, dav): &(postino_web_jmap::JmapConfig, DavConfig),
     ) -> Router {
         let logins = Logins::new(directory.clone(), self.authenticator.clone(), applications);
         let mut router = Router::new();
@@ -49,7 +50,11 @@ impl Backends {
                 outside.cloned(),
                 jmap,
             ));
-            router = router.merge(postino_web_dav::router(logins.clone()));
+            let thunderbird = match dav.thunderbird_outside_replies {
+                true => StandIn::HostedOrUnsynced,
+                false => StandIn::Hosted,
+            };
+            router = router.merge(postino_web_dav::router_with(logins.clone(), thunderbird));
             router = router.merge(postino_web_send::router(
                 logins.clone(),
                 self.ingress.clone(),

@@ -19,6 +19,16 @@ pub enum WebTls {
     Always,
 }
 
+/// Section `[dav]`: CalDAV and CardDAV.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DavConfig {
+    /// Reply to an outside organiser when a Thunderbird user answers before the calendar has synced, even
+    /// after "Do not send a response".
+    pub thunderbird_outside_replies: bool,
+}
+
 /// Section `[web]`: the listener for web mail, JMAP, the admin console, MTA-STS, autoconfig and
 /// autodiscover (`listen.web`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ mod routes;
 mod site;
 
 pub use applications::Backends;
-pub use config::{MtaStsConfig, MtaStsMode, WebConfig, WebTls, is_host};
+pub use config::{DavConfig, MtaStsConfig, MtaStsMode, WebConfig, WebTls, is_host};
 pub use listener::{Port, Ports, Surroundings, serve, serve_sharing, serve_with};
 pub use postino_web_egress::{Egress, EgressConfig};
 pub use postino_web_jmap::JmapConfig;

@@ -15,7 +15,7 @@ use postino_proto::store::v1::{
 use tokio::time::{Instant, timeout_at};
 
 use crate::destination::{Pages, selection};
-use crate::{Destination, Error, access_class, compute, owner, refresh};
+use crate::{Destination, Error, StandIn, access_class, compute, owner, refresh};
 
 /// How long a listing waits for other owners.
 const SHARES_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,6 +28,7 @@ pub struct User {
     store: StoreClient,
     account: Account,
     address: Arc<str>,
+    pub(crate) stand_in: StandIn,
 }
 
 /// One owner's account, as a user may see it.
@@ -63,7 +64,15 @@ impl User {
             store,
             account,
             address: address.into(),
+            stand_in: StandIn::Never,
         }
+    }
+
+    /// The same user, with a client that does not send all of its replies.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stand_in(self, stand_in: StandIn) -> Self {
+        Self { stand_in, ..self }
     }
 
     /// The store client.

@@ -35,6 +35,7 @@ mod private_mail;
 mod published;
 mod reception;
 mod refresh;
+mod replies;
 mod rooms;
 mod tombstone;
 mod trust;
@@ -65,6 +66,8 @@ pub use preferences::{Preferences, Subscription, SubscriptionChange};
 pub use privacy::is_read_only;
 #[doc(hidden)]
 pub use published::plain_events;
+#[doc(hidden)]
+pub use replies::StandIn;
 
 /// The current time.
 pub fn now() -> i64 {

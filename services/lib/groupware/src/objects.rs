@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_calendar::Component;
-use postino_client::StoreClient;
 use postino_itip::{Method, Write, identity};
 use postino_proto::sharing::{FORBIDDEN, Rights};
 use postino_proto::store::v1::collection_change::Change;
@@ -18,7 +17,7 @@ use crate::destination::{Pages, changes, commit, deletion, retry};
 use crate::outgoing::Outgoing;
 use crate::overlap::overlapping;
 use crate::parties::Parties;
-use crate::{Conditions, Error, Home, Owner, Written, compute, conflicts, is_private, now};
+use crate::{Conditions, Error, Home, Owner, User, Written, compute, conflicts, is_private, now};
 
 /// A put that is ready to be committed.
 struct Plan {
@@ -275,14 +274,8 @@ impl Home {
         if is_meeting && old.is_none() {
             self.check_unique(place.0, &content.summary.uid).await?;
         }
-        let (altered, outgoing) = schedule(
-            &self.access.store,
-            &owner,
-            old,
-            Some(content.clone()),
-            conditions,
-        )
-        .await?;
+        let (altered, outgoing) =
+            schedule(self.user(), &owner, old, Some(content.clone()), conditions).await?;
         let given = altered.as_ref().unwrap_or(content);
         let reminded = self.with_default_alarm(&owner, (old, place.0), given);
         let reminded = reminded.await?;
@@ -334,8 +327,7 @@ impl Home {
             return Ok(request);
         }
         let owner = self.owner().await?;
-        let (kept, outgoing) =
-            schedule(&self.access.store, &owner, Some(old), None, conditions).await?;
+        let (kept, outgoing) = schedule(self.user(), &owner, Some(old), None, conditions).await?;
         if outgoing.messages.is_empty() {
             return Ok(request);
         }
@@ -363,12 +355,13 @@ impl Home {
 
 /// The object to store in place of the client's, if any, and the messages.
 async fn schedule(
-    store: &StoreClient,
+    user: &User,
     owner: &Owner,
     old: Option<&CollectionObject>,
     new: Option<Arc<Content>>,
     conditions: &Conditions,
 ) -> Result<(Option<Content>, Outgoing), Error> {
+    let store = user.store();
     let mut outgoing = Outgoing::after(old);
     let resumed = match (old, &new) {
         (None, Some(new)) => crate::tombstone::resume(store, owner, new, &mut outgoing).await?,
@@ -401,6 +394,9 @@ async fn schedule(
     let mut resend = overlapping(store, removed, invited).await?;
     // The removed date may be the one that kept a room from accepting.
     resend.extend(crate::rooms::among(store, declined).await?);
+    let given = new.as_ref().and_then(|it| it.calendar.as_ref());
+    let current = readdressed.as_ref().or(given);
+    let replier = user.replier(old.as_ref(), current, conditions).await?;
     let (writer, given, conditions) = (own.clone(), new.clone(), conditions.clone());
     let (altered, mut outgoing) = compute(move || {
         let given = given.as_ref().and_then(|it| it.calendar.as_ref());
@@ -412,7 +408,7 @@ async fn schedule(
             resend: &resend,
             now: now(),
         };
-        let outcome = write.schedule(&mut outgoing.ledger)?;
+        let outcome = write.schedule_with(replier, &mut outgoing.ledger)?;
         outgoing.messages = outcome.messages;
         outgoing
             .messages

@@ -9,7 +9,7 @@ use crate::ledger::REMOVED;
 use crate::meeting::{Key, Meeting, is_cancelled};
 use crate::message::Draft;
 use crate::party::{self, DECLINED, NEEDS_ACTION, status};
-use crate::{Addresses, Error, Ledger, Message, Method, Version, Write};
+use crate::{Addresses, Error, Ledger, Message, Method, Replier, Version, Write};
 
 /// What a REPLY repeats. Outlook and Gmail show the title and time from it.
 const REPLIED: [&str; 12] = [
@@ -30,6 +30,7 @@ const REPLIED: [&str; 12] = [
 /// Completes `new`, which is empty for a deletion, and returns the replies.
 pub(crate) fn write(
     write: Write<'_>,
+    replier: Replier,
     old: &Meeting,
     new: &mut Meeting,
     ledger: &mut Ledger,
@@ -47,14 +48,10 @@ pub(crate) fn write(
     } else {
         old
     };
-    let mut organizers = current
-        .items
-        .values()
-        .filter_map(|it| it.property("ORGANIZER"));
-    if current.organizer().is_none() || !organizers.all(party::is_served) {
+    if current.organizer().is_none() || !server_replies(current, replier) {
         return Ok(Vec::new());
     }
-    if !old.items.is_empty() && !new.items.is_empty() {
+    if !old.items.is_empty() && !new.items.is_empty() && server_replies(new, Replier::Named) {
         check(old, new)?;
     }
     if !forced && current.is_over(write.now) {
@@ -80,6 +77,14 @@ pub(crate) fn write(
         record_status(new);
     }
     Ok(messages)
+}
+
+pub(crate) fn server_replies(meeting: &Meeting, replier: Replier) -> bool {
+    let items = meeting.items.values();
+    items.filter_map(|it| it.property("ORGANIZER")).all(|it| {
+        party::is_served(it)
+            || (replier == Replier::Server && it.has_parameter("SCHEDULE-AGENT", "CLIENT"))
+    })
 }
 
 /// Refuses a change of time or organiser. A higher SEQUENCE means that the client applies an update
@@ -171,6 +176,7 @@ pub(crate) fn reply<'a>(
     draft.messages(Method::Reply, meeting, &answers)
 }
 
+/// Notes that the server has replied. It then also sends the later answers, from any client.
 pub(crate) fn record_status(meeting: &mut Meeting) {
     for organizer in meeting
         .items
@@ -178,5 +184,8 @@ pub(crate) fn record_status(meeting: &mut Meeting) {
         .flat_map(|it| it.all_mut("ORGANIZER"))
     {
         organizer.set_parameter(status::NAME, status::SENT);
+        if !party::is_served(organizer) {
+            organizer.remove_parameter("SCHEDULE-AGENT");
+        }
     }
 }

@@ -43,6 +43,8 @@ pub use organizer::uninvited;
 pub use party::{Addresses, Answer, attendees};
 #[doc(hidden)]
 pub use resubmission::resubmitted;
+#[doc(hidden)]
+pub use write::Replier;
 pub use write::{Outcome, Write};
 
 /// The most attendees that one meeting invites.

@@ -63,7 +63,7 @@ fn with_settings(own: &Addresses, mut stored: Component, given: &Component) -> C
         stored.components.retain(|it| !it.is("VALARM"));
         stored.components.extend(given.children("VALARM").cloned());
     }
-    // A client that sends the reply itself says so on the organiser.
+    // The organiser carries the client's claim that it sends the reply itself.
     let settings = given.properties.iter().filter(|it| {
         is_personal(it) || it.is("TRANSP") || (it.is("ORGANIZER") && !party::is_served(it))
     });

@@ -36,9 +36,25 @@ pub struct Outcome {
     pub messages: Vec<Message>,
 }
 
+/// Who sends an attendee's replies.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Replier {
+    /// The agent that the organiser's SCHEDULE-AGENT names (RFC 6638 section 7.1).
+    Named,
+    /// The server, also if that parameter names the client.
+    Server,
+}
+
 impl Write<'_> {
     /// Decides on the change, and updates the object's ledger.
     pub fn schedule(self, ledger: &mut Ledger) -> Result<Outcome, Error> {
+        self.schedule_with(Replier::Named, ledger)
+    }
+
+    /// The same, with a choice of who replies.
+    #[doc(hidden)]
+    pub fn schedule_with(self, replier: Replier, ledger: &mut Ledger) -> Result<Outcome, Error> {
         let is_meeting = |it: &&Component| self.own.take_part_in(it);
         let old = self.old.filter(is_meeting);
         if old.is_none() && self.new.filter(is_meeting).is_none() {
@@ -62,7 +78,7 @@ impl Write<'_> {
             (before, Some(sender)) if before.is_some() || old.items.is_empty() => {
                 organizer::write(self, &sender, &old, &mut new, ledger)?
             }
-            _ => attendee::write(self, &old, &mut new, ledger)?,
+            _ => attendee::write(self, replier, &old, &mut new, ledger)?,
         };
         ledger.retain(&new.items);
         new.items

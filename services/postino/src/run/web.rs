@@ -49,7 +49,8 @@ pub(super) fn start(
     if ports.web.is_some() || ports.console.is_some() {
         let surroundings = surroundings(process, config)?;
         let egress = Egress::new(&config.web_egress).context("web_egress.ca_file")?;
-        let (jmap, config) = (config.jmap.clone(), config.web.clone());
+        let protocols = (config.jmap.clone(), config.dav.clone());
+        let config = config.web.clone();
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {
             let serving = postino_web::serve_sharing(
@@ -57,7 +58,7 @@ pub(super) fn start(
                 ports,
                 surroundings,
                 egress,
-                jmap,
+                protocols,
                 memory,
                 shutdown,
             );

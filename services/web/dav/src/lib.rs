@@ -18,6 +18,8 @@ mod walk;
 use axum::Router;
 use axum::response::Redirect;
 use axum::routing::any;
+#[doc(hidden)]
+pub use postino_groupware::StandIn;
 use postino_web_login::Logins;
 
 /// The path at which clients start.
@@ -27,6 +29,12 @@ const WELL_KNOWN: [&str; 2] = ["/.well-known/caldav", "/.well-known/carddav"];
 
 /// The routes.
 pub fn router(logins: Logins) -> Router {
+    router_with(logins, StandIn::Hosted)
+}
+
+/// The same, with a choice of the organisers to whom the server replies in place of Thunderbird.
+#[doc(hidden)]
+pub fn router_with(logins: Logins, thunderbird: StandIn) -> Router {
     let mut router = Router::new();
     for path in ["/dav", ROOT, "/dav/{*path}"] {
         router = router.route(path, any(method::serve));
@@ -38,7 +46,7 @@ pub fn router(logins: Logins) -> Router {
             .route(&format!("{path}/"), redirect.clone())
             .route(path, redirect);
     }
-    router.with_state(logins)
+    router.with_state((logins, thunderbird))
 }
 
 /// Whether [`router`] has this path.

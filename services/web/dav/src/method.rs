@@ -12,7 +12,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use futures::FutureExt as _;
-use postino_groupware::User;
+use postino_groupware::{StandIn, User};
 use postino_telemetry::{client, mark};
 use postino_web_login::memory::Tenure;
 use postino_web_login::{Caller, Logins};
@@ -28,24 +28,41 @@ pub(crate) const ALLOW: &str =
 const COMPLIANCE: &str = "1, 3, access-control, extended-mkcol, calendar-access, calendar-auto-schedule, \
     addressbook, calendarserver-principal-property-search";
 
-pub(crate) async fn serve(State(logins): State<Logins>, parts: Parts, body: Body) -> Response {
-    let mut response = answer(logins, parts, body).await.into_response();
+pub(crate) async fn serve(
+    State((logins, thunderbird)): State<(Logins, StandIn)>,
+    parts: Parts,
+    body: Body,
+) -> Response {
+    let stand_in = match is_thunderbird(&parts) {
+        true => thunderbird,
+        false => StandIn::Never,
+    };
+    let mut response = answer(logins, stand_in, parts, body).await.into_response();
     response
         .headers_mut()
         .insert("dav", HeaderValue::from_static(COMPLIANCE));
     response
 }
 
+/// Thunderbird sets `SCHEDULE-AGENT=CLIENT` on a meeting that it takes from an email, but sends no reply.
+fn is_thunderbird(parts: &Parts) -> bool {
+    let agent = parts.headers.get(header::USER_AGENT);
+    agent
+        .and_then(|it| it.to_str().ok())
+        .is_some_and(|it| it.contains("Thunderbird/"))
+}
+
 /// A page of another origin cannot use a password that the browser has cached: each method but GET and
 /// HEAD needs a CORS preflight, and no response here has CORS headers.
-async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
+async fn answer(logins: Logins, stand_in: StandIn, parts: Parts, body: Body) -> Result<Response> {
     if parts.method == Method::OPTIONS {
         return Ok([(header::ALLOW, ALLOW)].into_response());
     }
     let store = logins.store().clone();
     let caller = Caller::by_authorization(&parts, logins).await?;
     let request = &Request {
-        user: User::new(store, caller.account(), &caller.address().folded()),
+        user: User::new(store, caller.account(), &caller.address().folded())
+            .with_stand_in(stand_in),
         path: Path::parse(parts.uri.path()).ok_or_else(Failure::not_found)?,
         headers: parts.headers,
         memory: caller.memory().clone(),

@@ -1,6 +1,7 @@
 //! Invitations between local users, outside attendees and a room, on three stores.
 
 mod click;
+mod client_agent;
 mod local;
 mod outside;
 mod people;
@@ -89,6 +90,7 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
             "routing.routes",
             format!(r#"["far.test={0}","plain.test={0}"]"#, far.address()),
         )
+        .set("dav.thunderbird_outside_replies", true)
         .set("web.console", true)
         .set("directory.recipient_delimiters", "+-")
         .set("ingress.authentication.exempt", "192.0.2.0/24");
@@ -124,5 +126,6 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
     site.cluster.until_queue_is_empty(seconds(60)).await?;
     // The fifth is the room's refusal of Carla's private invitation.
     assert_eq!(far.accepted(), 5);
+    client_agent::the_server_stands_in(&site, &far).await?;
     people::meetings_follow_the_person(&site, &far).await
 }

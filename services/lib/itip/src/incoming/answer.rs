@@ -7,7 +7,9 @@ use postino_calendar::{Component, Period, Property};
 use super::Incoming;
 use crate::booking::{MAX_DECLINED, takes_place};
 use crate::meeting::{Key, Meeting};
-use crate::{Addresses, Answer, Conflict, Error, Ledger, Message, Method, attendee, party};
+use crate::{
+    Addresses, Answer, Conflict, Error, Ledger, Message, Method, Replier, attendee, party,
+};
 
 /// The bytes that declined dates may add to a meeting. The organiser's copy must take them too.
 const MAX_GROWTH: usize = 400 << 10;
@@ -29,7 +31,7 @@ impl Incoming {
     }
 
     /// Records the person's answer in `copy`, which the message has been applied to. Returns the reply,
-    /// unless the answer is the same as before.
+    /// unless the server has sent this answer before.
     pub fn answer(
         &self,
         own: &Addresses,
@@ -38,12 +40,13 @@ impl Incoming {
         ledger: &mut Ledger,
         now: i64,
     ) -> Result<Vec<Message>, Error> {
+        let mut meeting = Meeting::new(copy);
+        let was_sent = attendee::server_replies(&meeting, Replier::Named);
         match self.attendance(own, copy) {
             None => return Err(Error::Invalid("the message asks for no answer")),
-            Some((_, before)) if before == Some(answer) => return Ok(Vec::new()),
+            Some((_, before)) if was_sent && before == Some(answer) => return Ok(Vec::new()),
             Some(_) => {}
         }
-        let mut meeting = Meeting::new(copy);
         let keys = self.keys(&meeting);
         for &key in &keys {
             if let Some(mut item) = meeting.instance(key)? {

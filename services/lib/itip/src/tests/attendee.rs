@@ -26,6 +26,39 @@ fn a_cancelled_or_client_scheduled_meeting_is_deleted_silently() {
 }
 
 #[test]
+fn the_server_replies_in_place_of_a_client_and_then_stays_the_agent() {
+    for (agent, replier, count) in [
+        ("CLIENT", Replier::Server, 1),
+        ("CLIENT", Replier::Named, 0),
+        ("NONE", Replier::Server, 0),
+    ] {
+        let (_, mut bob) = accepted();
+        bob.replier = replier;
+        assert!(
+            bob.replace("ORGANIZER", &format!("ORGANIZER;SCHEDULE-AGENT={agent}"))
+                .is_empty()
+        );
+        // A client that is the agent may still move its copy.
+        bob.clone().replace("PT1H", "PT2H");
+        assert_eq!(bob.clone().write(None).expect("deleted").len(), count);
+        assert_eq!(bob.answer(None, "TENTATIVE").len(), count);
+        bob.replier = Replier::Named;
+        assert_eq!(bob.answer(None, "DECLINED").len(), count);
+    }
+}
+
+#[test]
+fn a_click_sends_once_the_answer_that_was_left_to_a_client() {
+    let (_, mut bob) = accepted();
+    bob.replace("ORGANIZER", "ORGANIZER;SCHEDULE-AGENT=CLIENT");
+    let (request, mut copy) = (incoming("REQUEST", WEEKLY), bob.copy());
+    for count in [1, 0] {
+        let sent = request.answer(&bob.own, &mut copy, Answer::Accepted, &mut bob.ledger, NOW);
+        assert_eq!(sent.expect("answered").len(), count);
+    }
+}
+
+#[test]
 fn alarms_and_privacy_are_silent_and_survive_updates() {
     let (mut alice, mut bob) = accepted();
     assert!(

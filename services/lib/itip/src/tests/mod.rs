@@ -13,7 +13,9 @@ mod rooms;
 use mail_parser::{MessageParser, MimeHeaders};
 use postino_calendar::{Component, Period, Property, Time, Zone, format_utc, occurrences};
 
-use crate::{Addresses, Effect, Error, Headers, Incoming, Ledger, Message, Receipt, Trust, Write};
+use crate::{
+    Addresses, Effect, Error, Headers, Incoming, Ledger, Message, Receipt, Replier, Trust, Write,
+};
 
 /// 1 January 2030. The clock stands still, so all messages are from the same second.
 const NOW: i64 = 1_893_456_000;
@@ -97,6 +99,7 @@ struct Person {
     ledger: Ledger,
     inbox: Vec<Incoming>,
     merge: bool,
+    replier: Replier,
     deleted: Option<Component>,
 }
 
@@ -108,6 +111,7 @@ impl Person {
             ledger: Ledger::default(),
             inbox: Vec::new(),
             merge: false,
+            replier: Replier::Named,
             deleted: None,
         }
     }
@@ -125,7 +129,7 @@ impl Person {
             resend: &[],
             now: NOW,
         };
-        let outcome = write.schedule(&mut self.ledger)?;
+        let outcome = write.schedule_with(self.replier, &mut self.ledger)?;
         (self.copy, self.deleted) = match new {
             Some(_) => (outcome.calendar.or(new), None),
             None => (None, outcome.calendar),

@@ -1,6 +1,6 @@
 //! A user's preferences, and objects that a client stores under a second name.
 
-use postino_tests::dav::{APPLE, CALDAV, CALENDARSERVER, card, document, event};
+use postino_tests::dav::{APPLE, CALDAV, CALENDARSERVER, THUNDERBIRD, card, document, event};
 use postino_tests::wait::{seconds, until};
 use serde_json::json;
 
@@ -135,6 +135,29 @@ pub(super) async fn meeting_under_other_names(alice: &Dav, bob: &Dav) -> Result<
     assert_eq!(answer.status, 201);
     assert_eq!(bob.list(&work).await?, [&*his]);
     let answered = shows(alice, &first, "ACCEPTED").await?;
+
+    // Thunderbird names itself as the agent. By default, only a hosted organiser gets the reply.
+    let unsynced = invitation.replace("ORGANIZER", "ORGANIZER;SCHEDULE-AGENT=CLIENT");
+    for (path, partstat) in [
+        (&format!("{work}mailed.ics"), "TENTATIVE"),
+        (&his, "ACCEPTED"),
+    ] {
+        let answer = unsynced.replace("NEEDS-ACTION", partstat);
+        assert_eq!(
+            outcome(bob, "PUT", path, &[THUNDERBIRD], &answer).await?,
+            "201"
+        );
+        shows(alice, &first, partstat).await?;
+    }
+    let people = format!(
+        "ORGANIZER;SCHEDULE-AGENT=CLIENT:mailto:carla@far.test\nATTENDEE;PARTSTAT=ACCEPTED:mailto:{BOB}"
+    );
+    let (path, fair) = (
+        format!("{work}fair.ics"),
+        event("fair", &format!("{NOON}\n{people}")),
+    );
+    bob.send("PUT", &path, &[THUNDERBIRD], &fair).await?;
+    assert!(!bob.get(&path).await?.contains("SCHEDULE-STATUS"));
 
     let second = format!("{}talk.ics", calendar(alice, "talks").await?);
     alice.put(&second, &answered).await?;
