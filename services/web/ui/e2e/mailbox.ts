@@ -1,5 +1,6 @@
 // Locators of web mail.
 import type { Locator, Page } from "@playwright/test";
+import { type Account, expect, logIn } from "./harness";
 
 export const rows = (page: Page): Locator => page.locator(".list-row:not(.is-placeholder)");
 export const row = (page: Page, text: string): Locator => rows(page).filter({ hasText: text });
@@ -14,4 +15,12 @@ export function folder(page: Page, name: string): Locator {
 export async function search(page: Page, text: string): Promise<void> {
   await page.getByLabel("Search mail").fill(text);
   await page.keyboard.press("Enter");
+}
+
+export const SETTINGS = "/#/settings/general";
+
+export async function markAsOwn(page: Page, account: Account): Promise<void> {
+  await logIn(page, account, SETTINGS);
+  await page.getByLabel("This is my own device").check();
+  await expect(page.getByText("Recent mail is available offline.")).toBeVisible();
 }
