@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages without starting their daemons. Returns at once if none is missing.
-# usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|webmail|pods|jaeger|lint|chart|fuzz|api|release|install
+# usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|thunderbird|webmail|pods|jaeger|lint|chart|fuzz|api|release|install
 #   --missing    only prints the names of those that are missing
 #   build        tools to build and try Postino
 #   compile      those, and the libraries that only the quick build and tests/cargo.sh link
@@ -8,6 +8,7 @@
 #   bench        those of test, Dovecot's full-text index, and bogofilter
 #   browser      those of build, and tools for tests/web.sh
 #   firefox      only Firefox, for tests/web.sh --firefox
+#   thunderbird  those of build, and Thunderbird, for tests/thunderbird.sh
 #   webmail      those of build, and Roundcube, for tests/roundcube.sh and tests/bench.sh web
 #   pods         those of build, and container runtimes
 #   jaeger       those of build, and tools for tests/jaeger.sh
@@ -109,6 +110,7 @@ case ${1:-} in
         unpacked=()
         ;;
     firefox) wanted=(firefox-esr) unpacked=() ;;
+    thunderbird) wanted=("${build[@]}" thunderbird python3 openssl iproute2 mount) unpacked=() ;;
     webmail)
         wanted=("${build[@]}" roundcube-core roundcube-sqlite3 roundcube-plugins php-net-sieve php-cli
             chromium chromium-driver python3-selenium)
@@ -122,7 +124,7 @@ case ${1:-} in
     chart) wanted=(python3 python3-venv ca-certificates openssl) unpacked=() ;;
     fuzz) wanted=(g++ jq python3) unpacked=() ;;
     api) wanted=("${build[@]}" git python3) unpacked=() ;;
-    *) echo "usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|webmail|pods|jaeger|lint|chart|fuzz|api|release|install" >&2; exit 2 ;;
+    *) echo "usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|thunderbird|webmail|pods|jaeger|lint|chart|fuzz|api|release|install" >&2; exit 2 ;;
 esac
 
 # The tests of these groups know Debian 12's names, paths and versions.
