@@ -1,6 +1,6 @@
 // Bundles both applications. usage: node bundle.mjs DIRECTORY
 // The directory gets mail.html, admin.html and assets/, whose names contain their hashes, except those of
-// the service worker and the licences.
+// the service worker, the licences and boot.txt, which has the hash of the pages' inline script.
 // A page such as mail.de.html also preloads that language's catalogue. Each file also has a .gz and a .br variant.
 import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -98,6 +98,28 @@ await build({
   logLevel: "warning",
 });
 
+const inline = { entryPoints: ["src/shared/boot.ts"], bundle: true, minify: true, target: "es2022", write: false };
+const boot = (await build(inline)).outputFiles[0].text.trim();
+await writeFile(join(out, "assets/boot.txt"), `'sha256-${createHash("sha256").update(boot).digest("base64")}'`);
+
+/** Sends each dynamic import through shared/chunks.ts, with the chunks that it needs besides the `first`. */
+async function routeImports(first) {
+  const { outputs } = metafiles.find((metafile) => first in metafile.outputs);
+  const importsOf = (path, wanted) => outputs[path].imports.flatMap(({ kind, path }) => (kind === wanted ? path : []));
+  for (const path of Object.keys(outputs).filter((path) => path.endsWith(".js"))) {
+    let code = await readFile(path, "utf8");
+    for (const target of new Set(importsOf(path, "dynamic-import"))) {
+      const needed = new Set([target]);
+      for (const chunk of needed) for (const next of importsOf(chunk, "import-statement")) needed.add(next);
+      needed.delete(first);
+      const call = `import("./${basename(target)}")`;
+      if (!code.includes(call)) throw new Error(`${path} lacks ${call}`);
+      code = code.replaceAll(call, `importChunk(${[...needed].map((chunk) => `"${basename(chunk)}"`)})`);
+    }
+    await writeFile(path, code);
+  }
+}
+
 // Web mail's first requests run while its script loads.
 const preloads = ["/jmap/start", "/api/session"].map(
   (path) => `<link rel="preload" as="fetch" href="${path}" crossorigin>`,
@@ -107,6 +129,7 @@ for (const [name, title] of Object.entries(TITLES)) {
   const [, entry] = outputs.find(([, output]) => output.entryPoint === mainOf(name));
   // Web mail's entry point only imports this chunk.
   const [script] = outputs.find(([path, { inputs }]) => path.endsWith(".js") && inputs[mainOf(name)]?.bytesInOutput);
+  await routeImports(script);
   // Chromium then compiles all functions while the script loads, off the main thread.
   await writeFile(script, `//# allFunctionsCalledOnLoad\n${await readFile(script, "utf8")}`);
   // What web mail stores to start without a connection.
@@ -120,6 +143,7 @@ for (const [name, title] of Object.entries(TITLES)) {
 <title>${title}</title>
 <link rel="icon" href="${url(icon)}">
 ${name === "mail" ? `${installable}\n<meta name="files" content="${list}">` : ""}
+<script>${boot}</script>
 <link rel="stylesheet" href="${url(entry.cssBundle)}">
 ${name === "mail" ? preloads.join("\n") : ""}
 <script type="module" src="${url(script)}"></script>${preload}

@@ -42,6 +42,8 @@ test("a page waits for its catalogue, and is in English if that fails", async ({
   // The script has run.
   await page.waitForFunction(() => localStorage.getItem("postino.language"));
   await expect(page.locator("#app")).toBeEmpty();
+  await held;
+  await page.route(catalogue, (retry) => retry.abort());
   await (await held).abort();
   await expect(button(page, "Compose")).toBeVisible();
   await expect(page.locator("html")).toHaveAttribute("lang", "en");

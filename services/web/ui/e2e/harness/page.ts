@@ -1,4 +1,4 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { type BrowserContext, expect, type Page } from "@playwright/test";
@@ -52,7 +52,9 @@ export async function serveFrom(context: BrowserContext, directory: string): Pro
     await context.route(
       (url) => url.pathname === path,
       async (route) => {
-        const policy = (await route.fetch()).headers()["content-security-policy"] ?? "";
+        const served = (await route.fetch()).headers()["content-security-policy"] ?? "";
+        const hash = await readFile(join(directory, "assets/boot.txt"), "utf8");
+        const policy = served.replace("script-src", `script-src ${hash}`);
         await route.fulfill({ path: join(directory, file), headers: { "content-security-policy": policy } });
       },
     );

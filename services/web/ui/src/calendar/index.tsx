@@ -7,6 +7,7 @@ import type { Summary } from "../mail/emails";
 import { painted } from "../mail/paint";
 import { useLoad } from "../shared/hooks";
 import { toastError } from "../shared/overlays";
+import { Await } from "../shared/Status";
 
 const MAX_PARTS = 4;
 const isCalendar = ({ type, name }: BodyPart): boolean =>
@@ -16,7 +17,9 @@ const isCalendar = ({ type, name }: BodyPart): boolean =>
 export function LazyInvitations({ email, parts }: { email: Summary; parts: BodyPart[] }): JSX.Element | undefined {
   const blobIds = parts.filter(isCalendar).flatMap(({ blobId }) => blobId ?? []);
   const isWanted = blobIds.length > 0 && !sharedId && isOffered("calendar");
-  const { data } = useLoad(async () => (isWanted ? import("./Invitations") : undefined));
+  const loaded = useLoad(async () => (isWanted ? import("./Invitations") : undefined));
+  const { data, error } = loaded;
+  if (error) return <Await value={loaded}>{() => null}</Await>;
   return data && <data.Invitations email={email} blobIds={blobIds.slice(0, MAX_PARTS)} />;
 }
 

@@ -1,6 +1,9 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { sharedId } from "../jmap/accounts";
+import { Button } from "../shared/Button";
+import { isExpired, isOffline } from "../shared/http";
+import { common } from "../shared/messages";
 import { isDark } from "../shared/theme";
 import { darken } from "./dark";
 import { draggedHtml } from "./dragged";
@@ -21,12 +24,50 @@ export function viewUrl(id: string, { loadsImages = false } = {}): string {
   return `/jmap/view/${encodeURIComponent(id)}${query && `?${query}`}`;
 }
 
+interface Props {
+  src: string;
+  purpose: Purpose;
+}
+
+/** The frame, which loads again after a failure. */
+export function HtmlBody(props: Props): JSX.Element {
+  const [failures, setFailures] = useState(0);
+  const [retries, setRetries] = useState(0);
+  const hasFailed = failures > retries;
+  const retry = (): void => setRetries(failures);
+  const isConnected = !isOffline.value && !isExpired.value;
+  useEffect(() => {
+    if (isConnected) retry();
+  }, [isConnected]);
+  useEffect(() => {
+    if (!hasFailed) return;
+    const timer = setTimeout(retry, Math.min(250 * 2 ** failures, 30_000));
+    addEventListener("online", retry);
+    return () => {
+      clearTimeout(timer);
+      removeEventListener("online", retry);
+    };
+  }, [hasFailed, failures]);
+  if (!hasFailed) return <Frame key={retries} {...props} onFailure={() => setFailures(failures + 1)} />;
+  return (
+    <div class="notice message-notice tone-warning">
+      <p>{t.contentFailed}</p>
+      <Button onClick={retry}>{common.retry}</Button>
+    </div>
+  );
+}
+
+/** Whether it is the server's or a proxy's error. Safari does not tell the status. */
+function isErrorPage({ contentType, defaultView }: Document): boolean {
+  const [load] = (defaultView?.performance.getEntriesByType("navigation") ?? []) as PerformanceNavigationTiming[];
+  return contentType !== "text/html" || (load?.responseStatus ?? 0) >= 400;
+}
+
 /** Shows the server's sanitised document. The sandbox must never get allow-scripts: it has our origin. */
-export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): JSX.Element {
+function Frame({ src, purpose, onFailure }: Props & { onFailure: () => void }): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const frame = useRef<HTMLIFrameElement>(null);
-  // A null page: the browser shows its own error page.
-  const [loaded, setLoaded] = useState<{ page: Document | null; quote: HTMLElement[] }>();
+  const [loaded, setLoaded] = useState<{ page: Document; quote: HTMLElement[] }>();
   const [isQuoteOpen, setQuoteOpen] = useState(false);
   const { page, quote = [] } = loaded ?? {};
 
@@ -43,8 +84,13 @@ export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): J
         request = requestAnimationFrame(attach);
         return;
       }
-      if (page) linkAddresses(page.body);
-      setLoaded({ page, quote: page ? history(page.body, purpose) : [] });
+      // The browser's own error page has another origin.
+      if (!page || isErrorPage(page)) {
+        onFailure();
+        return;
+      }
+      linkAddresses(page.body);
+      setLoaded({ page, quote: history(page.body, purpose) });
     }
     attach();
     return () => cancelAnimationFrame(request);

@@ -1,0 +1,37 @@
+// Recovers from a failed request for the page's script or style sheet. It is inline: a file could fail too.
+import { fetchAsset, pause } from "./assets";
+
+declare global {
+  /** Resolves when the style sheet has loaded. */
+  var styled: Promise<void> | undefined;
+}
+
+const FAILURES = "postino.failedLoads";
+const isSheet = (target: unknown): target is HTMLLinkElement =>
+  target instanceof HTMLLinkElement && target.rel === "stylesheet";
+
+/** Grows across reloads, so that a page that can never load does not flood the server. */
+function nextPauseMs(): number {
+  try {
+    const failures = Number(sessionStorage.getItem(FAILURES));
+    sessionStorage.setItem(FAILURES, String(failures + 1));
+    return 20 * failures ** 2;
+  } catch {
+    return 2000;
+  }
+}
+
+/** The application has not rendered yet, so a reload loses nothing. */
+async function recover({ target }: Event): Promise<void> {
+  const url = isSheet(target) ? target.href : target instanceof HTMLScriptElement ? target.src : "";
+  if (!url.startsWith(`${location.origin}/assets/`)) return;
+  const [found] = await Promise.all([fetchAsset(url), pause(nextPauseMs())]);
+  if (isSheet(target) && found !== "gone") target.replaceWith(target.cloneNode());
+  // A document never requests a failed module again.
+  else location.reload();
+}
+
+document.addEventListener("error", recover, true);
+globalThis.styled = new Promise((resolve) => {
+  document.addEventListener("load", ({ target }) => isSheet(target) && resolve(), true);
+});
