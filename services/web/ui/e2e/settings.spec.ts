@@ -39,8 +39,14 @@ test("a filter moves a message, and a hand-written script keeps running", async 
   await label(page, "Comparison").last().selectOption("starts with");
   await label(page, "Text").last().fill('È "*" \\');
   await label(page, "Move to").selectOption('Caffè "Roma"');
-  await label(page, "Mark as read").check();
+  await page.getByLabel("Skip the remaining filters").uncheck();
   await inspect(page, "filter");
+  await submit(page, "Save");
+  // A later filter marks the moved message. Its text is no Sieve variable.
+  await button(page, "Add filter").click();
+  await label(page, "Comparison").selectOption("lacks");
+  await label(page, "Text").fill(`\${nothing}`);
+  await label(page, "Mark as read").check();
   await submit(page, "Save");
   await expect(page.getByText("Your script “mine” runs first")).toBeVisible();
   await inspect(page, "filters");

@@ -1,5 +1,5 @@
 // How the builder's script fits among an account's other scripts.
-import { generate, includedNames, type Program, type Rule, recognise, stringsIn } from "./sieve";
+import { generate, includedNames, type Program, type Rule, recognise, stringsIn, versionOf } from "./sieve";
 
 export interface Script {
   id: string;
@@ -84,7 +84,7 @@ export function planRename(scripts: Script[], from: string, to: string): Rename 
     const rules = program.rules.map((rule) =>
       isMoved(rule.moveTo) ? { ...rule, moveTo: to + rule.moveTo.slice(from.length) } : rule,
     );
-    return { ...script, source: generate({ ...program, rules }) };
+    return { ...script, source: generate({ ...program, rules }, versionOf(script.source)) };
   });
   const outdated = [...running(scripts)].filter(({ source }) => !recognise(source) && stringsIn(source).some(isMoved));
   return { rewritten, outdated: outdated.map(({ name }) => name) };

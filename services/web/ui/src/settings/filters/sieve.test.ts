@@ -66,6 +66,35 @@ if true {
   assert.equal(generate(PROGRAM), expected.replaceAll("\n", "\r\n"));
 });
 
+test("a move waits for the flags of later rules, and stored scripts keep their version", () => {
+  const later = rule({ conditions: [when("subject", "is", `\${a}`)], label: { keyword: "x", name: "x" }, stop: true });
+  const program = { include: null, rules: [rule({ moveTo: "Shop" }), later] };
+  const expected = `require ["fileinto", "imap4flags", "variables"];
+
+# rule:[r]
+if allof (string :is "\${stopped}" "", true) {
+    set "moves" "\${moves}[0]";
+}
+
+# rule:[r]
+if allof (string :is "\${stopped}" "", header :is "subject" "$\${empty}{a}") {
+    addflag "x";
+    set "stopped" "yes";
+}
+
+if string :contains "\${moves}" "[0]" { fileinto "Shop"; }
+if not string :is "\${stopped}" "" { stop; }
+
+# postino-filters 2 ${JSON.stringify(program)}
+`;
+  assert.deepEqual(generate(program).split("\r\n").slice(1), expected.split("\n"));
+  for (const source of [generate(program, 1), generate(program, 2)]) {
+    assert.deepEqual(recognise(source), program);
+    const { rewritten } = planRename([{ id: "1", name: "webmail", isActive: true, source }], "Shop", "Store");
+    assert.equal(rewritten[0]?.source, source.replaceAll("Shop", "Store"));
+  }
+});
+
 test("only an unedited script is recognised", () => {
   const source = generate(PROGRAM);
   assert.deepEqual(recognise(source), PROGRAM);
