@@ -45,6 +45,8 @@ test("labels are shown, changed, found and added by a filter", async ({ page, se
   await expect.poll(() => keywordsOf("Lunch")).toEqual(["caf=c3=a9_a/b"]);
   expect(await keywordsOf("Budget")).toEqual(["$answered", "$forwarded", "$label1", "caf=c3=a9_a/b", "nonjunk"]);
 
+  const cafe = page.getByRole("list", { name: "Labels" }).getByRole("link", { name: "Café A/B" });
+  await expect(cafe.locator(".folder-count")).toHaveText("2");
   await row(page, "Lunch").getByRole("link").click();
   await expect(page.locator(".message-marks")).toContainText("Low importance");
   await openLabels(page);
@@ -65,6 +67,8 @@ test("labels are shown, changed, found and added by a filter", async ({ page, se
 
   await page.getByRole("list", { name: "Labels" }).getByRole("link", { name: "Constructor" }).click();
   await expect(rows(page)).toHaveText([/Lunch/]);
+  await expect(page.locator("#list-title")).toHaveText("Constructor");
+  await expect(cafe).toHaveText("Café A/B");
   await search(page, 'label:"CAFÉ a/b" label:important');
   await expect(rows(page)).toHaveText([/Budget/]);
 

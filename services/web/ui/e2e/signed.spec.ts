@@ -1,4 +1,4 @@
-// Mail that is signed but not encrypted.
+// Mail that is signed or encrypted.
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { composer, emailsIn, field, setUndo } from "./composer";
@@ -36,11 +36,12 @@ test("signed mail is shown, found and forwarded without its signature", async ({
   openssl("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test -keyout key -out cert");
   const from = "carla@remote.test";
   for (const [subject, options, input] of [
-    ["Detached", "-text", "No fee\n"],
-    ["Opaque", "-nodetach -stream", ENTITY],
+    ["Detached", "-sign -signer cert -inkey key -text", "No fee\n"],
+    ["Opaque", "-sign -signer cert -inkey key -nodetach -stream", ENTITY],
+    ["Sealed", "-encrypt -aes128 cert", ENTITY],
   ]) {
     const fields = `-from ${from} -to ${alice.address} -subject ${subject}`;
-    const message = openssl(`cms -sign -signer cert -inkey key ${fields} ${options}`, input);
+    const message = openssl(`cms ${fields} ${options}`, input);
     await server.deliver({ from, to: [alice.address] }, message.replace(/\r?\n/g, "\r\n"));
   }
   await setUndo(server, alice, 0);
@@ -52,6 +53,9 @@ test("signed mail is shown, found and forwarded without its signature", async ({
   await expect(message).toContainText("Signed, not verified");
   await expect(message.locator(".message-files")).toHaveCount(0);
   await expect(row(page, "Detached").getByLabel("Has attachments")).toHaveCount(0);
+
+  await row(page, "Sealed").getByRole("link").click();
+  await expect(message).toContainText("This message is encrypted");
 
   await search(page, "refundable");
   await expect(rows(page)).toHaveText([/Opaque/]);

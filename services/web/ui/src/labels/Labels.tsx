@@ -2,10 +2,13 @@
 import { Forward, Reply, Tag } from "lucide-preact";
 import type { JSX } from "preact";
 import type { Filed } from "../mail/emails";
-import { findFolder, searchHref, searchText } from "../mail/view";
+import { t as mail } from "../mail/messages";
+import { findFolder, STARRED, searchHref, searchText } from "../mail/view";
+import { count } from "../shared/format";
 import { encode, type Label } from "./keyword";
 import { t } from "./messages";
-import { keywordsOf, labelFor, listLabels, STANDARD } from "./state";
+import { keywordsOf, labelFor, listLabels, offeredLabels, STANDARD } from "./state";
+import { useUnread } from "./unread";
 import "./labels.css";
 
 /** The most labels that a row names. */
@@ -21,6 +24,12 @@ export function searchFor({ keyword, name }: Label): string {
   const text = encode(name) === keyword && !/["“”]/.test(name) ? name : keyword;
   const operator = findFolder(text.toLowerCase()) || /^anywhere$/i.test(text) ? "tag" : "label";
   return /[\s()]/.test(text) ? `${operator}:"${text}"` : `${operator}:${text}`;
+}
+
+/** A search for one label has that label's name. */
+export function searchTitle(): string {
+  if (searchText.value === STARRED) return mail.starredMail;
+  return offeredLabels.value.find((label) => searchFor(label) === searchText.value)?.name ?? mail.results;
 }
 
 export function RowMarks({ emails }: { emails: Filed[] }): JSX.Element {
@@ -47,17 +56,28 @@ export function RowMarks({ emails }: { emails: Filed[] }): JSX.Element {
 
 export function LabelLinks({ onLeave }: { onLeave: (() => void) | undefined }): JSX.Element | null {
   const labels = listLabels();
+  const counts = useUnread(labels.map(({ keyword }) => keyword));
   if (labels.length === 0) return null;
   return (
     <ul class="label-links" aria-label={t.labels}>
       {labels.map((label) => {
         const search = searchFor(label);
         const isCurrent = searchText.value === search;
+        const unread = counts?.get(label.keyword);
         return (
           <li key={label.keyword} class={isCurrent ? "folder is-current" : "folder"}>
             <a class="row" href={searchHref(search)} aria-current={isCurrent ? "page" : undefined} onClick={onLeave}>
               <Tag size={16} aria-hidden />
               <bdi class="truncate">{label.name}</bdi>
+              {unread && (
+                <>
+                  <span class="folder-count" aria-hidden>
+                    {count(unread.count)}
+                    {unread.isPartial && "+"}
+                  </span>
+                  <span class="visually-hidden">, {mail.unreadCount(unread.count)}</span>
+                </>
+              )}
             </a>
           </li>
         );

@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { searchTitle } from "../labels/Labels";
 import { Button } from "../shared/Button";
 import { count } from "../shared/format";
 import { ActionButtons } from "./ActionButtons";
@@ -31,7 +32,7 @@ export function ListToolbar(): JSX.Element {
           />
         </label>
         <h1 id="list-title" class={target ? "visually-hidden" : "truncate"}>
-          {mailbox ? nameOf(mailbox) : searchText.value === undefined ? t.folders : t.results}
+          {mailbox ? nameOf(mailbox) : searchText.value === undefined ? t.folders : searchTitle()}
         </h1>
         {target && <ActionButtons target={target} />}
         <span class="list-total muted" role="status">

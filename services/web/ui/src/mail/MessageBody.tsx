@@ -1,4 +1,4 @@
-import { ImageOff, ShieldAlert } from "lucide-preact";
+import { ImageOff, Lock, ShieldAlert } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { preferences, updatePreferences } from "../settings/preferences";
@@ -7,6 +7,7 @@ import { toastError } from "../shared/overlays";
 import { Attachments } from "./Attachments";
 import { type Content, isSigned, plainText, senderProblem } from "./content";
 import type { Summary } from "./emails";
+import { isEncrypted } from "./encrypted";
 import { files } from "./files";
 import { HtmlBody, viewUrl } from "./HtmlBody";
 import { t } from "./messages";
@@ -37,6 +38,12 @@ export function MessageBody({ email, content }: Props): JSX.Element {
         </div>
       )}
       {isSigned(content) && <p class="muted">{t.signed}</p>}
+      {!isSigned(content) && isEncrypted(content["header:Content-Type"] ?? "", text ?? "") && (
+        <div class="notice message-notice tone-info" role="note">
+          <Lock size={16} aria-hidden />
+          <p>{t.encrypted}</p>
+        </div>
+      )}
       {content.hasRemoteImages && !loadsImages && (
         <div class="notice message-notice images-notice">
           <ImageOff size={16} aria-hidden />
@@ -59,9 +66,11 @@ export function MessageBody({ email, content }: Props): JSX.Element {
       {text === undefined ? (
         <HtmlBody key={loadsImages} purpose={purposeOf(email.subject)} src={viewUrl(email.id, { loadsImages })} />
       ) : (
-        <div class="text-body">
-          <TextBody text={text} depth={0} purpose={purposeOf(email.subject)} />
-        </div>
+        text && (
+          <div class="text-body">
+            <TextBody text={text} depth={0} purpose={purposeOf(email.subject)} />
+          </div>
+        )
       )}
       <Attachments parts={files(content)} />
     </>
