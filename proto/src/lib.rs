@@ -133,6 +133,15 @@ pub const NEVER_MS: u64 = u64::MAX;
 /// recognised by it, so it never changes.
 pub const CANCELED_BY_SENDER: &str = "canceled by the sender";
 
+impl queue::v1::SiteStatus {
+    /// Lists of sites begin with the highest.
+    #[doc(hidden)]
+    pub fn activity(&self) -> (u64, usize, usize, u32) {
+        let deferred = self.deferred_domains.len();
+        (self.waiting, self.reasons.len(), deferred, self.running)
+    }
+}
+
 /// The upper bounds of the age classes in `DestinationCount::by_age`, in minutes. The last class has none.
 pub const QUEUE_AGE_MINUTES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];
 

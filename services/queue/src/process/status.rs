@@ -10,6 +10,7 @@ use postino_proto::queue::v1::{
 };
 use postino_scheduler::site::SiteReport;
 use postino_types::QueueId;
+use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::remote::Remote;
@@ -34,11 +35,29 @@ impl StatusService {
             .max_encoding_message_size(max_message)
     }
 
+    fn sites(&self) -> Vec<SiteStatus> {
+        let now_ms = now_ms();
+        let mut deferrals = self.remote.sites.deferrals.by_site(Instant::now());
+        let mut sites = Vec::new();
+        for report in self.remote.sites.report() {
+            let domains = deferrals.remove(&report.name).unwrap_or_default();
+            sites.push(site(report, domains, now_ms));
+        }
+        for (name, deferred_domains) in deferrals {
+            sites.push(SiteStatus {
+                name,
+                deferred_domains,
+                ..SiteStatus::default()
+            });
+        }
+        sites
+    }
+
     fn status(&self, ids: &[QueueId]) -> GetStatusResponse {
-        let mut sites = self.remote.sites.report();
+        let mut sites = self.sites();
         let mut lines = self.remote.lines.lengths();
         let truncated = sites.len().max(lines.len()) > SITES;
-        sites.sort_by_key(|site| Reverse((site.waiting, site.reasons.len(), site.running)));
+        sites.sort_by_key(|site| Reverse(site.activity()));
         sites.truncate(SITES);
         lines.sort_by_key(|(_, waiting)| Reverse(*waiting));
         lines.truncate(SITES);
@@ -52,10 +71,9 @@ impl StatusService {
             site: waits.lane,
             line: waits.all as u64,
         });
-        let now_ms = now_ms();
         GetStatusResponse {
             instance: self.instance.to_string(),
-            sites: sites.into_iter().map(|it| site(it, now_ms)).collect(),
+            sites,
             lines: lines.collect(),
             waiting: waiting.collect(),
             truncated,
@@ -75,7 +93,7 @@ impl QueueStatus for StatusService {
     }
 }
 
-fn site(report: SiteReport, now_ms: u64) -> SiteStatus {
+fn site(report: SiteReport, deferred_domains: Vec<String>, now_ms: u64) -> SiteStatus {
     let reasons = report.reasons.into_iter().map(|learnt| LimitReason {
         limit: learnt.limit.to_owned(),
         reply: learnt.cause.reply,
@@ -96,5 +114,6 @@ fn site(report: SiteReport, now_ms: u64) -> SiteStatus {
         messages_per_minute: report.per_minute.unwrap_or_default(),
         paused_until_ms: paused_ms.map_or(0, |left| now_ms.saturating_add(left)),
         reasons,
+        deferred_domains,
     }
 }

@@ -173,6 +173,16 @@ impl Remote {
             }
         }
         self.metrics.attempted_at(&route.site, &end.results);
+        let is_deferred = end
+            .results
+            .iter()
+            .any(|it| it.outcome == Outcome::Temporary);
+        if (is_deferred || end.postponed.is_some())
+            && let Some((_, first)) = parcel.recipients.first()
+        {
+            let deferrals = &self.sites.deferrals;
+            deferrals.record(&lane.name, first.domain().to_string(), Instant::now());
+        }
         end
     }
 

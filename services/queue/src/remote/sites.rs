@@ -1,5 +1,6 @@
 //! The sites this process works: who may connect now, who waits, and connections to use again.
 
+mod deferrals;
 mod gate;
 
 use std::collections::HashMap;
@@ -13,6 +14,7 @@ use postino_scheduler::site::{Configured, Mail, MaxIdle, Refusal, Retry, SiteRep
 use postino_types::{Reply, Scope};
 use tokio::time::Instant;
 
+use self::deferrals::Deferrals;
 use self::gate::{Gate, Turn};
 use crate::asked::Asked;
 use crate::feedback::Limits;
@@ -56,6 +58,7 @@ pub(crate) struct Sites<C> {
     sites: Mutex<HashMap<String, Arc<Entry<C>>>>,
     all: Arc<Permits>,
     settings: SiteSettings,
+    pub(crate) deferrals: Deferrals,
 }
 
 struct Entry<C> {
@@ -85,6 +88,7 @@ impl<C> Sites<C> {
             sites: Mutex::default(),
             all,
             settings,
+            deferrals: Deferrals::default(),
         }
     }
 

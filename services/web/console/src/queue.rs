@@ -35,6 +35,7 @@ struct Destination {
     recipients: u64,
     held: u64,
     suspended: u64,
+    deferred: u64,
     by_age: Vec<u64>,
 }
 
@@ -115,6 +116,7 @@ impl From<DestinationCount> for Destination {
             recipients: count.by_age.iter().sum(),
             held: count.held,
             suspended: count.suspended,
+            deferred: count.deferred,
             by_age: count.by_age,
         }
     }

@@ -33,6 +33,8 @@ struct Site {
     paused_until: Option<u64>,
     /// The replies that have caused the limits, newest first.
     reasons: Vec<SiteReason>,
+    /// The latest domains whose mail it has deferred. `/api/admin/queue` has their counts.
+    deferred_domains: Vec<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -59,6 +61,7 @@ impl From<SiteStatus> for Site {
             messages_per_minute: Some(site.messages_per_minute).filter(|rate| *rate > 0.0),
             paused_until: number(site.paused_until_ms),
             reasons: converted(site.reasons),
+            deferred_domains: site.deferred_domains,
         }
     }
 }

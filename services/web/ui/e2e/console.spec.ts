@@ -71,7 +71,10 @@ test("deferred mail is held, released, retried and removed", async ({ page, serv
   }
   await openConsole(page, server, alice, `#/queue?sender=${alice.address}`);
   for (const to of [slow, stuck]) await expect(row(page, to)).toContainText(MARKUP);
-  await expect(page.getByRole("heading", { name: "Sites", exact: true })).toBeVisible();
+  const sites = page.getByRole("table", { name: "Sites", exact: true });
+  await sites.getByRole("link", { name: "remote.test: 2" }).click();
+  await expect(page.getByRole("heading", { level: 2 })).toHaveText(["Messages", "Sites"]);
+  await expect(page.getByRole("list", { name: "Mail flow" }).locator("[aria-current]")).toHaveText("Queue");
   await inspect(page, "queue");
   await act(page, "remote.test", "Hold");
   await expect(row(page, slow)).toContainText("Held");
@@ -90,6 +93,8 @@ test("deferred mail is held, released, retried and removed", async ({ page, serv
   server.remote.replies.delete(slow);
   await act(page, "remote.test", "Retry now");
   await expect.poll(() => server.remote.received.flatMap(({ to }) => to)).toContain(slow);
+  await page.reload();
+  await expect(page.getByText(/^Idle sites: \d/)).toBeVisible();
 });
 
 test("domains, accounts and aliases are managed and audited", async ({ page, server, alice }) => {

@@ -141,6 +141,7 @@ pub fn count(letters: &[Letter], filter: &LetterFilter, now_ms: u64) -> Vec<Dest
             count.by_age[class] += 1;
             count.held += u64::from(state.held);
             count.suspended += u64::from(state.suspended && !state.held);
+            count.deferred += u64::from(state.attempts > 0 && !state.suspended && !state.held);
         }
     }
     let named = counts.into_iter();
@@ -170,6 +171,7 @@ mod tests {
             recipients: vec![RecipientState {
                 status: status.into(),
                 held,
+                attempts: u32::from(age_ms >= 300_000),
                 ..RecipientState::default()
             }],
             ..Letter::default()
@@ -185,6 +187,7 @@ mod tests {
             by_age: vec![1, 1, 0, 0, 0, 0, 0, 0, 0, 1],
             held: 1,
             suspended: 0,
+            deferred: 1,
         };
         assert_eq!(
             count(&letters, &LetterFilter::default(), NOW_MS),

@@ -1,7 +1,7 @@
 //! `ListSites`: asks every announced queue process for its status, and merges the answers.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -56,9 +56,10 @@ async fn ask(channels: &Channels, peer: Peer, queue_ids: Vec<String>) -> Answer 
 
 /// Several processes know a site after its owner has changed. The limits in force are those of the process that
 /// delivers, or else of the one with the latest reply.
-fn currency(site: &SiteStatus) -> (bool, Option<u64>) {
+fn currency(site: &SiteStatus) -> (bool, Option<u64>, bool) {
     let latest = site.reasons.first().map(|reason| reason.at_ms);
-    (site.running > 0 || site.waiting > 0, latest)
+    let has_limits = site.connections > 0;
+    (site.running > 0 || site.waiting > 0, latest, has_limits)
 }
 
 fn merge(answers: Vec<Answer>) -> ListSitesResponse {
@@ -89,16 +90,18 @@ fn merge(answers: Vec<Answer>) -> ListSitesResponse {
         let handed_over: u64 = reports.iter().map(|site| site.waiting).sum();
         // The lines include the attempts that wait at the owner, except those of a missing lease holder.
         let waiting = handed_over.max(lines.get(&name).copied().unwrap_or_default());
+        let domains = reports.iter().flat_map(|site| &site.deferred_domains);
+        let domains: BTreeSet<String> = domains.cloned().collect();
         let current = reports.into_iter().max_by_key(currency);
         merged.sites.push(SiteStatus {
             name,
             waiting,
             running,
+            deferred_domains: domains.into_iter().collect(),
             ..current.unwrap_or_default()
         });
     }
-    let order = |site: &SiteStatus| Reverse((site.waiting, site.reasons.len(), site.running));
-    merged.sites.sort_by_key(order);
+    merged.sites.sort_by_key(|site| Reverse(site.activity()));
     merged.truncated |= merged.sites.len() > SITES;
     merged.sites.truncate(SITES);
     merged
@@ -136,6 +139,7 @@ mod tests {
     fn a_site_has_its_owners_limits_and_the_messages_of_all_lease_holders() {
         let former = SiteStatus {
             reasons: vec![LimitReason::default()],
+            deferred_domains: vec!["a.test".into()],
             ..site("a", 0, 0, 9)
         };
         let owned = vec![site("a", 3, 32, 3), site("b", 1, 7, 1)];
@@ -145,7 +149,10 @@ mod tests {
             Ok(status(vec![former], &[("a", 50), ("c", 20)])),
         ]);
         let expected = [
-            site("a", 3, 150, 3),
+            SiteStatus {
+                deferred_domains: vec!["a.test".into()],
+                ..site("a", 3, 150, 3)
+            },
             site("c", 0, 20, 0),
             site("b", 1, 7, 1),
         ];

@@ -69,6 +69,11 @@ import "./admin.css";
 
 export const own = messages("frame", {
   pages: "Pages",
+  mailFlow: "Mail flow",
+  protection: "Protection",
+  addresses: "People and domains",
+  oversight: "Oversight",
+  system: "System",
   account: "Your account",
   mail: "Web mail",
   light: "Light theme",
@@ -88,28 +93,29 @@ const Rules = lazy(async () => (await import("./pages/Rules")).Rules);
 const Directories = lazy(async () => (await import("./pages/Directories")).Directories);
 const Directory = lazy(async () => (await import("./pages/Directory")).Directory);
 
+const TASKS = ["mailFlow", "protection", "addresses", "oversight", "system"] as const;
 const PAGES = [
-  ["overview", Gauge, Overview],
-  ["messages", Mail, Messages],
-  ["queue", ListOrdered, Queue],
-  ["rules", ListChecks, Rules],
-  ["quarantine", ShieldAlert, Quarantine],
-  ["spam", MailWarning, Spam],
-  ["domains", Globe, Domains],
-  ["organisations", Building2, Organisations],
-  ["accounts", Users, Accounts],
-  ["aliases", AtSign, Aliases],
-  ["groups", Contact, Groups],
-  ["shares", Share2, Shares],
-  ["directories", Network, Directories],
-  ["reports", ChartColumn, Reports],
-  ["cluster", Server, Cluster],
-  ["backups", DatabaseBackup, Backups],
-  ["holds", Scale, Holds],
-  ["audit", ScrollText, Audit],
-  ["administrators", ShieldCheck, Administrators],
-  ["api", Braces, Api],
-] as const satisfies [string, LucideIcon, ComponentType][];
+  ["overview", Gauge, Overview, "mailFlow"],
+  ["messages", Mail, Messages, "mailFlow"],
+  ["queue", ListOrdered, Queue, "mailFlow"],
+  ["reports", ChartColumn, Reports, "mailFlow"],
+  ["quarantine", ShieldAlert, Quarantine, "protection"],
+  ["spam", MailWarning, Spam, "protection"],
+  ["rules", ListChecks, Rules, "protection"],
+  ["accounts", Users, Accounts, "addresses"],
+  ["aliases", AtSign, Aliases, "addresses"],
+  ["groups", Contact, Groups, "addresses"],
+  ["shares", Share2, Shares, "addresses"],
+  ["domains", Globe, Domains, "addresses"],
+  ["organisations", Building2, Organisations, "addresses"],
+  ["directories", Network, Directories, "addresses"],
+  ["administrators", ShieldCheck, Administrators, "oversight"],
+  ["audit", ScrollText, Audit, "oversight"],
+  ["holds", Scale, Holds, "oversight"],
+  ["cluster", Server, Cluster, "system"],
+  ["backups", DatabaseBackup, Backups, "system"],
+  ["api", Braces, Api, "system"],
+] as const satisfies [string, LucideIcon, ComponentType, (typeof TASKS)[number]][];
 const GLOBAL_PAGES: string[] = ["organisations", "directories", "cluster", "backups", "holds"];
 
 function AccountMenu(): JSX.Element {
@@ -187,11 +193,22 @@ export function Console(): JSX.Element {
         <AccountMenu />
       </header>
       <nav aria-label={own.pages} class={isNavigating ? "open" : undefined}>
-        {pages.map(([name, Icon]) => (
-          <a key={name} class="row" href={href([name])} aria-current={name === current ? "page" : undefined}>
-            <Icon size={17} aria-hidden />
-            {text[name]}
-          </a>
+        {TASKS.map((task) => (
+          <div key={task}>
+            <p id={`task-${task}`}>{own[task]}</p>
+            <ul aria-labelledby={`task-${task}`}>
+              {pages
+                .filter(([, , , of]) => of === task)
+                .map(([name, Icon]) => (
+                  <li key={name}>
+                    <a class="row" href={href([name])} aria-current={name === current ? "page" : undefined}>
+                      <Icon size={16} aria-hidden />
+                      {text[name]}
+                    </a>
+                  </li>
+                ))}
+            </ul>
+          </div>
         ))}
       </nav>
       <main>{detail || <Shown />}</main>

@@ -368,6 +368,8 @@ export interface components {
         };
         Destination: {
             byAge: number[];
+            /** Format: int64 */
+            deferred: number;
             domain: string;
             /** Format: int64 */
             held: number;
@@ -1917,6 +1919,8 @@ export interface components {
         Site: {
             /** Format: int64 */
             connections?: number | null;
+            /** @description The latest domains whose mail it has deferred. `/api/admin/queue` has their counts. */
+            deferredDomains: string[];
             /** Format: int64 */
             messagesPerConnection?: number | null;
             /** Format: double */

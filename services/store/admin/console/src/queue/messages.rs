@@ -49,6 +49,7 @@ fn add(counts: &mut Counts, part: DestinationCount) {
     }
     sum.held += part.held;
     sum.suspended += part.suspended;
+    sum.deferred += part.deferred;
 }
 
 fn total(count: &DestinationCount) -> u64 {

@@ -121,16 +121,18 @@ export function Queue(): JSX.Element {
     survey.reload();
     list.reload();
   }
+  // The messages of a chosen domain are at the top, however many destinations and sites there are.
+  const sites = isGlobal() && <Sites destinations={survey.data?.destinations ?? []} />;
   return (
-    <Page title={text.queue} source={survey}>
+    <Page key={domain} title={text.queue} source={survey}>
       {survey.data?.incomplete && <Notice tone="warning">{own.incomplete}</Notice>}
       <Await value={survey}>
         {({ destinations, ageMinutes }) => (
           <Table
             label={own.destinations}
-            rows={destinations}
+            rows={destinations.filter((row) => !domain || row.domain === domain.toLowerCase())}
             id={(row) => row.domain}
-            empty={own.empty}
+            empty={domain ? undefined : own.empty}
             columns={[
               { title: own.destination, cell: ({ domain }) => <a href={href(["queue"], { domain })}>{domain}</a> },
               { title: text.recipients, kind: "number", cell: (row) => count(row.recipients) },
@@ -145,9 +147,9 @@ export function Queue(): JSX.Element {
           />
         )}
       </Await>
-      {isGlobal() && <Sites />}
+      {!domain && sites}
       <h2>{text.messages}</h2>
-      <Filters key={domain} fields={{ domain: own.destination, sender: text.sender, reply: own.reply }} />
+      <Filters fields={{ domain: own.destination, sender: text.sender, reply: own.reply }} />
       <PagedTable
         label={text.messages}
         list={list}
@@ -174,6 +176,7 @@ export function Queue(): JSX.Element {
           },
         ]}
       />
+      {domain && sites}
     </Page>
   );
 }

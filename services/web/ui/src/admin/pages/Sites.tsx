@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { count, dateTime } from "../../shared/format";
 import { locale, messages } from "../../shared/i18n";
+import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
 import { useGet, useRefresh } from "../api";
 import { Table } from "../Table";
@@ -11,6 +12,8 @@ export const own = messages("queueSites", {
   site: "Site",
   waiting: "Waiting",
   running: "Sending",
+  deferred: "Deferred recipients",
+  idle: (sites: string) => `Idle sites: ${sites}`,
   limits: "Limits",
   reasons: "Learnt from",
   connections: (most: string) => `Connections: ${most}`,
@@ -21,7 +24,7 @@ export const own = messages("queueSites", {
   sourcesPaused: "Paused for some source addresses only",
   scope: (scope: string) => `Scope: ${scope}`,
   source: (address: string) => `Source address: ${address}`,
-  empty: "No site has had mail recently.",
+  empty: "No site is active.",
   missing: (process: string) => `A queue process did not answer, so its sites and messages are missing: ${process}`,
   silent: "No queue process has announced itself.",
   truncated: "Only the 1,000 busiest sites are shown.",
@@ -60,8 +63,54 @@ function Reasons({ site }: { site: Schemas["Site"] }): JSX.Element {
   );
 }
 
+interface Counted {
+  destinations: Schemas["Destination"][];
+}
+
+function SiteTables({ sites, destinations }: Counted & { sites: Schemas["Site"][] }): JSX.Element {
+  const counts = new Map(destinations.map(({ domain, deferred }) => [domain, deferred]));
+  // A process of 0.4.0 names no domains.
+  const domainsOf = ({ deferredDomains = [] }: Schemas["Site"]) => deferredDomains.filter((name) => counts.get(name));
+  const isIdle = (site: Schemas["Site"]): boolean =>
+    site.waiting + site.running + site.reasons.length + domainsOf(site).length === 0 && site.pausedUntil == null;
+  const link = (domain: string): JSX.Element => (
+    <p key={domain}>
+      <a href={href(["queue"], { domain })}>{`${domain}: ${count(counts.get(domain) ?? 0)}`}</a>
+    </p>
+  );
+  const table = (label: string, rows: Schemas["Site"][]): JSX.Element => (
+    <Table
+      label={label}
+      rows={rows}
+      id={(row) => row.name}
+      empty={own.empty}
+      columns={[
+        { title: own.site, cell: (row) => row.name },
+        { title: own.waiting, kind: "number", cell: (row) => count(row.waiting) },
+        { title: own.running, kind: "number", cell: (row) => count(row.running) },
+        { title: own.deferred, cell: (row) => domainsOf(row).map(link) },
+        { title: own.limits, cell: (row) => <Limits site={row} /> },
+        { title: own.reasons, cell: (row) => <Reasons site={row} /> },
+      ]}
+    />
+  );
+  const [idle, busy] = [sites.filter(isIdle), sites.filter((site) => !isIdle(site))];
+  const summary = own.idle(count(idle.length));
+  return (
+    <>
+      {table(own.sites, busy)}
+      {idle.length > 0 && (
+        <details class="idle-sites">
+          <summary>{summary}</summary>
+          {table(summary, idle)}
+        </details>
+      )}
+    </>
+  );
+}
+
 /** The queue page's section on sites. All organisations share them, so it is for global administrators. */
-export function Sites(): JSX.Element {
+export function Sites({ destinations }: Counted): JSX.Element {
   const status = useRefresh(useGet<Schemas["Sites"]>(["queue", "sites"]), 10);
   return (
     <>
@@ -75,19 +124,7 @@ export function Sites(): JSX.Element {
               </Notice>
             ))}
             {answered + missing.length === 0 && <Notice tone="warning">{own.silent}</Notice>}
-            <Table
-              label={own.sites}
-              rows={sites}
-              id={(row) => row.name}
-              empty={own.empty}
-              columns={[
-                { title: own.site, cell: (row) => row.name },
-                { title: own.waiting, kind: "number", cell: (row) => count(row.waiting) },
-                { title: own.running, kind: "number", cell: (row) => count(row.running) },
-                { title: own.limits, cell: (row) => <Limits site={row} /> },
-                { title: own.reasons, cell: (row) => <Reasons site={row} /> },
-              ]}
-            />
+            <SiteTables sites={sites} destinations={destinations} />
             {truncated && <p class="muted">{own.truncated}</p>}
           </>
         )}

@@ -2,6 +2,11 @@ import type { ConsoleTexts } from "../texts";
 
 export const frame: ConsoleTexts["frame"] = {
   pages: "Pagine",
+  mailFlow: "Flusso della posta",
+  protection: "Protezione",
+  addresses: "Persone e domini",
+  oversight: "Controllo",
+  system: "Sistema",
   account: "Il tuo account",
   mail: "Posta",
   light: "Tema chiaro",
