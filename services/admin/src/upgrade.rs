@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::target::Target;
 use crate::cluster::node_health::{self, Problem};
-use crate::cluster::reach;
+use crate::cluster::{reach, status};
 use crate::{AdminError, output};
 
 pub use crate::released::upgrade::{UpgradeAction, run};
@@ -131,6 +131,22 @@ fn tell(obstacles: &[Problem], order: &[Store], is_missed: bool) {
             &"With fewer than three nodes, mail is deferred while one restarts; accepted mail is kept.",
         );
     }
+}
+
+/// Fails while a shard is below the level that `things` need.
+pub(crate) async fn require_level(
+    target: &Target,
+    level: u32,
+    things: &str,
+) -> Result<(), AdminError> {
+    let shards = status::overview(&target.nodes()?, status::OVERVIEW)
+        .await?
+        .shards;
+    if shards.iter().any(|it| (1..level).contains(&it.level)) {
+        let why = format!("{things} need feature level {level}; finish the upgrade");
+        return Err(AdminError::Input(why));
+    }
+    Ok(())
 }
 
 /// The nodes that hold replicas, or will.

@@ -17,7 +17,7 @@ pub struct ProfileArgs {
     /// The display name.
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Add a shared mailbox, which has no login. Give access with `postino share add`.
+    /// Add a shared mailbox, which has no password. Give access with `postino share add`.
     #[arg(long, conflicts_with_all = ["password_stdin", "external"])]
     shared: bool,
     /// Add a room: a shared mailbox that accepts invitations while its calendar is free.

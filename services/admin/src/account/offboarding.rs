@@ -34,7 +34,7 @@ pub struct ConvertArgs {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Kind {
-    /// A shared mailbox, which has no login.
+    /// A shared mailbox, which has no password.
     Shared,
     /// A shared mailbox that accepts invitations while its calendar is free.
     Room,

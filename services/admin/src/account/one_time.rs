@@ -8,8 +8,8 @@ use postino_types::Secret;
 use serde_json::json;
 
 use super::password;
-use crate::cluster::status::{OVERVIEW, overview};
 use crate::target::Target;
+use crate::upgrade::require_level;
 use crate::{AdminError, output};
 
 /// The feature level that brings one-time passwords.
@@ -20,11 +20,7 @@ async fn generate(
     admin: &AdminClient,
 ) -> Result<(Secret, Credential), AdminError> {
     // An older store would take the hash, and accept no password for it.
-    let shards = overview(&target.nodes()?, OVERVIEW).await?.shards;
-    if shards.iter().any(|it| (1..LEVEL).contains(&it.level)) {
-        let why = format!("one-time passwords need feature level {LEVEL}; finish the upgrade");
-        return Err(AdminError::Input(why));
-    }
+    require_level(target, LEVEL, "one-time passwords").await?;
     let secret = make_one_time_password()?;
     let params = password::params(admin).await?;
     let credential = password::credential(Secret::new(secret.expose()), &params).await?;

@@ -390,9 +390,11 @@ impl Run<'_> {
                 if let Some(role) = mailbox.special_use.filter(|_| mailbox.name == *name) {
                     let note = sink.assign_role(name, role, &kept).await?;
                     self.summary.warnings.extend(note);
-                } else if let Some(default) = find(&live, name) {
-                    sink.clear_archive_role(default).await?;
                 }
+            }
+            let unused = find(&live, name).filter(|it| it.uid_next <= 1);
+            if let (None, Some(unused)) = (mailbox.special_use, unused) {
+                sink.clear_archive_role(unused).await?;
             }
             folders.push(sink.open(name, None).await?);
         }

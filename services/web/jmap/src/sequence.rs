@@ -1,4 +1,4 @@
-//! The header `Postino-Sequence`: a late request changes nothing, and a repeated one creates nothing twice.
+//! The header `Postino-Sequence`: a request that arrives late changes nothing, and a repeated one creates nothing twice.
 //!
 //! The store checks and records the number in the commit of each write that carries it. A *fence* is a commit
 //! with only the number. `decisions/jmap.md` has the protocol.

@@ -1011,6 +1011,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     subscribed: Some(true),
                     destroy: true,
                     remove_emails: true,
+                    provisional: false,
                 }),
                 mailbox_limit: 4,
             }),

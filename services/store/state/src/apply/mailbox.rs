@@ -220,13 +220,11 @@ pub(super) fn doom(
 /// (RFC 3501 section 6.3.5).
 pub(super) fn rename(commit: &mut Commit<'_>, command: &RenameMailboxCommand) -> Outcome {
     let (from, to) = (parsed(&command.from)?, parsed(&command.to)?);
-    let mut inherited_use = 0;
     if from != to && provisional::conflicting(commit, command.account, &to, 0)?.is_some() {
         provisional::remove(commit, command.account, &to)?;
-        inherited_use = provisional::USE;
     }
     if from.is_inbox() {
-        return empty_inbox(commit, command, &to, inherited_use);
+        return empty_inbox(commit, command, &to);
     }
     let mut account = commit.account(command.account)?;
     let moves = renames(commit, command.account, &from, &to)?;
@@ -259,9 +257,6 @@ pub(super) fn rename(commit: &mut Commit<'_>, command: &RenameMailboxCommand) ->
             &mut row,
             new.as_str(),
         )?;
-        if new == to && row.special_use == 0 {
-            row.special_use = inherited_use;
-        }
         if commit.has_catalog() {
             row.edited_mod_seq = account.highest_mod_seq + 1;
         }
@@ -307,20 +302,12 @@ fn empty_inbox(
     commit: &mut Commit<'_>,
     command: &RenameMailboxCommand,
     to: &MailboxName,
-    special_use: i32,
 ) -> Outcome {
     let target_id = match command.target_mailbox {
         0 => {
             let mut account = commit.account(command.account)?;
             let limit = command.mailbox_limit;
-            let (id, _) = add_with_parents(
-                commit,
-                command.account,
-                &mut account,
-                to,
-                special_use,
-                limit,
-            )?;
+            let (id, _) = add_with_parents(commit, command.account, &mut account, to, 0, limit)?;
             commit.put_account(command.account, &account);
             // RFC 5464 section 4.1.
             super::metadata::copy(commit, command.account, INBOX, id)?;

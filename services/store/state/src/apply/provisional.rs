@@ -6,7 +6,7 @@
 //! | A client | Result |
 //! |---|---|
 //! | creates `Archive` | It gets this mailbox, once. |
-//! | renames a mailbox to `Archive` | That one replaces it, and takes the special use if it has none. |
+//! | renames a mailbox to `Archive` | That one replaces it, without the special use: a retention rule could delete its mail. |
 //! | gives another mailbox the special use | It is deleted. |
 
 use postino_proto::store::v1::{DeleteMailboxCommand, SpecialUse, SubscribeCommand};

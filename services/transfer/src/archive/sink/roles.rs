@@ -67,7 +67,7 @@ impl Sink {
         })
     }
 
-    /// Makes a new account's archive an ordinary mailbox, which no retention rule covers.
+    /// Makes an unused archive an ordinary mailbox, which no retention rule covers.
     pub(crate) async fn clear_archive_role(
         &self,
         mailbox: &MailboxState,

@@ -40,7 +40,7 @@ async fn close(call: &Call, request: &Request, receipt_id: &str) -> Result<(), S
         let receipt = documents::find(call, RECEIPT, receipt_id).await?;
         let queue_id = match receipt.as_ref().and_then(documents::value::<String>) {
             Some(named) => named.parse().ok(),
-            None => expired(call, request).await?,
+            None => latest(call, request).await?,
         };
         if let Some(queue_id) = queue_id {
             send::abandon(call, queue_id).await?;
@@ -66,12 +66,11 @@ async fn close(call: &Call, request: &Request, receipt_id: &str) -> Result<(), S
     Err(documents::contended())
 }
 
-/// The email's latest submission that has outlived its receipt.
-async fn expired(call: &Call, request: &Request) -> Result<Option<QueueId>, SetError> {
+/// The email's latest submission. Its receipt may have expired, or been evicted.
+async fn latest(call: &Call, request: &Request) -> Result<Option<QueueId>, SetError> {
     let stored = Documents::read(call, KIND).await.map_err(of_object)?;
     let all = stored.live().filter_map(Submission::decode);
     let own = all.filter(|it| it.record.email_id == request.email_id);
-    let old = own.filter(|it| it.queue_id.unix_millis() + RECEIPT_MS <= now_ms());
-    let latest = old.max_by_key(|it| it.queue_id.unix_millis());
+    let latest = own.max_by_key(|it| it.queue_id.unix_millis());
     Ok(latest.map(|it| it.queue_id))
 }

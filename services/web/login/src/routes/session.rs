@@ -14,8 +14,6 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use super::refusal;
-use super::sign_on::parameter;
-use super::tokens::id_text;
 use crate::logins::{is_exposed_demo, unauthenticated, wrong_password};
 use crate::{Arrival, Caller, Json, Logins, Method, Problem, cookie, cross_site};
 
@@ -48,9 +46,6 @@ fn describe(logins: &Logins, address: &str, method: &str, holder: Option<&TokenH
         .filter(|it| *it != Role::Full)
     {
         me["admin"]["role"] = role.name().into();
-    }
-    if let Some(holder) = holder.filter(|_| method == "session") {
-        me["sessionId"] = id_text(holder.token_id).into();
     }
     let flags = holder.map(|it| {
         [
@@ -140,10 +135,8 @@ pub(super) async fn log_out(
 ) -> Result<Response, Problem> {
     let Arrival { client, origin } = Arrival::of(&parts)?;
     cross_site::require_same_origin(&parts.headers, origin)?;
-    let named = parameter(parts.uri.query().unwrap_or_default(), "session");
     if let Some(token) = cookie::read(&parts.headers, origin)
         && let Some(holder) = logins.holder(&token).await?
-        && (named.is_empty() || named == id_text(holder.token_id))
     {
         let request = RevokeTokensRequest {
             session: Some(SessionProof {
@@ -158,10 +151,6 @@ pub(super) async fn log_out(
         {
             return Err(error.into());
         }
-    }
-    // When the response arrives, the browser may have the cookie of a newer session.
-    if !named.is_empty() {
-        return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let deleted = [(header::SET_COOKIE, cookie::write(origin, "", Some(0)))];
     Ok((StatusCode::NO_CONTENT, deleted).into_response())

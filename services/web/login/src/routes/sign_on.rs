@@ -46,7 +46,7 @@ fn destination(wanted: &str, failure: Option<&str>) -> String {
 }
 
 /// A parameter of a query or form; empty if it is missing.
-pub(super) fn parameter(form: &str, name: &str) -> String {
+fn parameter(form: &str, name: &str) -> String {
     let found = form_urlencoded::parse(form.as_bytes()).find(|(key, _)| key == name);
     found
         .map(|(_, value)| value.into_owned())

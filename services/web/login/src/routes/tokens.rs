@@ -30,7 +30,7 @@ enum Scope {
     Admin,
 }
 
-pub(super) fn id_text(id: u64) -> String {
+fn id_text(id: u64) -> String {
     format!("{id:016x}")
 }
 

@@ -20,10 +20,9 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
         assert_eq!(refused.header("set-cookie"), "");
     }
     let first = login(web, BOB, PASSWORD, "").await?;
-    let id = text(&first.json()["sessionId"])?;
     let me = json!({
         "address": BOB, "method": "session", "totp": false, "recoveryCodesLeft": 0,
-        "admin": null, "mail": true, "console": true, "sessionId": id,
+        "admin": null, "mail": true, "console": true,
     });
     assert_eq!(first.json(), me);
     let cookie = first.header("set-cookie");
@@ -38,7 +37,6 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
     let listed = bob.get(SESSIONS).await?.json()["sessions"].take();
     assert_eq!(listed.as_array().map(Vec::len), Some(5), "{listed}");
     assert_eq!(listed[0]["current"], true);
-    assert_eq!(listed[0]["id"], id);
     assert_eq!(listed[1]["current"], false);
     assert_eq!(listed[0]["userAgent"], "Test <b>");
     assert_eq!(listed[0]["clientAddress"], "127.0.0.1");
@@ -59,15 +57,8 @@ async fn sessions_are_listed_and_ended() -> Result<()> {
 
     let short = json!({"address": BOB, "password": PASSWORD, "remember": false}).to_string();
     let short = http(web, "POST", SESSION, &[JSON], short.as_bytes()).await?;
-    let newer = text(&short.json()["sessionId"])?;
     let bob = User::short(web, short).await?;
-    // The first session's logout comes late, and the second's twice.
-    for (named, status) in [(&id, 200), (&newer, 401), (&newer, 401)] {
-        let path = format!("{SESSION}?session={named}");
-        let logout = bob.send("DELETE", &path, &[], "").await?;
-        assert_eq!((logout.status, logout.header("set-cookie")), (204, ""));
-        assert_eq!(bob.status(JMAP).await?, status);
-    }
+    assert_eq!(bob.status(JMAP).await?, 200);
     Ok(())
 }
 

@@ -234,6 +234,7 @@ impl Pods<'_> {
         let at_once = self.submission(&email, "");
         let id = self.send("left", &at_once).await?;
         assert_eq!(self.undo("left", &at_once).await?, "final");
+        assert_eq!(self.undo("no-receipt", &at_once).await?, "final");
         assert_eq!(self.send("left", &at_once).await?, id);
         assert!(
             self.is_draft(&email).await?,

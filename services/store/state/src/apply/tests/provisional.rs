@@ -65,13 +65,10 @@ fn the_provisional_archive_yields_its_name_and_use_once() {
     for (command, name, id) in [
         (create("Archive", 0), "Archive", ARCHIVE),
         (create("Archives", USE), "Archives", 8),
-        (rename("Old"), "Archive", 7),
-        (rename("INBOX"), "Archive", 8),
         (edit(placed(0, "Archive", None)), "Archive", ARCHIVE),
         (edit(placed(0, "Archive", Some(USE))), "Archive", ARCHIVE),
         (edit(placed(0, "Archives", Some(USE))), "Archives", 8),
         (edit(placed(7, "Old", Some(USE))), "Old", 7),
-        (edit(placed(7, "Archive", None)), "Archive", 7),
     ] {
         let mut bench = at_level(12, true);
         bench.done(create("Old", 0));
@@ -82,6 +79,21 @@ fn the_provisional_archive_yields_its_name_and_use_once() {
         let subscription = mailbox::subscribed(bench.space, 1, "Archive");
         let count = bench.count(Family::Mailbox, subscription);
         assert!(name == "Archive" || count == 0, "{command:?}");
+    }
+}
+
+#[test]
+fn a_rename_replaces_the_provisional_archive_without_taking_its_use() {
+    for (command, id) in [
+        (rename("Old"), 7),
+        (rename("INBOX"), 8),
+        (edit(placed(7, "Archive", None)), 7),
+    ] {
+        let mut bench = at_level(12, true);
+        bench.done(create("Old", 0));
+        bench.done(command.clone());
+        assert_eq!(bench.named(1, "Archive"), Some(id), "{command:?}");
+        assert!(archives(&bench).is_empty(), "{command:?}");
     }
 }
 
