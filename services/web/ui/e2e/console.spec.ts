@@ -69,12 +69,21 @@ test("deferred mail is held, released, retried and removed", async ({ page, serv
     server.remote.replies.set(to, `451 4.7.1 Try later ${MARKUP}`);
     await server.submit(alice, [to], compose({ from: alice.address, to, subject: "Offer" }));
   }
+  await page.route("/api/admin/queue/sites", async (route) => {
+    const json = await (await route.fetch()).json();
+    // As 0.4.0 lists it, without domains.
+    json.sites.push({ name: "mx.idle.test", waiting: 0, running: 0, reasons: [] });
+    await route.fulfill({ json });
+  });
   await openConsole(page, server, alice, `#/queue?sender=${alice.address}`);
   for (const to of [slow, stuck]) await expect(row(page, to)).toContainText(MARKUP);
   const sites = page.getByRole("table", { name: "Sites", exact: true });
-  await sites.getByRole("link", { name: "remote.test: 2" }).click();
+  // Other tests may have left deferred mail.
+  await sites.getByRole("link", { name: /^remote\.test: [2-9]$/ }).click();
+  await expect(page.locator(".idle-sites:not([open])")).toContainText("mx.idle.test");
   await expect(page.getByRole("heading", { level: 2 })).toHaveText(["Messages", "Sites"]);
   await expect(page.getByRole("list", { name: "Mail flow" }).locator("[aria-current]")).toHaveText("Queue");
+  await page.unrouteAll({ behavior: "wait" });
   await inspect(page, "queue");
   await act(page, "remote.test", "Hold");
   await expect(row(page, slow)).toContainText("Held");
@@ -93,8 +102,6 @@ test("deferred mail is held, released, retried and removed", async ({ page, serv
   server.remote.replies.delete(slow);
   await act(page, "remote.test", "Retry now");
   await expect.poll(() => server.remote.received.flatMap(({ to }) => to)).toContain(slow);
-  await page.reload();
-  await expect(page.getByText(/^Idle sites: \d/)).toBeVisible();
 });
 
 test("domains, accounts and aliases are managed and audited", async ({ page, server, alice }) => {

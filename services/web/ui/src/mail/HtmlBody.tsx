@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { pauseMs } from "../actions/retry";
 import { sharedId } from "../jmap/accounts";
 import { Button } from "../shared/Button";
 import { isExpired, isOffline } from "../shared/http";
@@ -41,7 +42,7 @@ export function HtmlBody(props: Props): JSX.Element {
   }, [isConnected]);
   useEffect(() => {
     if (!hasFailed) return;
-    const timer = setTimeout(retry, Math.min(250 * 2 ** failures, 30_000));
+    const timer = setTimeout(retry, pauseMs(failures));
     addEventListener("online", retry);
     return () => {
       clearTimeout(timer);

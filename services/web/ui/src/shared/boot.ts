@@ -15,7 +15,7 @@ function nextPauseMs(): number {
   try {
     const failures = Number(sessionStorage.getItem(FAILURES));
     sessionStorage.setItem(FAILURES, String(failures + 1));
-    return 20 * failures ** 2;
+    return Math.min(20 * failures ** 2, 5000);
   } catch {
     return 2000;
   }
@@ -31,6 +31,15 @@ async function recover({ target }: Event): Promise<void> {
   else location.reload();
 }
 
+function forgetFailures(): void {
+  try {
+    if (document.querySelector("#app > *")) sessionStorage.removeItem(FAILURES);
+  } catch {
+    // The browser refuses storage.
+  }
+}
+
+addEventListener("pagehide", forgetFailures);
 document.addEventListener("error", recover, true);
 globalThis.styled = new Promise((resolve) => {
   document.addEventListener("load", ({ target }) => isSheet(target) && resolve(), true);
