@@ -9,7 +9,11 @@ const [SAVE, SUBMIT] = ['"create":{"draft"', '"create":{"send"'];
 const listed = (page: Page) => page.getByRole("list", { name: "Outbox" }).getByRole("listitem");
 const copies = (page: Page) =>
   page.evaluate(() => Object.entries(localStorage).filter(([key]) => /^postino\.(?:draft|action) /.test(key)));
-const keptFiles = (page: Page) => page.evaluate(async () => (await (await caches.open("files")).keys()).length);
+const keptFiles = (page: Page) =>
+  page.evaluate(async () => {
+    const names = (await caches.keys()).filter((name) => name.startsWith("files "));
+    return (await Promise.all(names.map(async (name) => (await caches.open(name)).keys()))).flat().length;
+  });
 const attach = (page: Page) =>
   composer(page)
     .locator("[type=file]")
@@ -91,12 +95,16 @@ test("Undo outlasts an outage, defeats late requests, and says whether the messa
   await logIn(page, alice);
   await write(page, bob.address, "Doubts");
   // A hold that no slow test outlasts.
-  network.fateOf = ({ body }) => ({ hasLateCopy: body.includes(SUBMIT) });
   await button(page, "Send later").click();
+  network.fateOf = ({ body }) =>
+    body.includes("/withdraw") ? { isLost: true, failure: 503 } : { hasLateCopy: body.includes(SUBMIT) };
+  // The page presses Undo itself, because the toast stays only for seconds.
+  await page.locator(".toasts").evaluate((toasts) => {
+    const press = () =>
+      [...toasts.querySelectorAll("button")].find(({ textContent }) => textContent === "Undo")?.click();
+    new MutationObserver(press).observe(toasts, { childList: true });
+  });
   await button(page, "Schedule").click();
-  await expect(button(page, "Undo")).toBeVisible();
-  network.fateOf = ({ body }) => (body.includes("/withdraw") ? { isLost: true, failure: 503 } : {});
-  await button(page, "Undo").click();
   await outbox(page).click();
   await expect(listed(page)).toHaveText([/Doubts.*Canceling/]);
   await setUndo(server, alice, 0);
@@ -169,10 +177,9 @@ test("a broken, stalled or lost upload restarts, and a late save leaves no draft
   });
   let uploads = 0;
   network.fateOf = ({ path }) => ({ isLost: path.includes("/upload/") && ++uploads === 1 });
-  await until("the next upload", async () => {
-    if (uploads === 1) await page.clock.fastForward(15_000);
-    return uploads > 2;
-  });
+  await expect.poll(() => uploads).toBeGreaterThan(0);
+  await page.clock.fastForward(15_000);
+  await expect.poll(() => uploads).toBeGreaterThan(2);
   await expect.poll(() => copies(page)).toEqual([]);
   await network.deliverLate();
   await expect.poll(() => emailsIn(server, bob, "inbox")).toMatchObject([{ attachments: ATTACHED }]);
@@ -198,7 +205,7 @@ test("drafts keep invalid recipients, and are finished or discarded offline", as
   await context.setOffline(true);
   await folder(page, "Drafts").click();
   await row(page, "Finished").click();
-  await expect(composer(page).locator(".recipient")).toHaveText([/bob/, /Zoë <z@>/, /lee.far.test/, /Kim Lee/]);
+  await expect(composer(page).locator(".recipient")).toHaveText([/bob/, /Zoë/, /lee.far.test/, /Kim Lee/]);
   for (const text of ["z@", "lee.far.test", "Kim Lee"]) {
     await button(page, "Send").click();
     await expect(page.getByRole("alert")).toHaveText(`“${text}” is not an email address.`);
@@ -224,6 +231,7 @@ test("the outbox of 0.4.0 is taken over, and a deferred message does not block i
   alice,
   bob,
 }) => {
+  await page.clock.install();
   await logIn(page, alice, "/assets/licences.txt");
   const { accountId: owner, list } = await server.jmap(alice, "Identity/get");
   for (const subject of ["One", "Two"]) {
@@ -252,11 +260,9 @@ test("the outbox of 0.4.0 is taken over, and a deferred message does not block i
     return route.fulfill(refused("EmailSubmission/set", notCreated));
   });
   await page.goto("/");
-  await until("the other message", async () => {
-    // This ends the pause between two attempts.
-    await page.evaluate(() => dispatchEvent(new Event("online")));
-    return (await emailsIn(server, bob, "inbox"))[0];
-  });
+  await expect.poll(async () => String(await copies(page))).toContain("deferredAt");
+  await page.clock.setSystemTime(Date.now() + 600_000);
+  await expect.poll(() => emailsIn(server, bob, "inbox")).toHaveLength(1);
   await expect(page.getByRole("alert")).toHaveText("The message was not sent. 451 4.3.0 Lookup failed");
   expect((await server.jmap(alice, "EmailSubmission/query")).ids).toHaveLength(1);
 });
@@ -273,6 +279,7 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await logIn(page, alice);
   const allowSaving = await blockRequests(page, SAVE);
   await write(page, bob.address, "Private");
+  await attach(page);
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
   await context.clearCookies();
@@ -284,6 +291,10 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await expect(composer(page)).toBeVisible();
   expect(await page.content()).not.toContain("Private");
   for (const account of [alice, bob]) expect((await server.jmap(account, "EmailSubmission/query")).ids).toEqual([]);
+  await button(page, "Account").click();
+  await item(page, "Log out").click();
+  await expect(page.getByLabel("Email address")).toBeVisible();
+  expect(await keptFiles(page)).toBe(1);
   await logIn(page, alice);
   await expect(page.getByText("Message sent.")).toBeVisible();
   expect(await emailsIn(server, alice, "sent")).toMatchObject([{ subject: "Private" }]);

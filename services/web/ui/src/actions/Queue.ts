@@ -3,7 +3,7 @@
 import { MAX_FAULTS, pauseMs, type Verdict } from "./retry";
 
 /** Lanes do not wait for each other. A "local-" lane is for the work of one open dialog or composer. */
-export type Lane = "urgent" | "changes" | "sends" | `local-${string}`;
+export type Lane = "urgent" | "changes" | "sends" | "slow" | `local-${string}`;
 
 export interface Action<D = unknown> {
   id: string;
@@ -72,12 +72,14 @@ export class Queue {
   private readonly callers = new Map<string, Caller>();
   private readonly runs = new Map<Lane, Run>();
   private added = 0;
+  private isDetached = false;
 
   constructor(private readonly host: Host) {}
 
   /** Oldest first. */
   list(): Action[] {
-    return [...this.host.read(), ...this.unstored.values()].sort((a, b) => a.order - b.order || (a.id < b.id ? -1 : 1));
+    const stored = this.isDetached ? [] : this.host.read();
+    return [...stored, ...this.unstored.values()].sort((a, b) => a.order - b.order || (a.id < b.id ? -1 : 1));
   }
 
   add<D, R>(
@@ -93,7 +95,7 @@ export class Queue {
     const result = new Promise<R>((resolve, reject) => this.callers.set(id, { handler, resolve, reject }));
     // The caller may ignore it.
     result.catch(() => undefined);
-    if (isStored) this.put(action);
+    if (isStored && !this.isDetached) this.put(action);
     else this.unstored.set(id, action);
     this.wake();
     return { id, result };
@@ -102,7 +104,7 @@ export class Queue {
   /** Returns the action, unless it has finished. A request that was sent may still arrive. */
   cancel(id: string): Action | undefined {
     const action = this.find(id);
-    this.remove(id);
+    if (action) this.remove(id);
     this.update();
     return action;
   }
@@ -110,6 +112,20 @@ export class Queue {
   /** Takes over the actions of a tab that has closed or is suspended. */
   adopt(tab: string): void {
     for (const action of this.list()) if (action.tab === tab) this.put({ ...action, tab: this.host.tab });
+    this.update();
+  }
+
+  /** Stops an action of this tab, and passes it to another one. */
+  give(id: string, tab: string): void {
+    const action = this.find(id);
+    if (action?.tab === this.host.tab) this.host.write({ ...action, tab });
+    this.update();
+  }
+
+  /** Stops all actions, and leaves the stored ones as they are for the next page. */
+  detach(): void {
+    this.isDetached = true;
+    this.unstored.clear();
     this.update();
   }
 

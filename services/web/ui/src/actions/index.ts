@@ -2,13 +2,15 @@
 import { computed, effect, type ReadonlySignal, signal, untracked } from "@preact/signals";
 import { sharedId } from "../jmap/accounts";
 import { owner } from "../offline/device";
+import { pause } from "../shared/assets";
 import { isExpired, isOffline, verdictOf } from "../shared/http";
 import { toastError } from "../shared/overlays";
 import { hasEnded, me } from "../shared/session";
 import { writeItem } from "../shared/stored";
+import { when } from "../shared/when";
 import { type Action, type Attempt, type Handler, type Lane, Queue } from "./Queue";
 import { ACTION, prefixOf, readActions } from "./storage";
-import { holdLock, TAB, watch } from "./tabs";
+import { askFor, holdLock, onWanted, TAB, watch } from "./tabs";
 
 export type { Action, Attempt, Lane };
 
@@ -23,16 +25,18 @@ let prefix: string | undefined;
 const queue: Queue = new Queue({
   tab: TAB,
   read: () => (prefix ? readActions(prefix) : []),
-  write: (action) => prefix !== undefined && !hasEnded.peek() && writeItem(prefix + action.id, action),
+  write: (action) => prefix !== undefined && writeItem(prefix + action.id, action),
   erase: (id) => writeItem(prefix + id, undefined),
   now: () => Date.now(),
-  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  sleep: pause,
   // With another user's cookie, the server refuses what it will accept after the next login.
   judge: (error) => (isExpired.peek() ? "outage" : verdictOf(error)),
   isPaused: ({ kind }) => kind !== LOGOUT && (isExpired.peek() || hasEnded.peek()),
   report: (error) => toastError(error),
   onChange(actions) {
-    for (const { tab } of actions) if (tab !== TAB && !hasEnded.peek()) watch(tab, () => queue.adopt(tab), update);
+    for (const { tab, kind } of actions) {
+      if (tab !== TAB && queue.handlers.has(kind)) watch(tab, () => queue.adopt(tab), update);
+    }
     waiting.value = actions;
   },
 });
@@ -49,11 +53,23 @@ export function resumeActions(ownId: string): void {
 /** Whether this is the user's own device and account, so that mail may be stored. */
 export const isDurable = (): boolean => !sharedId && owner() === me.peek()?.address;
 
+/** localStorage is not atomic between tabs, so a running action could revive itself. This tab takes it over first. */
+async function cancelAnywhere(id: string): Promise<unknown> {
+  const runner = (): string => waiting.value.find((action) => action.id === id)?.tab ?? TAB;
+  for (let tab = runner(); tab !== TAB; tab = runner()) {
+    askFor(id);
+    await when(() => runner() !== tab);
+  }
+  return queue.cancel(id)?.data;
+}
+
+onWanted((id, tab) => queue.give(id, tab));
+
 export interface Kind<D, R> {
   add(data: D): { id: string; result: Promise<R> };
   list: ReadonlySignal<Action<D>[]>;
-  /** Works from any tab. Returns the last saved data, unless the action has finished. */
-  cancel(id: string): D | undefined;
+  /** Works from any tab. Gives the last saved data, unless the action has finished. */
+  cancel(id: string): Promise<D | undefined>;
 }
 
 /**
@@ -69,7 +85,7 @@ export function defineAction<D, R = void>(
   return {
     add: (data) => queue.add(kind, handler, data, { isStored: handler.isAlwaysStored ?? isDurable() }),
     list: computed(() => waiting.value.filter((action) => action.kind === kind) as Action<D>[]),
-    cancel: (id) => queue.cancel(id)?.data as D | undefined,
+    cancel: (id) => cancelAnywhere(id) as Promise<D | undefined>,
   };
 }
 
@@ -83,12 +99,11 @@ export async function perform<R>(lane: Lane, work: (attempt: Attempt) => Promise
 }
 
 /** Whether closing or reloading the page would lose an action. A composer guards its own lane. */
-export const hasUnstored = (): boolean => [...queue.unstored.values()].some(({ lane }) => !lane.startsWith("local-"));
+const hasUnstored = (): boolean => [...queue.unstored.values()].some(({ lane }) => !lane.startsWith("local-"));
 
 effect(() => {
-  if (hasEnded.value) {
-    for (const { id, kind } of queue.unstored.values()) if (kind !== LOGOUT) queue.cancel(id);
-  } else if (!isOffline.value && !isExpired.value) untracked(() => queue.wake());
+  if (hasEnded.value) untracked(() => queue.detach());
+  else if (!isOffline.value && !isExpired.value) untracked(() => queue.wake());
 });
 addEventListener("online", () => queue.wake());
 addEventListener("storage", ({ key }) => (key ?? ACTION).startsWith(ACTION) && update());

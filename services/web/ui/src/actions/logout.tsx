@@ -1,13 +1,14 @@
 // The logout as an action. The page shows no mail and no login until the server has ended the session.
 import type { JSX } from "preact";
-import { SEND } from "../compose/outgoing";
-import { eraseCache, FILE_CACHE } from "../offline/caches";
+import { type Outgoing, SEND, UNSEND } from "../compose/outgoing";
+import { eraseCache, fileCache } from "../offline/caches";
 import { forgetDevice } from "../offline/device";
+import { pause } from "../shared/assets";
 import { useLoad } from "../shared/hooks";
-import { HttpError, isExpired, isOffline } from "../shared/http";
+import { isExpired, isOffline } from "../shared/http";
 import { common } from "../shared/messages";
 import { Await, Notice } from "../shared/Status";
-import { completeLogout, type Me, me, unfinishedLogout } from "../shared/session";
+import { completeLogout, end, hasEnded, me, onNews, unfinishedLogout } from "../shared/session";
 import { storedKeys, writeItem } from "../shared/stored";
 import { when } from "../shared/when";
 import { type Action, defineAction, LOGOUT, waiting } from "./index";
@@ -21,32 +22,36 @@ const WAIT_MS = 3000;
 const unfinished = (): Action[] =>
   [...waiting.value, ...readActions(prefixOf(me.value?.address))].filter(({ lane }) => !lane.startsWith("local-"));
 
+const mayLeave = ({ kind, data }: Action): boolean =>
+  (kind === SEND || kind === UNSEND) && Boolean((data as Outgoing).request);
+
 /** Asks the user if actions still wait for the server. */
 export async function mayDropActions(): Promise<boolean> {
-  const timeout = new Promise((resolve) => setTimeout(resolve, WAIT_MS));
-  await Promise.race([timeout, when(() => !unfinished().length || isOffline.value || isExpired.value)]);
+  await Promise.race([pause(WAIT_MS), when(() => !unfinished().length || isOffline.value || isExpired.value)]);
+  if (unfinished().some(mayLeave)) return confirm(common.logOutUnsure);
   const kinds = unfinished().map(({ kind }) => kind);
   return !kinds.length || confirm(kinds.includes(SEND) ? common.logOutUnsent : common.loseWaiting);
 }
 
 const logouts = defineAction<null>(LOGOUT, {
   lane: "urgent",
-  async run(_, attempt) {
-    try {
-      // Another tab may have logged in again since this page learned its session.
-      const { sessionId: session } = await requestWithin<Me>(attempt, "GET", "/api/session");
-      // With the parameter, a late request or answer cannot end the next login.
-      await requestWithin(attempt, "DELETE", `/api/session${session ? `?${new URLSearchParams({ session })}` : ""}`);
-    } catch (error) {
-      if (!(error instanceof HttpError && error.status === 401)) throw error;
-    }
-  },
+  run: (_, attempt) => requestWithin(attempt, "DELETE", "/api/session"),
+});
+
+async function erase(address: string | undefined): Promise<void> {
+  for (const key of storedKeys(prefixOf(address))) writeItem(key, undefined);
+  // The session must end even if the browser fails to erase.
+  await Promise.allSettled([forgetDevice(), eraseCache(fileCache(address))]);
+}
+
+// A page of 0.4.0 does not erase the actions and their files.
+onNews("loggedOut", () => {
+  hasEnded.value = true;
+  void erase(me.value?.address).then(end);
 });
 
 async function finish(): Promise<void> {
-  for (const key of storedKeys(prefixOf(unfinishedLogout.value?.address))) writeItem(key, undefined);
-  // The session must end even if the browser fails to erase.
-  await Promise.allSettled([forgetDevice(), eraseCache(FILE_CACHE)]);
+  await erase(unfinishedLogout.value?.address);
   await logouts.add(null).result;
   completeLogout();
 }

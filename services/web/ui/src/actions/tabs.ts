@@ -35,3 +35,10 @@ export function watch(tab: string, onGone: () => void, onAlive: () => void): voi
     (isGone ? onGone : onAlive)();
   }, SILENCE_MS);
 }
+
+/** Asks the tab that runs an action to pass it to this one. */
+export const askFor = (id: string): void => channel.postMessage({ wanted: id, by: TAB });
+
+export function onWanted(give: (id: string, tab: string) => void): void {
+  channel.addEventListener("message", ({ data }) => data.wanted && give(data.wanted, data.by));
+}

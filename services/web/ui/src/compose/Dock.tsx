@@ -7,6 +7,7 @@ import "./back";
 import "./compose.css";
 
 export { closeAll, open, recover } from "./drafts";
+export { sweepFiles } from "./files";
 export { Outbox } from "./Outbox";
 export { adoptOldOutbox } from "./send";
 

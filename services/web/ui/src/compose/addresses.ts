@@ -52,12 +52,12 @@ export function parseList(text: string): Address[] {
   return entries.map((entry) => entry.trim()).flatMap((entry) => (entry ? parseOne(entry) : []));
 }
 
-/** No client can send to this. */
-const PLACEHOLDER = "invalid@";
+/** It is written with an empty domain, so that no client completes it. The server reads it without the "@". */
+const PLACEHOLDER = "invalid";
 
 /** A saved draft keeps an invalid entry as the display name of a placeholder, where any text is allowed. */
 export const toSaved = (address: Address): Address =>
-  isValid(address) ? address : { name: formatAddress(address), email: PLACEHOLDER };
+  isValid(address) ? address : { name: formatAddress(address), email: `${PLACEHOLDER}@` };
 
 export const fromSaved = (list: Address[] | null): Address[] =>
   (list ?? []).flatMap((address) =>

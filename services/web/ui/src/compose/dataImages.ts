@@ -10,7 +10,7 @@ const uploaded = new Map<string, { blobId: string; at: number }>();
 
 async function blobOf(url: string, file: File): Promise<string> {
   for (const [key, { at }] of uploaded) if (Date.now() - at > REUSE_MS) uploaded.delete(key);
-  const known = uploaded.get(url) ?? { blobId: (await upload(file)).blobId, at: Date.now() };
+  const known = uploaded.get(url) ?? { blobId: (await upload(file, { lane: "local-images" })).blobId, at: Date.now() };
   uploaded.set(url, known);
   return known.blobId;
 }

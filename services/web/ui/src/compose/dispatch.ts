@@ -8,12 +8,12 @@ import { type Me, me } from "../shared/session";
 import { uploadFile } from "./files";
 import { identityOf, knownIdentities } from "./identities";
 import { t } from "./messages";
-import type { Outgoing } from "./outgoing";
+import { type Outgoing, outbox } from "./outgoing";
 import { type Accepted, sendRequest, submit } from "./submit";
 import { createVersion, destroyVersions, findConflict, forDraft, isInSent, takeLost, withVersion } from "./versions";
 
-/** A message that SMTP defers this often returns to its composer, so that later messages can leave. */
-const MAX_DEFERRALS = 8;
+/** A message that SMTP defers for this long returns to its composer, if other messages wait behind it. */
+const MAX_DEFERRAL_MS = 300_000;
 
 /** A message, and the function that stores each finished step for the next attempt. */
 interface Progress {
@@ -88,8 +88,8 @@ export async function dispatch(
   return submit(jmap, request).catch((error) => {
     const reply = error instanceof JmapError && error.verdict === "outage" && error.failure.description;
     if (!reply || !/^4\d\d\b/.test(reply)) throw error;
-    const deferrals = (stored.deferrals ?? 0) + 1;
-    progress.advance({ deferrals });
-    throw deferrals < MAX_DEFERRALS ? error : new Error(reply);
+    const { deferredAt = Date.now() } = stored;
+    progress.advance({ deferredAt });
+    throw Date.now() - deferredAt > MAX_DEFERRAL_MS && outbox.value.length > 1 ? new Error(reply) : error;
   });
 }

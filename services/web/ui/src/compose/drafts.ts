@@ -1,6 +1,8 @@
 // The open composers.
 import { computed, signal } from "@preact/signals";
+import { TAB } from "../actions/tabs";
 import { session } from "../jmap/client";
+import { pause } from "../shared/assets";
 import { isOffline } from "../shared/http";
 import { toast } from "../shared/overlays";
 import { hasEnded, onNews } from "../shared/session";
@@ -180,14 +182,13 @@ onNews("loggingOut", () => Promise.allSettled(entries.value.map(({ draft }) => d
 /** Saves what can be saved before a logout. */
 export async function closeAll(): Promise<void> {
   const drafts = entries.value.map(({ draft }) => draft);
-  const timeout = new Promise((resolve) => setTimeout(resolve, LOGOUT_WAIT_MS));
   const saved = Promise.allSettled(drafts.map((draft) => draft.save()));
-  await Promise.race([saved, timeout, when(() => isOffline.value)]);
+  await Promise.race([saved, pause(LOGOUT_WAIT_MS), when(() => isOffline.value)]);
   if (drafts.some((draft) => !draft.isEnded && draft.isUnsaved)) confirmLoss(false);
   drafts.forEach(remove);
 }
 
 addEventListener("beforeunload", (event) => {
-  if (!hasEnded.value && (outbox.value.length || entries.value.some(({ draft }) => draft.isAtRisk)))
-    event.preventDefault();
+  const isSending = outbox.value.some(({ tab }) => tab === TAB);
+  if (!hasEnded.value && (isSending || entries.value.some(({ draft }) => draft.isAtRisk))) event.preventDefault();
 });

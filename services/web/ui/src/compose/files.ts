@@ -1,10 +1,12 @@
 // The files of unsent messages. The browser keeps each, by its key, until the server has it in a message.
 import { signal } from "@preact/signals";
 import { upload } from "../jmap/blobs";
-import { FILE_CACHE } from "../offline/caches";
-import { hasEnded } from "../shared/session";
+import { fileCache } from "../offline/caches";
+import { hasEnded, me } from "../shared/session";
 import type { Attachment, LocalFile } from "./content";
+import { localCopies } from "./local";
 import { t } from "./messages";
+import { outbox } from "./outgoing";
 
 const inMemory = new Map<string, Promise<Blob | undefined>>();
 /** An upload continues when its draft moves between a composer and the outbox. */
@@ -18,7 +20,7 @@ let lastAccess: Promise<unknown> = Promise.resolve();
 /** Accesses run in order. Without HTTPS or free space they fail, and a file lasts only as long as its tab. */
 function onDisk<T>(access: (cache: Cache) => Promise<T>): Promise<T | undefined> {
   const done = lastAccess
-    .then(async () => (hasEnded.peek() ? undefined : access(await caches.open(FILE_CACHE))))
+    .then(async () => (hasEnded.peek() ? undefined : access(await caches.open(fileCache(me.peek()?.address)))))
     .catch(() => undefined);
   lastAccess = done;
   return done;
@@ -70,4 +72,12 @@ export function dropFiles(files: LocalFile[]): void {
     inMemory.delete(key);
     void onDisk((cache) => cache.delete(urlOf(key)));
   }
+}
+
+/** A tab that closes at the wrong moment leaves files that no message needs. */
+export function sweepFiles(): void {
+  void onDisk(async (cache) => {
+    const urls = await cache.keys();
+    if (!localCopies().length && !outbox.value.length) await Promise.all(urls.map((url) => cache.delete(url)));
+  });
 }

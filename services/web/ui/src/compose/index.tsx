@@ -2,11 +2,14 @@
 import { signal } from "@preact/signals";
 import type { ComponentType, JSX } from "preact";
 import { useEffect } from "preact/hooks";
+import { perform } from "../actions";
 import type { Address } from "../jmap/types";
 import { loadPreferences } from "../settings/preferences";
+import { pause } from "../shared/assets";
 import { toastError } from "../shared/overlays";
 import { href, navigate, type Route, route } from "../shared/router";
 import { beforeLogout } from "../shared/session";
+import { when } from "../shared/when";
 import { localCopies } from "./local";
 import { parseMailto } from "./mailtoUrl";
 import { departing } from "./outgoing";
@@ -51,16 +54,22 @@ function followMailto({ path, query }: Route): void {
 /** The composer loads soon after the mailbox, so that it also opens during an outage or after an upgrade. */
 const PRELOAD_MS = 3000;
 
+/** The outbox waits for this, because the composer's script defines its actions. */
+async function resume(): Promise<void> {
+  const { adoptOldOutbox, recover, sweepFiles } = await load();
+  await adoptOldOutbox();
+  await recover();
+  sweepFiles();
+}
+
 /** Renders the open composers, and reopens the drafts that a closed tab had not saved. Needs the JMAP session. */
 export function Composers(): JSX.Element | null {
   useEffect(() => route.subscribe(followMailto), []);
   useEffect(() => {
-    const start = (): Promise<void> => load().then(({ adoptOldOutbox, recover }) => adoptOldOutbox().then(recover));
-    const timer = setTimeout(
-      () => start().catch(() => undefined),
-      localCopies().length || departing.value.length ? 0 : PRELOAD_MS,
-    );
-    return () => clearTimeout(timer);
+    const isNeeded = when(() => departing.value.length > 0 || localCopies().length > 0);
+    Promise.race([isNeeded, pause(PRELOAD_MS)])
+      .then(() => perform("local-composer", resume))
+      .catch(toastError);
   }, []);
   return Dock.value && <Dock.value />;
 }

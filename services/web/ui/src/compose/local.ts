@@ -22,10 +22,12 @@ export function localCopies(): string[] {
 
 /** Those of them that a page of 0.4.0 has put into its outbox. */
 export function unsentCopies(): string[] {
-  return localCopies().filter((messageId) => {
-    const copy = readItem<Copy>(prefix() + messageId);
-    return copy?.queued || copy?.request;
-  });
+  const copyOf = (messageId: string) => readItem<Copy>(prefix() + messageId);
+  // Only those that were tried have a time.
+  const timeOf = (messageId: string): number => copyOf(messageId)?.request?.startedAt ?? Number.MAX_SAFE_INTEGER;
+  return localCopies()
+    .filter((id) => copyOf(id)?.queued || copyOf(id)?.request)
+    .sort((a, b) => timeOf(a) - timeOf(b));
 }
 
 /** `owner` is the account's id. A copy of an earlier account with the same address is removed. */
@@ -49,11 +51,11 @@ export function keepCopy(snapshot: Snapshot, owner: string): boolean {
 }
 
 export function forget(messageId: string): void {
-  if (localCopies().includes(messageId)) localStorage.removeItem(prefix() + messageId);
+  writeItem(prefix() + messageId, undefined);
 }
 
 export function forgetAll(): void {
-  for (const key of ownKeys()) localStorage.removeItem(key);
+  for (const key of ownKeys()) writeItem(key, undefined);
 }
 
 /**

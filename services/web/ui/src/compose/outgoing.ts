@@ -14,8 +14,8 @@ export interface Outgoing extends Snapshot {
   from: string;
   /** Whether `emailId` is the version to send. */
   isFinal?: boolean;
-  /** The number of temporary SMTP refusals. */
-  deferrals?: number;
+  /** The time of the first temporary SMTP refusal. */
+  deferredAt?: number;
   /** Whether the server has confirmed the submission. */
   isConfirmed?: boolean;
   /** Why the message is withdrawn, unless the user has asked for that. */

@@ -145,8 +145,9 @@ export function send(draft: Draft, timing: Timing): void {
     return;
   }
   queuedHere.add(messageId);
-  const { id, result } = enqueue(draft.snapshot(), timing);
+  // localStorage may have no space for both the copy and the action.
   remove(draft);
+  const { id, result } = enqueue(draft.snapshot(), timing);
   const action = { label: common.cancel, run: () => cancelSend(id) };
   const dismiss = toast(isOffline.value || !navigator.onLine ? { text: t.queued } : { text: t.sending, action });
   void Promise.allSettled([result]).then(() => {
@@ -156,9 +157,10 @@ export function send(draft: Draft, timing: Timing): void {
 }
 
 /** `id` is that of the action. */
-export function cancelSend(id: string): void {
-  const message = sends.cancel(id);
+export async function cancelSend(id: string): Promise<void> {
+  const message = await sends.cancel(id);
   if (message) takeBack(message);
+  else toast({ text: t.maybeSent, durationMs: LONG_MS });
 }
 
 /** Takes over the outbox that a closed page of 0.4.0 has left in the copies of its drafts. */

@@ -4,6 +4,7 @@ import { ifUnknown, type Jmap, within } from "../jmap/client";
 import { cancelSubmission, findSubmission, moveTo } from "../sent/submission";
 import type { SendRequest } from "./content";
 import { knownIdentities } from "./identities";
+import { t } from "./messages";
 import type { Outgoing } from "./outgoing";
 import { fileAsSent } from "./submit";
 import { createVersion, destroyVersions, withVersion } from "./versions";
@@ -26,7 +27,9 @@ export async function withdraw(stored: Submitted, attempt: Attempt<Submitted>): 
     .catch(ifUnknown("method", () => undefined));
   let message = stored;
   let isCanceled = answer ? answer.undoStatus === "canceled" : await cancelKnown(jmap, emailId);
-  if (isCanceled) await moveTo("drafts", emailId, jmap);
+  const isGone = isCanceled && !(await moveTo("drafts", message.emailId ?? emailId, jmap));
+  // A restored server may have forgotten both the email and its submission.
+  if (isGone) throw new Error(t.gone);
   if (isCanceled && !answer) {
     // A process of 0.4.0 refuses a late request only if its email is gone.
     await knownIdentities();

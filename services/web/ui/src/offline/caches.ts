@@ -3,8 +3,8 @@ import { isUnreachable } from "../actions/retry";
 
 export const PAGE_CACHE = "pages";
 export const MAIL_CACHE = "mail";
-/** The files of unsent messages. Unlike mail, they stay when a session expires. */
-export const FILE_CACHE = "files";
+/** The files of a user's unsent messages. Unlike mail, they stay when a session expires. */
+export const fileCache = (address: string | undefined): string => `files ${address}`;
 /** A request without a response for this long is answered from the caches. */
 export const STALL_MS = 3000;
 

@@ -39,8 +39,10 @@ export async function patchFor(role: "drafts" | "sent"): Promise<object> {
   return { mailboxIds: { [await ownMailboxId(role)]: true }, "keywords/$draft": role === "drafts" || null };
 }
 
-export async function moveTo(role: "drafts" | "sent", emailId: string, { set }: Jmap): Promise<void> {
-  await set("Email", inOwn({ update: { [emailId]: await patchFor(role) } })).catch(unless("notFound"));
+/** False if the email no longer exists. */
+export async function moveTo(role: "drafts" | "sent", emailId: string, { set }: Jmap): Promise<boolean> {
+  const update = { [emailId]: await patchFor(role) };
+  return Boolean(await set("Email", inOwn({ update })).catch(unless("notFound")));
 }
 
 /** Cancels a delayed message and moves it back to Drafts. False if it has left. */
