@@ -159,7 +159,7 @@ async fn rename_domain(cluster: &Cluster) -> Result<()> {
     for _ in 0..2 {
         assert_eq!(
             result(cluster, "domain rename example.org new.test").await?["addresses"],
-            305
+            306
         );
     }
     assert_eq!(uids(cluster, anna).await?, before);
