@@ -3,7 +3,7 @@
 //! The stores first hold the level, and return to another build. After the rise, one is killed while it converts its bodies.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use postino_tests::Cluster;
@@ -95,6 +95,7 @@ async fn equal(cluster: &Cluster, at: &str) -> Result<()> {
 async fn compare(cluster: &Cluster, stop: &AtomicBool, seen: &AtomicUsize) -> Result<()> {
     let mut rounds = Rounds::new(cluster, STORES.len(), SHARDS);
     while !stop.load(Ordering::Relaxed) {
+        let began = Instant::now();
         let (at, comparison) = rounds.compare().await;
         if !comparison.odd().is_empty() {
             println!("at {at}: {:#?}", comparison.odd());
@@ -104,7 +105,8 @@ async fn compare(cluster: &Cluster, stop: &AtomicBool, seen: &AtomicUsize) -> Re
             seen.fetch_add(1, Ordering::Relaxed);
         }
         // Each comparison reads all mail, and must leave CPU time to other tests.
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        let pause = (began.elapsed() * 4).clamp(Duration::from_millis(200), seconds(1));
+        tokio::time::sleep(pause).await;
     }
     Ok(())
 }
