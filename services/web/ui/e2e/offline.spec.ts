@@ -1,15 +1,7 @@
 import type { Page, Route } from "@playwright/test";
 import { composer, emailsIn, field, outbox, setUndo } from "./composer";
-import { type Account, compose, deliver, expect, logIn, proxiedTest, screenshots, test, until } from "./harness";
-import { button, folder, item, row, rows } from "./mailbox";
-
-const SETTINGS = "/#/settings/general";
-
-async function markAsOwn(page: Page, account: Account): Promise<void> {
-  await logIn(page, account, SETTINGS);
-  await page.getByLabel("This is my own device").check();
-  await expect(page.getByText("Recent mail is available offline.")).toBeVisible();
-}
+import { compose, deliver, expect, logIn, proxiedTest, screenshots, test, until } from "./harness";
+import { button, folder, item, markAsOwn, row, rows, SETTINGS } from "./mailbox";
 
 /** All that a cache has, as one text. */
 const cached = (page: Page, name: string): Promise<string> =>

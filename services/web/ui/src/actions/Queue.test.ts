@@ -134,6 +134,20 @@ test("a hanging action holds up only its lane, until another tab cancels it", as
   assert(signals.get("first")?.aborted && signals.has("second"));
 });
 
+test("a page whose user has changed leaves the stored actions alone", async () => {
+  const disk = new Map<string, Action>();
+  const [sender, heir] = [openTab("sender", disk), openTab("heir", disk)];
+  const saves: ((data: string) => void)[] = [];
+  const run: Handler<string>["run"] = (_, { save }) => new Promise(() => saves.push(save));
+  sender.add("send", { lane: "sends", run }, "message", STORED);
+  await settle();
+  const before = structuredClone(disk);
+  for (const queue of [sender, heir]) queue.detach();
+  heir.adopt("sender");
+  assert.throws(() => saves[0]?.("progress"), { name: "AbortError" });
+  assert.deepEqual(disk, before);
+});
+
 test("a repeat keeps its number until it is superseded, also with a full disk", async () => {
   const queue = openTab("tab", undefined, { write: () => false });
   const fates = ["lost", "serverUnavailable", "superseded"];

@@ -27,4 +27,4 @@ export const pauseMs = (tries: number): number => Math.min(125 * 2 ** tries, 400
 
 /** Each timeout doubles the next, so that a slow request finishes at last. */
 export const timeoutMs = (lane: string, timeouts: number): number =>
-  (lane === "urgent" ? 2000 : 15_000) * 2 ** Math.min(timeouts, 5);
+  (lane === "urgent" ? 2000 : lane === "slow" ? 60_000 : 15_000) * 2 ** Math.min(timeouts, 5);

@@ -1,7 +1,7 @@
 // The queue in localStorage. Each action has its own key, so tabs do not overwrite each other.
 import { randomId } from "../compose/content";
 import { readItem, storedKeys, writeItem } from "../shared/stored";
-import type { Action, Lane } from "./Queue";
+import type { Action } from "./Queue";
 
 export const ACTION = "postino.action ";
 const SEQUENCE = "postino.sequence";
@@ -15,7 +15,7 @@ export const readActions = (prefix: string): Action[] =>
 let last = { client: randomId().slice(0, 16), number: 0 };
 
 /** The next value of Postino-Sequence. The time keeps apart two tabs that read the same last number. */
-export function nextSequence(lane: Lane): string {
+export function nextSequence(lane: string): string {
   const { client, number } = readItem<typeof last>(SEQUENCE) ?? last;
   last = { client, number: Math.max(number + 1, last.number + 1, Date.now()) };
   writeItem(SEQUENCE, last);

@@ -1,6 +1,5 @@
 import type { JSX } from "preact";
-import { queueUpload } from "../actions/upload";
-import { downloadUrl } from "../jmap/blobs";
+import { downloadUrl, upload } from "../jmap/blobs";
 import { Avatar } from "../mail/Avatar";
 import { type Draft, type Entry, emailOf, entriesOf, nameOf } from "./card";
 import { t } from "./messages";
@@ -34,6 +33,6 @@ export async function uploadPhoto(file: File): Promise<Entry> {
   context.fillRect(0, 0, side, side);
   context.imageSmoothingQuality = "high";
   context.drawImage(image, (image.width - square) / 2, (image.height - square) / 2, square, square, 0, 0, side, side);
-  const { blobId, type } = await queueUpload(await canvas.convertToBlob({ type: "image/jpeg", quality: 0.85 }));
+  const { blobId, type } = await upload(await canvas.convertToBlob({ type: "image/jpeg", quality: 0.85 }));
   return { kind: "photo", blobId, mediaType: type };
 }

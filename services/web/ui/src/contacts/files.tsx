@@ -1,6 +1,5 @@
 import { Download, Upload } from "lucide-preact";
-import { queueUpload } from "../actions/upload";
-import { download, downloadUrl } from "../jmap/blobs";
+import { download, downloadUrl, upload } from "../jmap/blobs";
 import { call, session } from "../jmap/client";
 import type { MailFile } from "../mail/files";
 import { Field } from "../shared/Field";
@@ -55,7 +54,7 @@ function report({ created, updated, unchanged, refused, problems, warnings = [] 
 
 async function importInto(account: Account, bookId: string, file: Blob): Promise<void> {
   if (file.size > session().maxSizeUpload) throw new Error(t.tooLarge(size(session().maxSizeUpload)));
-  const { blobId } = await queueUpload(file);
+  const { blobId } = await upload(file);
   report(await call<Report>("AddressBook/import", { accountId: account.id, id: bookId, blobId }).finally(refresh));
 }
 

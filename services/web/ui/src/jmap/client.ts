@@ -3,11 +3,12 @@ import { requestWithin } from "../actions/request";
 import { judgeFailure, type Verdict } from "../actions/retry";
 import { numbered } from "../actions/sequence";
 import { nextSequence } from "../actions/storage";
+import { TAB } from "../actions/tabs";
 import { HttpError, isExpired, request, verdictOf } from "../shared/http";
 import { common } from "../shared/messages";
 import { adoptAccounts, isRevoked, openShared, sharedAccounts, sharedId } from "./accounts";
 import type { Failure, SetResponse } from "./types";
-import { asFirst, failuresOf, type Invocation, isWrite, refusalsOf, withoutRefiling } from "./writes";
+import { asFirst, failuresOf, type Invocation, isSlow, isWrite, refusalsOf, withoutRefiling } from "./writes";
 
 export interface Session {
   /** The account whose mail the page shows. */
@@ -201,10 +202,10 @@ const API = "/jmap/api";
 
 const hasWrite = (calls: Call[]): boolean => calls.some(([method]) => isWrite(method));
 
-function post(calls: Call[], body: object, attempt: Attempt | undefined): Promise<Answer> {
+function post(calls: Call[], body: object, attempt: Attempt | undefined, next = nextSequence): Promise<Answer> {
   if (!attempt) return request("POST", API, body);
   if (!hasWrite(calls)) return requestWithin(attempt, "POST", API, body);
-  return numbered(attempt, JSON.stringify(body), nextSequence, async (sequence, isRepeat) => {
+  return numbered(attempt, JSON.stringify(body), next, async (sequence, isRepeat) => {
     const answer = await requestWithin<Answer>(attempt, "POST", API, body, { "Postino-Sequence": sequence });
     const methodResponses = withoutRefiling(answer.methodResponses).map((response) =>
       isRepeat ? asFirst(calls[Number(response[2])]?.[0] ?? "", response) : response,
@@ -214,13 +215,13 @@ function post(calls: Call[], body: object, attempt: Attempt | undefined): Promis
 }
 
 /** Throws the first error, also that of an implicit call. */
-async function responsesTo(calls: Call[], attempt?: Attempt): Promise<Invocation[]> {
+async function responsesTo(calls: Call[], attempt?: Attempt, next?: typeof nextSequence): Promise<Invocation[]> {
   const using = capabilitiesFor(calls);
   const methodCalls = calls.map(
     ([method, given], index) => [method, { accountId: accountOf(method), ...given }, String(index)] as const,
   );
   const known = prefetched.find((exchange) => canonical(exchange.methodCalls) === canonical(methodCalls));
-  const { methodResponses, sessionState } = known ?? (await post(calls, { using, methodCalls }, attempt));
+  const { methodResponses, sessionState } = known ?? (await post(calls, { using, methodCalls }, attempt, next));
   if (!known) followSession(sessionState);
   const [, error, index] = methodResponses.find(([name]) => name === "error") ?? [];
   const failure = error as Failure | undefined;
@@ -267,8 +268,9 @@ export const within = (attempt: Attempt): Jmap => over((calls) => responsesTo(ca
 export const direct = over(responsesTo);
 
 function enqueue(calls: Call[]): Promise<Invocation[]> {
-  return perform("changes", async (attempt) => {
-    const responses = await responsesTo(calls, attempt);
+  return perform(calls.some(([method]) => isSlow(method)) ? "slow" : "changes", async (attempt) => {
+    // Other tabs do not wait for this. If they superseded a creation, its repeat would create a second object.
+    const responses = await responsesTo(calls, attempt, (lane) => nextSequence(`${lane}-${TAB}`));
     const unknown = failuresOf(responses).find(({ type }) => judgeFailure(type) !== "refusal");
     if (unknown) throw new JmapError(unknown);
     return responses;
@@ -276,6 +278,4 @@ function enqueue(calls: Call[]): Promise<Invocation[]> {
 }
 
 /** A read is tried once. A write waits in the lane "changes", so an action of that lane must use `within`. */
-export const { batch, call, callWithImplicit, set } = over((calls) =>
-  hasWrite(calls) ? enqueue(calls) : responsesTo(calls),
-);
+export const { batch, call, set } = over((calls) => (hasWrite(calls) ? enqueue(calls) : responsesTo(calls)));

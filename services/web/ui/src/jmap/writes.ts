@@ -8,6 +8,9 @@ const WRITES =
 
 export const isWrite = (method: string): boolean => WRITES.test(method);
 
+/** These handle many objects, or wait for another server. */
+export const isSlow = (method: string): boolean => /\/(?:import|restore|unsubscribe)$/.test(method);
+
 export const refusalsOf = ({ notCreated, notUpdated, notDestroyed }: SetResponse<unknown>): Failure[] =>
   Object.values({ ...notCreated, ...notUpdated, ...notDestroyed });
 

@@ -12,6 +12,7 @@ import { loadPreferences } from "../settings/preferences";
 import { refreshPatterns } from "../shared/format";
 import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
+import { me } from "../shared/session";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { area } from "./areas";
@@ -52,10 +53,16 @@ effect(() => {
 
 // With a valid cookie, the list is requested while the login is checked.
 const early = prepare().catch(() => false);
+let wasLoggedOut = false;
+me.subscribe((user) => {
+  wasLoggedOut ||= user === null;
+});
 
 /** Runs once the user is known, which the work after the paint needs too. */
 async function boot(): Promise<true> {
   if (!(await early)) await prepare();
+  // A session ended between the page's first two requests. This user must not get its mail.
+  else if (wasLoggedOut) return new Promise(() => location.reload());
   showWaiting();
   resumeActions(session().ownId);
   void adoptOldChanges();

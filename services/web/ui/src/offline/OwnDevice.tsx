@@ -14,7 +14,7 @@ import { resumeOffline } from "./index";
 export const t = messages("offline", {
   title: "Offline",
   about:
-    "On your own device, you can read, answer and file recent mail without a connection. Anyone who uses the device can read it. Logging out erases it.",
+    "On your own device, you can read, answer and file recent mail without a connection. Anyone who uses the device can read it. Logging out erases it. Without “Keep me logged in”, so does the end of the session, which lasts at most 12 hours.",
   label: "This is my own device",
   storing: "Storing mail…",
   stored: "Recent mail is available offline.",

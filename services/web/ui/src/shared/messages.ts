@@ -19,6 +19,7 @@ export const common = messages("common", {
   logOut: "Log out",
   logOutUnsaved: "A draft could not be saved. Log out and lose its changes?",
   logOutUnsent: "A message is still in the outbox. Log out and erase it from this device?",
+  logOutUnsure: "A message may still be sent, even if you have undone it. Log out anyway?",
   loseWaiting: "Some changes have not reached the server. Log out and lose them?",
   remember: "Keep me logged in",
   logoutWaits:

@@ -5,8 +5,6 @@ import { readItem, writeItem } from "./stored";
 
 export interface Me {
   address: string;
-  /** Absent if a process of 0.4.0 has answered. */
-  sessionId?: string;
   totp: boolean;
   recoveryCodesLeft: number;
   /** A full administrator has no `role`. */
@@ -29,7 +27,7 @@ export const logoutChecks = new Set<() => Promise<boolean>>();
 /** Run before logout, to remove what the browser keeps of the account. */
 export const beforeLogout = new Set<() => void | Promise<void>>();
 
-type Logout = Partial<Pick<Me, "address">>;
+type Logout = { address: string | undefined };
 const LOGOUT = "postino.logout";
 /** A logout that the server has not confirmed. It is stored on any device, and every page of the site finishes it. */
 export const unfinishedLogout = signal(readItem<Logout>(LOGOUT));
@@ -50,7 +48,7 @@ export function onNews(kind: News["kind"], listener: (news: News) => void): void
 let isReloading = false;
 
 /** Nothing of the previous account may stay on the screen or in memory. */
-function end(): void {
+export function end(): void {
   if (isReloading) return;
   isReloading = true;
   hasEnded.value = true;
@@ -79,7 +77,6 @@ function followLogout(): void {
 
 addEventListener("storage", ({ key }) => key === LOGOUT && followLogout());
 addEventListener("pageshow", ({ persisted }) => persisted && followLogout());
-onNews("loggedOut", end);
 onNews("loggedIn", (news) => {
   if ("address" in news && news.address !== me.value?.address) end();
   else if (isExpired.value) recheck();

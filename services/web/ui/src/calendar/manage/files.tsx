@@ -1,5 +1,5 @@
 import { createRef } from "preact";
-import { queueUpload } from "../../actions/upload";
+import { upload } from "../../jmap/blobs";
 import { session } from "../../jmap/client";
 import { Field } from "../../shared/Field";
 import { size } from "../../shared/format";
@@ -52,7 +52,7 @@ export function importInto(calendar: Calendar): void {
       const file = input.current?.files?.[0];
       if (!file) return;
       if (file.size > session().maxSizeUpload) throw new Error(t.tooLarge(size(session().maxSizeUpload)));
-      const { blobId } = await queueUpload(file);
+      const { blobId } = await upload(file);
       report(await change("Agenda/import", { id: calendar.id, blobId }));
       setShown(calendar.id, true);
     },

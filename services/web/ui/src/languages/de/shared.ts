@@ -19,6 +19,8 @@ export const common: Texts["common"] = {
   logOut: "Abmelden",
   logOutUnsaved: "Ein Entwurf konnte nicht gespeichert werden. Abmelden und die Änderungen verwerfen?",
   logOutUnsent: "Eine Nachricht liegt noch im Postausgang. Abmelden und sie von diesem Gerät löschen?",
+  logOutUnsure:
+    "Eine Nachricht wird möglicherweise noch gesendet, auch wenn Sie das rückgängig gemacht haben. Trotzdem abmelden?",
   loseWaiting: "Einige Änderungen haben den Server nicht erreicht. Abmelden und sie verwerfen?",
   remember: "Angemeldet bleiben",
   logoutWaits:

@@ -19,6 +19,7 @@ export const common: Texts["common"] = {
   logOut: "Cerrar sesión",
   logOutUnsaved: "No se pudo guardar un borrador. ¿Cerrar sesión y perder los cambios?",
   logOutUnsent: "Aún hay un mensaje en la bandeja de salida. ¿Cerrar sesión y borrarlo de este dispositivo?",
+  logOutUnsure: "Puede que aún se envíe un mensaje, aunque hayas deshecho el envío. ¿Cerrar sesión de todos modos?",
   loseWaiting: "Algunos cambios no han llegado al servidor. ¿Cerrar sesión y perderlos?",
   remember: "Mantener la sesión iniciada",
   logoutWaits:

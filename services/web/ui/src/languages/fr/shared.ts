@@ -19,6 +19,7 @@ export const common: Texts["common"] = {
   logOut: "Se déconnecter",
   logOutUnsaved: "Un brouillon n’a pas pu être enregistré. Se déconnecter et perdre ses modifications ?",
   logOutUnsent: "Un message est encore dans la boîte d’envoi. Se déconnecter et l’effacer de cet appareil ?",
+  logOutUnsure: "Un message peut encore partir, même si vous avez annulé son envoi. Se déconnecter quand même ?",
   loseWaiting: "Des modifications n’ont pas atteint le serveur. Se déconnecter et les perdre ?",
   remember: "Rester connecté",
   logoutWaits:

@@ -33,6 +33,7 @@ export const common: Texts["common"] = {
   logOut: "Esci",
   logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
   logOutUnsent: "Un messaggio è ancora nella posta in uscita. Uscire e cancellarlo da questo dispositivo?",
+  logOutUnsure: "Un messaggio potrebbe ancora partire, anche se hai annullato l’invio. Uscire comunque?",
   loseWaiting: "Alcune modifiche non hanno raggiunto il server. Uscire e perderle?",
   remember: "Mantieni l’accesso",
   logoutWaits:

@@ -1,7 +1,6 @@
 // An account's Sieve scripts on the server (RFC 9661).
 import { signal } from "@preact/signals";
-import { queueUpload } from "../../actions/upload";
-import { downloadUrl } from "../../jmap/blobs";
+import { downloadUrl, upload } from "../../jmap/blobs";
 import { call, JmapError, set } from "../../jmap/client";
 import type { GetResponse } from "../../jmap/types";
 import { requestText } from "../../shared/http";
@@ -45,7 +44,7 @@ interface Put {
 }
 
 export async function putScript(seen: Scripts, { id, name, source, activate }: Put): Promise<void> {
-  const { blobId } = await queueUpload(new Blob([source], { type: TYPE }));
+  const { blobId } = await upload(new Blob([source], { type: TYPE }));
   const change = id ? { update: { [id]: { blobId } } } : { create: { script: { name, blobId } } };
   await changeScripts(seen, { ...change, ...(activate && { onSuccessActivateScript: id ?? "#script" }) });
 }
@@ -66,7 +65,7 @@ export async function followRename(from: string, to: string): Promise<string[]> 
   if (rewritten.length === 0) return outdated;
   const update: Record<string, object> = {};
   for (const { id, source } of rewritten) {
-    update[id] = { blobId: (await queueUpload(new Blob([source], { type: TYPE }))).blobId };
+    update[id] = { blobId: (await upload(new Blob([source], { type: TYPE }))).blobId };
   }
   await changeScripts(seen, { update });
   renames.value++;
