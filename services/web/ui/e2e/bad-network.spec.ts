@@ -44,6 +44,8 @@ class User {
   private readonly choices: Dice;
   private readonly faults: Dice;
   private written = 0;
+  /** The reads after the creation of a folder always fail. */
+  private refusedReads = 0;
   /** No request that submits a message to this address is answered. */
   private unanswered: { to: string; tries: number } | undefined;
 
@@ -61,6 +63,11 @@ class User {
       unanswered.tries++;
       return faults.pick(FAILURES);
     }
+    if (this.refusedReads > 0 && body.includes("Mailbox/get")) {
+      this.refusedReads--;
+      return { isLost: true, failure: 503 };
+    }
+    if (body.includes("Mailbox/set")) this.refusedReads = 3;
     if (!/^\/(?:jmap|api)\//.test(path)) return {};
     const roll = faults.below(10);
     if (roll < 2) return faults.pick(FAILURES);

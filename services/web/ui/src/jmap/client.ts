@@ -264,6 +264,10 @@ function over(send: (calls: Call[]) => Promise<Invocation[]>): Jmap {
 /** The calls of an action. Each is tried once, and writes carry the lane's sequence number. */
 export const within = (attempt: Attempt): Jmap => over((calls) => responsesTo(calls, attempt));
 
+/** Repeats the read that follows a change. If it failed, the user would make the change again. */
+export const readBack = <T>(read: (jmap: Jmap) => Promise<T>): Promise<T> =>
+  perform("local-read", (attempt) => read(within(attempt)));
+
 /** One try outside the queue, for a write that is no change of the user's. */
 export const direct = over(responsesTo);
 

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { sharedId } from "../jmap/accounts";
-import { JmapError, set } from "../jmap/client";
+import { JmapError, readBack, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
 import { DeleteWarning } from "../recovery/DeleteWarning";
 import { Field } from "../shared/Field";
@@ -58,7 +58,7 @@ async function save(value: (name: string) => string, own?: Mailbox): Promise<voi
     throw error instanceof JmapError && error.failure.type === "alreadyExists" ? new Error(t.folderExists) : error;
   }
   if (from && from !== to && !sharedId) await updateFilters(from, to);
-  await loadMailboxes();
+  await readBack(loadMailboxes);
 }
 
 export function createFolder(parent?: Mailbox): void {
@@ -93,7 +93,7 @@ export function deleteFolder(mailbox: Mailbox): void {
       const wasOpen = currentMailbox.value?.id === mailbox.id;
       await set("Mailbox", { destroy: [mailbox.id] });
       if (wasOpen) navigate("#/", { replace: true });
-      await loadMailboxes();
+      await readBack(loadMailboxes);
     },
   });
 }

@@ -1,6 +1,6 @@
 import { computed, signal } from "@preact/signals";
 import { sharedId } from "../jmap/accounts";
-import { batch, call, inOwn, isTemporary, JmapError, ref, set } from "../jmap/client";
+import { batch, call, inOwn, isTemporary, JmapError, readBack, ref, set } from "../jmap/client";
 import type { ChangesResponse, GetResponse, Mailbox } from "../jmap/types";
 import { compareNames, compareRoughly } from "../shared/format";
 import { messages } from "../shared/i18n";
@@ -77,8 +77,8 @@ let knownState = "";
 const MAX_CHANGES = 500;
 
 /** Returns the state. */
-export async function loadMailboxes(): Promise<string> {
-  const { list, state } = await call<GetResponse<Mailbox>>("Mailbox/get");
+export async function loadMailboxes(jmap = { call }): Promise<string> {
+  const { list, state } = await jmap.call<GetResponse<Mailbox>>("Mailbox/get");
   adoptMailboxes(list);
   knownState = state;
   return state;
@@ -122,7 +122,7 @@ export async function withRole(role: Role): Promise<Mailbox> {
         refusal = error;
       },
     );
-    await loadMailboxes();
+    await readBack(loadMailboxes);
   }
   const found = findRole(role);
   if (!found) throw refusal ?? new JmapError({ type: "serverUnavailable" });

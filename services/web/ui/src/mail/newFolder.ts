@@ -1,5 +1,5 @@
 // The folder that "Move to…" creates for a typed name or path.
-import { session, set } from "../jmap/client";
+import { readBack, session, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
 import { may } from "../sharing/rights";
 import { loadMailboxes, mailboxes, mailboxOf, nameOf } from "./mailboxes";
@@ -35,7 +35,7 @@ export async function createPlanned({ parent, names }: NewFolder): Promise<Mailb
     const { created } = await set("Mailbox", { create: { m: { name, parentId, isSubscribed: true } } });
     parentId = created?.m?.id ?? null;
   }
-  await loadMailboxes();
+  await readBack(loadMailboxes);
   const folder = mailboxOf(parentId);
   if (!folder) throw new Error(t.noFolder);
   return folder;

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatAddress } from "../compose/addresses";
 import { identities, identityOf, loadIdentities } from "../compose/identities";
-import { set } from "../jmap/client";
+import { readBack, set } from "../jmap/client";
 import type { Identity } from "../jmap/types";
 import { Button, IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
@@ -22,7 +22,7 @@ function askRemove(identity: Identity): void {
     title: t.removeQuestion(formatAddress(identity)),
     submit: t.removeButton,
     isDestructive: true,
-    onSubmit: () => set("Identity", { destroy: [identity.id] }).then(loadIdentities),
+    onSubmit: () => set("Identity", { destroy: [identity.id] }).then(() => readBack(loadIdentities)),
   });
 }
 

@@ -7,7 +7,7 @@ import { fitLogos } from "../compose/logo";
 import { t as composing, reasonFor } from "../compose/messages";
 import { RichEditor } from "../compose/RichEditor";
 import { textToHtml } from "../compose/text";
-import { JmapError, set } from "../jmap/client";
+import { JmapError, readBack, set } from "../jmap/client";
 import type { Address, Identity } from "../jmap/types";
 import { Dialog } from "../shared/Dialog";
 import { Field } from "../shared/Field";
@@ -48,7 +48,7 @@ export function IdentityDialog({ identity, onClose }: { identity?: Identity; onC
       const reason = error instanceof JmapError && reasonFor(error.failure.type);
       throw reason ? new Error(reason) : error;
     }
-    await loadIdentities();
+    await readBack(loadIdentities);
     toast({ text: common.saved });
     onClose();
   }

@@ -3,7 +3,7 @@ import "./snooze.css";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { fieldsToInput, fromLocalInput, utcDate } from "../compose/localTime";
-import { set } from "../jmap/client";
+import { readBack, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
 import { type Target, wholeThreads } from "../mail/actions";
 import { change, write } from "../mail/changes";
@@ -25,7 +25,7 @@ async function snoozedMailbox(): Promise<Mailbox> {
     await set("Mailbox", { create: { m: { name: SNOOZED } } }).catch((error) => {
       refusal = error;
     });
-    await loadMailboxes();
+    await readBack(loadMailboxes);
   }
   const found = mailboxes.value.find(isSnoozed);
   if (!found) throw refusal;
