@@ -4,10 +4,12 @@ access:
 - acme
 - auth
 - data
+- dav
 - directory
 - encryption
 - grpc
 - hostname
+- imap_extra
 - ingress.max_size
 - ingress_client
 - jmap
@@ -22,6 +24,7 @@ access:
 - listen.pop3s
 - listen.web
 - net
+- pop3_extra
 - public
 - routing_client
 - store_client
