@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures the store and the whole system on this machine, and prints tables and lines of JSON. Not part
 # of CI. Data goes to $TMPDIR (/tmp), which must be on a disk, and is deleted at the end. The columns
-# at_least and at_most are the goals for the preceding column: see "Goals" in deploy/docs/figures.md.
+# at_least and at_most are the goals for the preceding column: see "Goals" in tests/README.md.
 #
 # usage: figures.sh                       every figure with its defaults: about an hour, 20 GiB free;
 #                                         continues after a failure, then exits with 1

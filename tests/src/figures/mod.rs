@@ -22,8 +22,8 @@ mod tests {
     use super::report::{medians, quantile, rounded};
 
     #[test]
-    fn the_manual_lists_the_goals() {
-        let page = include_str!("../../../deploy/docs/figures.md");
+    fn the_readme_lists_the_goals() {
+        let page = include_str!("../../README.md");
         let [small, large] = [Goal::SmallProposals, Goal::LargeProposals].map(Goal::number);
         let [kill, median] = [Goal::Kill, Goal::KillMedian].map(|goal| goal.number() / 1e3);
         let [written, drain] = [Goal::Written, Goal::Drain].map(Goal::number);

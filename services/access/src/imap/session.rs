@@ -520,7 +520,7 @@ mod tests {
 
     use super::*;
 
-    /// What a waiting session costs beside its socket (deploy/docs/figures.md, "Goals").
+    /// What a waiting session costs beside its socket (tests/README.md, "Goals").
     #[tokio::test]
     async fn a_waiting_session_is_small() {
         let (mut session, _client) = super::super::tests::session().await;

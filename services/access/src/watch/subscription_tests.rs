@@ -84,7 +84,7 @@ async fn a_missing_account_ends_only_its_own_subscription() {
     events(&mut known, 2).await;
 }
 
-/// Each followed account has one such task (deploy/docs/figures.md, "Goals").
+/// Each followed account has one such task (tests/README.md, "Goals").
 #[tokio::test]
 async fn the_task_of_an_account_is_small() {
     let account = TestStore::start().await.account;

@@ -1,4 +1,4 @@
-//! What figures should reach: the same as "Goals" in deploy/docs/figures.md.
+//! What figures should reach: the same as "Goals" in tests/README.md.
 
 /// A figure that has a goal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
