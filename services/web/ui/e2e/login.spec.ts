@@ -3,6 +3,7 @@ import { emailsIn, field, write } from "./composer";
 import { type Account, deliver, expect, expectAccessible, logIn, screenshots, test } from "./harness";
 import { button, item, row } from "./mailbox";
 import { openConsole } from "./operator";
+import { copies } from "./stored";
 
 async function fillLogin(page: Page, account: Account): Promise<void> {
   await page.getByLabel("Email address").fill(account.address);
@@ -60,7 +61,7 @@ test("a logout saves the drafts of other tabs, and empties them", async ({ page,
     await expect(tab.getByLabel("Email address")).toHaveValue("");
     expect(await tab.content()).not.toMatch(/Salary|Half a thought|alice/);
   }
-  expect(await other.evaluate(() => Object.values(localStorage).join())).not.toContain("Half a thought");
+  expect(await copies(other)).toEqual([]);
   expect(await emailsIn(server, alice, "drafts")).toMatchObject([{ subject: "Half a thought" }]);
 });
 

@@ -2,6 +2,7 @@ import type { Page, Route } from "@playwright/test";
 import { composer, emailsIn, field, outbox, setUndo } from "./composer";
 import { compose, deliver, expect, logIn, proxiedTest, screenshots, test, until } from "./harness";
 import { button, folder, item, markAsOwn, row, rows, SETTINGS } from "./mailbox";
+import { sealedWith } from "./stored";
 
 /** All that a cache has, as one text. */
 const cached = (page: Page, name: string): Promise<string> =>
@@ -40,7 +41,7 @@ test("recent mail is read, answered and filed offline, after a reload", async ({
   await button(toolbar, "Archive").click();
   await expect(page.getByRole("article")).toContainText("Cheap");
   await button(toolbar, "Delete").click();
-  await page.waitForFunction(() => Object.values(localStorage).filter((it) => it.includes("mailboxIds")).length === 2);
+  await expect.poll(() => sealedWith(page, "mailboxIds")).toHaveLength(2);
   await page.reload();
   await expect(page.getByText("No messages here.")).toBeVisible();
   await folder(page, "Archive").click();
@@ -104,7 +105,7 @@ test("single messages are labelled and answered while the connection hangs", asy
   await expect(page.locator(".composer")).toHaveCount(0);
 
   await context.setOffline(true);
-  const waiting = () => page.evaluate(() => Object.values(localStorage).some((it) => it.includes("$flagged")));
+  const waiting = async () => (await sealedWith(page, "$flagged")).length > 0;
   await page.locator("#conversation-title").click();
   await page.keyboard.press("s");
   await expect.poll(waiting).toBe(true);
@@ -136,9 +137,10 @@ proxiedTest(
     const draft = { mailboxIds: { [ids[0]]: true }, keywords: { $draft: true }, subject: "Half" };
     await server.jmap(alice, "Email/set", { create: { draft } });
     await markAsOwn(page, alice);
-    // A change that a page of 0.4.0 has stored.
+    // Changes that a page of 0.4.0 has stored. The second names a mailbox from before a restore.
     const old = {
       [`postino.offline ${accountId} 000000001 a`]: JSON.stringify([[id, { keywords: { $flagged: true } }]]),
+      [`postino.offline ${accountId} 000000002 a`]: JSON.stringify([[id, { mailboxIds: { gone: false } }]]),
     };
     await page.evaluate((items) => void Object.assign(localStorage, items), old);
     network.fateOf = () => ({ isLost: true, failure: 503 });
@@ -159,6 +161,7 @@ proxiedTest(
     await field(tab, "To").fill("");
     await button(tab, "Save and close").click();
     network.fateOf = () => ({});
+    await tab.getByText("the folders have changed").waitFor();
     const archived = [{ keywords: { $seen: true, $flagged: true } }];
     await expect.poll(() => emailsIn(server, alice, "archive")).toMatchObject(archived);
 

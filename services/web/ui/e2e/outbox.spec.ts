@@ -2,18 +2,29 @@ import type { Page } from "@playwright/test";
 import { blockRequests, composer, dropResponse, emailsIn, field, outbox, setUndo, status, write } from "./composer";
 import { expect, expectAccessible, logIn, screenshots, proxiedTest as test, until } from "./harness";
 import { button, folder, item, row } from "./mailbox";
+import { copies, sealedWith } from "./stored";
 
 test.use({ viewport: { width: 1366, height: 768 } });
 
 const [SAVE, SUBMIT] = ['"create":{"draft"', '"create":{"send"'];
 const listed = (page: Page) => page.getByRole("list", { name: "Outbox" }).getByRole("listitem");
-const copies = (page: Page) =>
-  page.evaluate(() => Object.entries(localStorage).filter(([key]) => /^postino\.(?:draft|action) /.test(key)));
-const keptFiles = (page: Page) =>
-  page.evaluate(async () => {
+const cached = (page: Page, path: string) =>
+  page.evaluate(async (part) => {
     const names = (await caches.keys()).filter((name) => name.startsWith("files "));
-    return (await Promise.all(names.map(async (name) => (await caches.open(name)).keys()))).flat().length;
-  });
+    const requests = await Promise.all(names.map(async (name) => (await caches.open(name)).keys()));
+    return requests.flat().filter(({ url }) => url.includes(part)).length;
+  }, path);
+const keptFiles = (page: Page) => cached(page, "/unsent/");
+/** A crash takes localStorage back to an earlier state. An open page would act on that before the next load. */
+async function crash(page: Page, earlier: [string, string][]): Promise<void> {
+  await page.goto("/assets/licences.txt");
+  await expect.poll(() => page.evaluate(async () => (await navigator.locks.query()).held)).toEqual([]);
+  await page.evaluate((entries) => {
+    localStorage.clear();
+    for (const [key, value] of entries) localStorage.setItem(key, value);
+  }, earlier);
+  await page.goto("/");
+}
 const attach = (page: Page) =>
   composer(page)
     .locator("[type=file]")
@@ -51,7 +62,8 @@ test("the outbox sends in order and once, with two tabs, a lost answer and a cra
   await expect(listed(page)).toHaveText([/First/, /Second/, /Third/, /Last.*plan.pdf/]);
   await expectAccessible(page);
   await screenshots(page, "outbox");
-  const queued = (await copies(page)).filter(([, value]) => value.includes("Second"));
+  const queued = await sealedWith(page, "Second");
+  expect(String(await copies(page))).not.toContain(bob.address);
 
   await page.close();
   const allowSending = await blockRequests(other, SUBMIT);
@@ -75,12 +87,7 @@ test("the outbox sends in order and once, with two tabs, a lost answer and a cra
   expect(await emailsIn(server, alice, "drafts")).toEqual([]);
   await expect.poll(() => keptFiles(other)).toBe(0);
 
-  // A crash has lost the browser's later writes. An open page would take the message over before the next load.
-  await other.goto("/assets/licences.txt");
-  await other.evaluate((entries) => {
-    for (const [key, value] of entries) localStorage.setItem(key, value);
-  }, queued);
-  await other.goto("/");
+  await crash(other, queued);
   await expect(other.locator("dialog")).toContainText("sent or deleted elsewhere");
   expect((await server.jmap(alice, "EmailSubmission/query")).ids).toHaveLength(4);
 });
@@ -108,7 +115,10 @@ test("Undo outlasts an outage, defeats late requests, and says whether the messa
   await outbox(page).click();
   await expect(listed(page)).toHaveText([/Doubts.*Canceling/]);
   await setUndo(server, alice, 0);
-  await page.reload();
+  await expect.poll(() => page.evaluate(() => Object.keys(localStorage).join())).not.toContain("postino.ended");
+  await expect.poll(() => cached(page, "/waiting")).toBe(1);
+  await crash(page, []);
+  await outbox(page).click();
   network.fateOf = ({ body }) => (body.includes(SUBMIT) ? { isLost: true, failure: 504, hasLateCopy: true } : {});
   await expect(page.getByText("It is a draft again.")).toBeVisible();
 
@@ -260,7 +270,7 @@ test("the outbox of 0.4.0 is taken over, and a deferred message does not block i
     return route.fulfill(refused("EmailSubmission/set", notCreated));
   });
   await page.goto("/");
-  await expect.poll(async () => String(await copies(page))).toContain("deferredAt");
+  await expect.poll(() => sealedWith(page, "deferredAt")).toHaveLength(1);
   await page.clock.setSystemTime(Date.now() + 600_000);
   await expect.poll(() => emailsIn(server, bob, "inbox")).toHaveLength(1);
   await expect(page.getByRole("alert")).toHaveText("The message was not sent. 451 4.3.0 Lookup failed");
@@ -282,6 +292,9 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await attach(page);
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
+  await expect.poll(() => cached(page, "/waiting")).toBe(1);
+  await crash(page, []);
+  await expect(outbox(page)).toBeVisible();
   await context.clearCookies();
   allowSaving();
   await expect(page.getByRole("dialog", { name: "Log in" })).toBeVisible();
@@ -301,6 +314,13 @@ test("unsent mail waits for its own account, and a logout warns", async ({
 
   await blockRequests(page, SAVE);
   await write(page, bob.address, "Abandoned");
+  await button(page, "Send").click();
+  await outbox(page).click();
+  const canceled = await sealedWith(page, "Abandoned");
+  await button(page, "Cancel sending").click();
+  await expect.poll(() => cached(page, "/ended")).toBe(2);
+  await crash(page, canceled);
+  await expect(composer(page)).toContainText("may have been sent");
   await attach(page);
   await button(page, "Send").click();
   await expect(outbox(page)).toBeVisible();
@@ -313,5 +333,5 @@ test("unsent mail waits for its own account, and a logout warns", async ({
   await expect(page.getByLabel("Email address")).toHaveValue("");
   expect(incidents.splice(0)).toEqual([expect.stringContaining("still in the outbox")]);
   expect(await copies(page)).toEqual([]);
-  expect(await keptFiles(page)).toBe(0);
+  expect(await cached(page, "/")).toBe(0);
 });

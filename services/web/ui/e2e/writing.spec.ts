@@ -1,6 +1,7 @@
 import { blockRequests, composer, dropResponse, emailsIn, field, outbox, setUndo, status, write } from "./composer";
 import { deliver, expect, expectAccessible, logIn, png, screenshots, test, until } from "./harness";
 import { button, folder, item, row } from "./mailbox";
+import { copies, sealedWith } from "./stored";
 
 const MARKUP = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
 /** Chromium reports a handler when the sanitiser parses it, although that document runs nothing. */
@@ -252,8 +253,7 @@ test("pasted and dropped content is checked, and logout leaves no draft in the b
 
   await page.route("/jmap/api", (route) => route.abort());
   await field(page, "Subject").fill("Unsaved");
-  const stored = () => page.evaluate(() => Object.values(localStorage).join());
-  expect(await stored()).toContain("Unsaved");
+  expect(await sealedWith(page, "Unsaved")).toHaveLength(1);
   await button(page, "Minimise").click();
   await screenshots(page, "minimised");
   await button(page, "Account").click();
@@ -262,5 +262,5 @@ test("pasted and dropped content is checked, and logout leaves no draft in the b
   expect(incidents.splice(0).filter((text) => text !== PARSED_HANDLER)).toEqual([
     "dialog: A draft could not be saved. Log out and lose its changes?",
   ]);
-  expect(await stored()).not.toContain("Unsaved");
+  expect(await copies(page)).toEqual([]);
 });

@@ -6,8 +6,8 @@ import { pause } from "../shared/assets";
 import { isExpired, isOffline, verdictOf } from "../shared/http";
 import { toastError } from "../shared/overlays";
 import { hasEnded, me } from "../shared/session";
-import { writeItem } from "../shared/stored";
 import { when } from "../shared/when";
+import { eraseAction, writeAction } from "./journal";
 import { type Action, type Attempt, type Handler, type Lane, Queue } from "./Queue";
 import { ACTION, prefixOf, readActions } from "./storage";
 import { askFor, holdLock, onWanted, TAB, watch } from "./tabs";
@@ -25,8 +25,8 @@ let prefix: string | undefined;
 const queue: Queue = new Queue({
   tab: TAB,
   read: () => (prefix ? readActions(prefix) : []),
-  write: (action) => prefix !== undefined && writeItem(prefix + action.id, action),
-  erase: (id) => writeItem(prefix + id, undefined),
+  write: (action) => prefix !== undefined && writeAction(prefix + action.id, action),
+  erase: (id) => eraseAction(prefix + id),
   now: () => Date.now(),
   sleep: pause,
   // With another user's cookie, the server refuses what it will accept after the next login.

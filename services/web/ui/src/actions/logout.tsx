@@ -1,8 +1,11 @@
 // The logout as an action. The page shows no mail and no login until the server has ended the session.
+
 import type { JSX } from "preact";
 import { type Outgoing, SEND, UNSEND } from "../compose/outgoing";
+import { openStorage } from "../compose/recovery";
 import { eraseCache, fileCache } from "../offline/caches";
 import { forgetDevice } from "../offline/device";
+import { unreadableKeys } from "../offline/sealed";
 import { pause } from "../shared/assets";
 import { useLoad } from "../shared/hooks";
 import { isExpired, isOffline } from "../shared/http";
@@ -12,6 +15,7 @@ import { completeLogout, end, hasEnded, me, onNews, unfinishedLogout } from "../
 import { storedKeys, writeItem } from "../shared/stored";
 import { when } from "../shared/when";
 import { type Action, defineAction, LOGOUT, waiting } from "./index";
+import { markOf } from "./journal";
 import { requestWithin } from "./request";
 import { prefixOf, readActions } from "./storage";
 
@@ -27,10 +31,12 @@ const mayLeave = ({ kind, data }: Action): boolean =>
 
 /** Asks the user if actions still wait for the server. */
 export async function mayDropActions(): Promise<boolean> {
+  await openStorage();
   await Promise.race([pause(WAIT_MS), when(() => !unfinished().length || isOffline.value || isExpired.value)]);
   if (unfinished().some(mayLeave)) return confirm(common.logOutUnsure);
   const kinds = unfinished().map(({ kind }) => kind);
-  return !kinds.length || confirm(kinds.includes(SEND) ? common.logOutUnsent : common.loseWaiting);
+  const isEmpty = !kinds.length && !unreadableKeys(prefixOf(me.value?.address)).length;
+  return isEmpty || confirm(kinds.includes(SEND) ? common.logOutUnsent : common.loseWaiting);
 }
 
 const logouts = defineAction<null>(LOGOUT, {
@@ -39,7 +45,8 @@ const logouts = defineAction<null>(LOGOUT, {
 });
 
 async function erase(address: string | undefined): Promise<void> {
-  for (const key of storedKeys(prefixOf(address))) writeItem(key, undefined);
+  const prefix = prefixOf(address);
+  for (const key of [prefix, markOf(prefix)].flatMap(storedKeys)) writeItem(key, undefined);
   // The session must end even if the browser fails to erase.
   await Promise.allSettled([forgetDevice(), eraseCache(fileCache(address))]);
 }

@@ -1,5 +1,7 @@
 // The queue in localStorage. Each action has its own key, so tabs do not overwrite each other.
+
 import { randomId } from "../compose/content";
+import { readSealed } from "../offline/sealed";
 import { readItem, storedKeys, writeItem } from "../shared/stored";
 import type { Action } from "./Queue";
 
@@ -10,7 +12,7 @@ const SEQUENCE = "postino.sequence";
 export const prefixOf = (address: string | undefined): string => `${ACTION}${address} `;
 
 export const readActions = (prefix: string): Action[] =>
-  storedKeys(prefix).flatMap((key) => readItem<Action>(key) ?? []);
+  storedKeys(prefix).flatMap((key) => readSealed<Action>(key) ?? []);
 
 let last = { client: randomId().slice(0, 16), number: 0 };
 

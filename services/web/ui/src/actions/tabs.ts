@@ -15,11 +15,13 @@ channel.onmessage = ({ data }: MessageEvent<{ ask?: string; answer?: string }>) 
   if (data.answer && asked.has(data.answer)) asked.set(data.answer, true);
 };
 
+export const lockOf = (tab: string): string => `postino.tab ${tab}`;
+
 /** Waits for a tab's lock, and keeps it until this tab closes. So a closed tab has one heir. */
 export function holdLock(tab: string, onHeld?: () => void): void {
   if (locked.has(tab)) return;
   locked.add(tab);
-  navigator.locks?.request(`postino.tab ${tab}`, () => new Promise(() => onHeld?.())).catch(() => undefined);
+  navigator.locks?.request(lockOf(tab), () => new Promise(() => onHeld?.())).catch(() => undefined);
 }
 
 /** Calls `onGone` when the tab has closed or is silent, and otherwise `onAlive` after a while. */

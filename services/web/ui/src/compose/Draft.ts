@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { perform } from "../actions";
+import { type Attempt, perform } from "../actions";
 import { isTemporary, type Jmap, JmapError, session, within } from "../jmap/client";
 import { size } from "../shared/format";
 import { errorText } from "../shared/http";
@@ -8,7 +8,15 @@ import { dropFiles } from "./files";
 import { forget, keepCopy } from "./local";
 import { reasonFor, t } from "./messages";
 import { Uploads } from "./Uploads";
-import { createVersion, destroyVersions, findConflict, laneOf, takeLost, withVersion } from "./versions";
+import {
+  createVersion,
+  destroyVersions,
+  findConflict,
+  laneOf,
+  refreshMailboxes,
+  takeLost,
+  withVersion,
+} from "./versions";
 
 /** A save follows this long after the last change, and at most `MAX_DELAY_MS` after the first. */
 const IDLE_MS = 2000;
@@ -166,7 +174,7 @@ export class Draft {
       laneOf(this),
       (attempt) => {
         if (!attempt.isRepeat) this.nextSave = undefined;
-        return this.trySave(within(attempt), date);
+        return this.trySave(attempt, date);
       },
       this.ended.signal,
     );
@@ -198,7 +206,7 @@ export class Draft {
     this.timer = setTimeout(() => this.save().catch(() => undefined), ms);
   }
 
-  private async trySave(jmap: Jmap, date: number): Promise<void> {
+  private async trySave(attempt: Attempt, date: number): Promise<void> {
     clearTimeout(this.timer);
     this.firstChangeAt = undefined;
     if (!this.isDirty && !this.hasStrays) return;
@@ -206,7 +214,8 @@ export class Draft {
     this.nextSaveAt = performance.now() + this.attachedBytes / SAVED_BYTES_PER_MS;
     this.isPostponed = false;
     try {
-      await this.write(jmap, date);
+      await refreshMailboxes(attempt);
+      await this.write(within(attempt), date);
       if (this.problem.value === this.saveProblem) this.problem.value = null;
       this.saving.value = !this.isDirty ? "saved" : this.isPostponed ? "local" : "idle";
     } catch (error) {

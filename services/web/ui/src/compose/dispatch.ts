@@ -1,7 +1,9 @@
 // One attempt to send a message of the outbox: its files, its final version, and its submission.
+
 import type { Attempt } from "../actions";
 import { requestWithin } from "../actions/request";
 import { type Jmap, JmapError } from "../jmap/client";
+import { findSubmission } from "../sent/submission";
 import { HttpError, isExpired } from "../shared/http";
 import { common } from "../shared/messages";
 import { type Me, me } from "../shared/session";
@@ -9,8 +11,17 @@ import { uploadFile } from "./files";
 import { identityOf, knownIdentities } from "./identities";
 import { t } from "./messages";
 import { type Outgoing, outbox } from "./outgoing";
-import { type Accepted, sendRequest, submit } from "./submit";
-import { createVersion, destroyVersions, findConflict, forDraft, isInSent, takeLost, withVersion } from "./versions";
+import { type Accepted, fileAsSent, sendRequest, submit } from "./submit";
+import {
+  createVersion,
+  destroyVersions,
+  findConflict,
+  forDraft,
+  isInSent,
+  refreshMailboxes,
+  takeLost,
+  withVersion,
+} from "./versions";
 
 /** A message that SMTP defers for this long returns to its composer, if other messages wait behind it. */
 const MAX_DEFERRAL_MS = 300_000;
@@ -70,20 +81,27 @@ export async function dispatch(
     },
   };
   if (attempt.isRepeat) await checkUser(attempt);
+  await refreshMailboxes(attempt);
   let { request } = stored;
   if (!request) {
     await knownIdentities();
     if (identityOf(stored.content.identityId).email !== stored.from) throw new JmapError({ type: "forbiddenFrom" });
-    await attachFiles(progress);
+    if (!stored.isStale) await attachFiles(progress);
     // A crash can lose the browser's last writes, so an earlier page may have sent it.
     const isSent = isInherited && (await isInSent(jmap, stored.messageId));
     const separated = await findConflict(jmap, progress.message, { isSent });
     if (separated) progress.advance(separated);
     if (progress.message.conflict) return undefined;
+    if (stored.isStale) throw new JmapError({ type: "stale" });
     if (!stored.isFinal) await saveFinal(jmap, progress);
     await destroyVersions(jmap, progress.message, progress.message.emailId);
     request = await sendRequest(jmap, progress.message);
     progress.advance({ request, replaced: [] });
+  }
+  if (stored.isStale) {
+    const submission = await findSubmission(request.emailId, jmap);
+    if (!submission) throw new JmapError({ type: "stale" });
+    return { submission, isFiled: await fileAsSent(jmap, request.emailId) };
   }
   return submit(jmap, request).catch((error) => {
     const reply = error instanceof JmapError && error.verdict === "outage" && error.failure.description;

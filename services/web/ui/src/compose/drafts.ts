@@ -1,11 +1,15 @@
 // The open composers.
+
 import { computed, signal } from "@preact/signals";
+import { prefixOf } from "../actions/storage";
 import { TAB } from "../actions/tabs";
 import { session } from "../jmap/client";
+import { t as mail } from "../mail/messages";
+import { unreadableKeys, writeSealed } from "../offline/sealed";
 import { pause } from "../shared/assets";
 import { isOffline } from "../shared/http";
 import { toast } from "../shared/overlays";
-import { hasEnded, onNews } from "../shared/session";
+import { hasEnded, me, onNews } from "../shared/session";
 import { isPhone } from "../shared/theme";
 import { when } from "../shared/when";
 import { type Snapshot, versionIds } from "./content";
@@ -13,7 +17,7 @@ import { Draft } from "./Draft";
 import { readFile } from "./files";
 import { knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
-import { claim, keepCopy, localCopies, readCopy, unsentCopies } from "./local";
+import { claim, keepCopy, localCopies, readCopy, unreadableCopyKeys, unsentCopies } from "./local";
 import { confirmLoss, LOGOUT_WAIT_MS } from "./logout";
 import { t } from "./messages";
 import { departing, outbox } from "./outgoing";
@@ -139,9 +143,19 @@ export async function open(request: ComposeRequest, below?: string): Promise<voi
   else toast({ text: t.inOtherTab });
 }
 
+/** Another tab, or the next page, may still have their secret. So only the user removes them. */
+function reportUnreadable(): void {
+  const keys = [...unreadableCopyKeys(), ...unreadableKeys(prefixOf(me.value?.address))];
+  const run = (): void => {
+    for (const key of keys) writeSealed(key, undefined);
+  };
+  if (keys.length) toast({ text: t.unreadable, action: { label: mail.delete, run }, durationMs: 15_000 });
+}
+
 /** Opens the drafts that a closed tab has left in the browser. */
 export async function recover(): Promise<void> {
   await knownIdentities();
+  reportUnreadable();
   for (const messageId of localCopies().filter((id) => !entryOf(id))) {
     const draft = await add(messageId);
     if (!draft) continue;

@@ -1,8 +1,8 @@
 // The files of unsent messages. The browser keeps each, by its key, until the server has it in a message.
 import { signal } from "@preact/signals";
 import { upload } from "../jmap/blobs";
-import { fileCache } from "../offline/caches";
-import { hasEnded, me } from "../shared/session";
+import { onDisk, urlsUnder } from "../offline/disk";
+import { hasEnded } from "../shared/session";
 import type { Attachment, LocalFile } from "./content";
 import { localCopies } from "./local";
 import { t } from "./messages";
@@ -15,16 +15,6 @@ const transfers = new Map<string, { done: Promise<Attachment>; abort: AbortContr
 export const progress = signal<Record<string, number>>({});
 
 const urlOf = (key: string): string => `/unsent/${key}`;
-let lastAccess: Promise<unknown> = Promise.resolve();
-
-/** Accesses run in order. Without HTTPS or free space they fail, and a file lasts only as long as its tab. */
-function onDisk<T>(access: (cache: Cache) => Promise<T>): Promise<T | undefined> {
-  const done = lastAccess
-    .then(async () => (hasEnded.peek() ? undefined : access(await caches.open(fileCache(me.peek()?.address)))))
-    .catch(() => undefined);
-  lastAccess = done;
-  return done;
-}
 
 /** Copies the content, because a File becomes unreadable when its original changes. */
 export function keepFile(key: string, file: File): void {
@@ -77,7 +67,7 @@ export function dropFiles(files: LocalFile[]): void {
 /** A tab that closes at the wrong moment leaves files that no message needs. */
 export function sweepFiles(): void {
   void onDisk(async (cache) => {
-    const urls = await cache.keys();
+    const urls = await urlsUnder(cache, urlOf(""));
     if (!localCopies().length && !outbox.value.length) await Promise.all(urls.map((url) => cache.delete(url)));
   });
 }

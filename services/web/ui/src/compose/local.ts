@@ -1,6 +1,8 @@
 // The browser's copies of drafts that have changes which the server has not confirmed.
+
+import { readSealed, unreadableKeys, writeSealed } from "../offline/sealed";
 import { hasEnded, me } from "../shared/session";
-import { readItem, storedKeys, writeItem } from "../shared/stored";
+import { storedKeys } from "../shared/stored";
 import { newSnapshot, randomId, type Snapshot, type Timing } from "./content";
 
 interface Copy extends Snapshot {
@@ -15,6 +17,8 @@ const prefix = (): string => `postino.draft ${me.peek()?.address} `;
 
 const ownKeys = (): string[] => storedKeys(prefix());
 
+export const unreadableCopyKeys = (): string[] => unreadableKeys(prefix());
+
 /** The Message-IDs of this account's copies. */
 export function localCopies(): string[] {
   return ownKeys().map((key) => key.slice(prefix().length));
@@ -22,7 +26,7 @@ export function localCopies(): string[] {
 
 /** Those of them that a page of 0.4.0 has put into its outbox. */
 export function unsentCopies(): string[] {
-  const copyOf = (messageId: string) => readItem<Copy>(prefix() + messageId);
+  const copyOf = (messageId: string) => readSealed<Copy>(prefix() + messageId);
   // Only those that were tried have a time.
   const timeOf = (messageId: string): number => copyOf(messageId)?.request?.startedAt ?? Number.MAX_SAFE_INTEGER;
   return localCopies()
@@ -32,8 +36,9 @@ export function unsentCopies(): string[] {
 
 /** `owner` is the account's id. A copy of an earlier account with the same address is removed. */
 export function readCopy(messageId: string, owner: string): Copy | null {
-  const copy = readItem<Copy>(prefix() + messageId);
-  if (!copy || (copy.owner ?? owner) !== owner) {
+  const copy = readSealed<Copy>(prefix() + messageId);
+  if (!copy) return null;
+  if ((copy.owner ?? owner) !== owner) {
     forget(messageId);
     return null;
   }
@@ -45,17 +50,17 @@ export function readCopy(messageId: string, owner: string): Copy | null {
 export function keepCopy(snapshot: Snapshot, owner: string): boolean {
   if (hasEnded.peek()) return false;
   const copy: Copy = { ...snapshot, owner, missing: snapshot.files.map(({ name }) => name) };
-  const isKept = writeItem(prefix() + snapshot.messageId, copy);
+  const isKept = writeSealed(prefix() + snapshot.messageId, copy);
   if (!isKept) forget(snapshot.messageId);
   return isKept;
 }
 
 export function forget(messageId: string): void {
-  writeItem(prefix() + messageId, undefined);
+  writeSealed(prefix() + messageId, undefined);
 }
 
 export function forgetAll(): void {
-  for (const key of ownKeys()) writeItem(key, undefined);
+  for (const key of ownKeys()) writeSealed(key, undefined);
 }
 
 /**

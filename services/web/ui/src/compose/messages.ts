@@ -120,6 +120,7 @@ export const t = messages("compose", {
   queued: "The message is in the outbox. It is sent when the server can be reached and Postino is open.",
   unqueue: "Cancel sending",
   leftOutbox: "A message in the outbox could not be sent. It is a draft again.",
+  unreadable: "This browser has drafts or unsent changes that it can no longer read.",
   notResumed: "This message was in the outbox. Send it again, unless another tab has sent it.",
   notSent: (reason: string) => `The message was not sent. ${reason}`,
   notSentInTime: "The server could not be reached in time.",

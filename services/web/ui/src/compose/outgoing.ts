@@ -18,6 +18,8 @@ export interface Outgoing extends Snapshot {
   deferredAt?: number;
   /** Whether the server has confirmed the submission. */
   isConfirmed?: boolean;
+  /** A crash has brought it back after it was sent or canceled. */
+  isStale?: boolean;
   /** Why the message is withdrawn, unless the user has asked for that. */
   problem?: Problem;
 }

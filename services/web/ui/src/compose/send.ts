@@ -71,6 +71,7 @@ export function obstacle({ to, cc, bcc }: Content): string | null {
 function problemOf(error: unknown): Problem {
   if (!(error instanceof JmapError)) return { text: t.notSent(errorText(error)) };
   const { type, description, replies, invalidRecipients } = error.failure;
+  if (type === "stale") return { text: t.maybeSent };
   const refused = Array.isArray(invalidRecipients) ? invalidRecipients.map((address) => [address, ""]) : [];
   const text = t.notSent(reasonFor(type) ?? description ?? type);
   return { text, replies: { ...Object.fromEntries(refused), ...(replies as object) } };

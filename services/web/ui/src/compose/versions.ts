@@ -1,8 +1,9 @@
 // A draft's versions on the server. An Email cannot change, so a save creates one and destroys its earlier ones.
 import type { Attempt, Lane } from "../actions";
+import { sharedId } from "../jmap/accounts";
 import { inOwn, type Jmap, JmapError, ref, within } from "../jmap/client";
 import type { Address, Email, GetResponse, SetResponse } from "../jmap/types";
-import { ownMailboxId } from "../mail/mailboxes";
+import { loadMailboxes, ownMailboxId } from "../mail/mailboxes";
 import { isValid, toSaved } from "./addresses";
 import { type Attachment, type Content, newMessageId, type Snapshot, type Versioned, versionIds } from "./content";
 import { withImageParts } from "./dataImages";
@@ -18,6 +19,11 @@ export const laneOf = ({ writer }: { writer: string }): Lane => `local-${writer}
 
 /** The writes for one draft share a sequence, whichever lane runs them. So a late save cannot leave a stray version. */
 export const forDraft = (attempt: Attempt, draft: Versioned): Jmap => within({ ...attempt, lane: laneOf(draft) });
+
+/** An outage may end with a restore, which changes the ids of all mailboxes. */
+export async function refreshMailboxes(attempt: Attempt): Promise<void> {
+  if (attempt.isRepeat && !sharedId) await loadMailboxes(within(attempt));
+}
 
 /** With this browser's offset from UTC. */
 function localDate(ms: number): string {

@@ -7,7 +7,7 @@ import { knownIdentities } from "./identities";
 import { t } from "./messages";
 import type { Outgoing } from "./outgoing";
 import { fileAsSent } from "./submit";
-import { createVersion, destroyVersions, withVersion } from "./versions";
+import { createVersion, destroyVersions, refreshMailboxes, withVersion } from "./versions";
 
 export type Submitted = Outgoing & { request: SendRequest };
 
@@ -25,6 +25,7 @@ export async function withdraw(stored: Submitted, attempt: Attempt<Submitted>): 
   const answer = await jmap
     .call<{ undoStatus: string }>("EmailSubmission/withdraw", given)
     .catch(ifUnknown("method", () => undefined));
+  await refreshMailboxes(attempt);
   let message = stored;
   let isCanceled = answer ? answer.undoStatus === "canceled" : await cancelKnown(jmap, emailId);
   const isGone = isCanceled && !(await moveTo("drafts", message.emailId ?? emailId, jmap));

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { resumeActions } from "../actions";
 import { LazyReminders } from "../calendar";
 import { Composers } from "../compose";
+import { openStorage } from "../compose/recovery";
 import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect, session } from "../jmap/client";
 import { noteLabels } from "../labels/state";
@@ -60,9 +61,11 @@ me.subscribe((user) => {
 
 /** Runs once the user is known, which the work after the paint needs too. */
 async function boot(): Promise<true> {
+  const opened = openStorage();
   if (!(await early)) await prepare();
   // A session ended between the page's first two requests. This user must not get its mail.
   else if (wasLoggedOut) return new Promise(() => location.reload());
+  await opened;
   showWaiting();
   resumeActions(session().ownId);
   void adoptOldChanges();

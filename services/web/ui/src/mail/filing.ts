@@ -1,14 +1,16 @@
 // The action that moves, marks, snoozes or destroys emails.
+
 import { type Attempt, defineAction } from "../actions";
 import { type Jmap, JmapError, pointer, session, within } from "../jmap/client";
 import type { GetResponse, SetResponse } from "../jmap/types";
 import { refusalsOf } from "../jmap/writes";
 import { OWNER } from "../offline/device";
 import { verdictOf } from "../shared/http";
-import { toastError } from "../shared/overlays";
+import { toast, toastError } from "../shared/overlays";
 import { readItem, storedKeys, writeItem } from "../shared/stored";
 import { type Change, chunks, FILED, type Filed, isDraft, withChanges } from "./emails";
 import { findRole } from "./mailboxes";
+import { t } from "./messages";
 import { cancelSending } from "./scheduled";
 
 type Entry = [emailId: string, change: Change];
@@ -42,23 +44,33 @@ function patch(change: Change): object {
 
 const sources = ({ mailboxIds = {} }: Change): string[] => Object.keys(mailboxIds).filter((id) => !mailboxIds[id]);
 
+/** Tells the user if moves were skipped because their mailboxes are gone, as after a restore. */
+async function reportGone({ call }: Jmap, accountId: string, ids: string[]): Promise<void> {
+  const { list } = await call<GetResponse<{ id: string }>>("Mailbox/get", { accountId, properties: ["id"] });
+  if (ids.some((id) => !list.some((mailbox) => mailbox.id === id))) toast({ text: t.notMoved, durationMs: 15_000 });
+}
+
 /** Fits the changes to the emails as they are now. */
 async function revise(jmap: Jmap, filing: Filing, entries: Entry[]): Promise<{ update: Entry[]; destroy: string[] }> {
   const { accountId, trashId = "", destroys, unsent } = filing;
   const changes = new Map(entries);
   const given = { accountId, ids: [...changes.keys()], properties: FILED };
   const [update, destroy]: [Entry[], string[]] = [[], []];
+  const left = new Set<string>();
   for (const email of (await jmap.call<GetResponse<Filed>>("Email/get", given)).list) {
     const { id, mailboxIds } = email;
     const change = changes.get(id) ?? {};
     const from = sources(change);
     // A move of an email that has left its mailbox would put it into two.
-    if (from.length && !from.some((source) => mailboxIds[source])) update.push([id, { keywords: change.keywords }]);
-    else if (destroys && !Object.keys(withChanges(email, [changes]).mailboxIds).length) destroy.push(id);
+    if (from.length && !from.some((source) => mailboxIds[source])) {
+      update.push([id, { keywords: change.keywords }]);
+      for (const source of from) left.add(source);
+    } else if (destroys && !Object.keys(withChanges(email, [changes]).mailboxIds).length) destroy.push(id);
     else if (isDraft(email) && unsent?.ids.includes(id)) {
       update.push([id, { mailboxIds: { [trashId]: false, [unsent.draftsId]: true } }]);
     } else update.push([id, change]);
   }
+  if (left.size) await reportGone(jmap, accountId, [...left]);
   return { update, destroy };
 }
 

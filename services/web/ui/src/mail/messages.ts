@@ -113,6 +113,7 @@ export const t = messages("mail", {
   starred: (what: string) => `${what} starred.`,
   unstarred: (what: string) => `Star removed from ${what}.`,
   working: "Working…",
+  notMoved: "Some messages were not moved or deleted, because the folders have changed on the server.",
   undone: "Undone.",
 
   back: "Back to the list",

@@ -3,7 +3,7 @@ import { isUnreachable } from "../actions/retry";
 
 export const PAGE_CACHE = "pages";
 export const MAIL_CACHE = "mail";
-/** The files of a user's unsent messages. Unlike mail, they stay when a session expires. */
+/** A user's unsent messages, their files and their secret. Unlike mail, they stay when a session expires. */
 export const fileCache = (address: string | undefined): string => `files ${address}`;
 /** A request without a response for this long is answered from the caches. */
 export const STALL_MS = 3000;
@@ -29,15 +29,17 @@ export function withFallback(request: Request): Promise<Response> | undefined {
   const cacheName = cacheOf(request);
   if (!cacheName) return undefined;
   const options = { cacheName, ignoreSearch: true, ignoreVary: true };
-  return caches
-    .match(request.url, options)
-    .catch(() => undefined)
-    .then((stored) => {
-      if (!stored) return fetch(request);
-      // An asset never changes under its name.
-      if (new URL(request.url).pathname.startsWith("/assets/")) return stored;
-      const late = new Promise<Response>((resolve) => setTimeout(resolve, STALL_MS, stored));
-      const fresh = fetch(request).then((response) => (isUnreachable(response.status) ? stored : response));
-      return Promise.race([fresh.catch(() => stored), late]);
-    });
+  const stored = () => caches.match(request.url, options).catch(() => undefined);
+  // An asset never changes under its name.
+  if (new URL(request.url).pathname.startsWith("/assets/")) return stored().then((found) => found ?? fetch(request));
+  const fresh = fetch(request);
+  const isAnswered = new Promise<boolean>((resolve) => {
+    setTimeout(resolve, STALL_MS, false);
+    fresh.then(
+      ({ status }) => resolve(!isUnreachable(status)),
+      () => resolve(false),
+    );
+  });
+  // An entry is opened only if it is needed: its file outlasts a logout until the response is garbage collected.
+  return isAnswered.then(async (is) => (is ? fresh : ((await stored()) ?? fresh)));
 }

@@ -22,22 +22,33 @@ export function storedKeys(prefix: string): string[] {
   }
 }
 
+/** Empty if the key is missing, or the browser refuses storage. */
+export function readText(key: string): string {
+  try {
+    return localStorage.getItem(key) ?? "";
+  } catch {
+    return "";
+  }
+}
+
 /** A JSON value of localStorage. */
 export function readItem<T>(key: string): T | undefined {
   try {
-    return JSON.parse(localStorage.getItem(key) ?? "null") ?? undefined;
+    return JSON.parse(readText(key) || "null") ?? undefined;
   } catch {
     return undefined;
   }
 }
 
 /** Undefined removes the key. Returns false if the browser refuses. */
-export function writeItem(key: string, value: unknown): boolean {
+export function writeText(key: string, text: string | undefined): boolean {
   try {
-    if (value === undefined) localStorage.removeItem(key);
-    else localStorage.setItem(key, JSON.stringify(value));
+    if (text === undefined) localStorage.removeItem(key);
+    else localStorage.setItem(key, text);
     return true;
   } catch {
     return false;
   }
 }
+
+export const writeItem = (key: string, value: unknown): boolean => writeText(key, JSON.stringify(value));

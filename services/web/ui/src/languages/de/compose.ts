@@ -125,6 +125,7 @@ export const compose: Texts["compose"] = {
     "Die Nachricht liegt im Postausgang. Sie wird gesendet, sobald der Server erreichbar und Postino geöffnet ist.",
   unqueue: "Senden abbrechen",
   leftOutbox: "Eine Nachricht im Postausgang konnte nicht gesendet werden. Sie ist wieder ein Entwurf.",
+  unreadable: "Dieser Browser enthält Entwürfe oder nicht gesendete Änderungen, die er nicht mehr lesen kann.",
   notResumed: "Diese Nachricht lag im Postausgang. Senden Sie sie erneut, falls kein anderer Tab sie gesendet hat.",
   notSent: (reason) => `Die Nachricht wurde nicht gesendet. ${reason}`,
   notSentInTime: "Der Server war nicht rechtzeitig erreichbar.",

@@ -115,6 +115,8 @@ export const mail: Texts["mail"] = {
   starred: (what) => `${what} mit Stern markiert.`,
   unstarred: (what) => `Stern von ${what} entfernt.`,
   working: "Wird ausgeführt…",
+  notMoved:
+    "Einige Nachrichten wurden nicht verschoben oder gelöscht, weil sich die Ordner auf dem Server geändert haben.",
   undone: "Rückgängig gemacht.",
 
   back: "Zurück zur Liste",

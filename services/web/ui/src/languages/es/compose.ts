@@ -122,6 +122,7 @@ export const compose: Texts["compose"] = {
   queued: "El mensaje está en la bandeja de salida. Se enviará cuando haya conexión y Postino esté abierto.",
   unqueue: "Cancelar el envío",
   leftOutbox: "No se pudo enviar un mensaje de la bandeja de salida. Vuelve a ser un borrador.",
+  unreadable: "Este navegador tiene borradores o cambios sin enviar que ya no puede leer.",
   notResumed: "Este mensaje estaba en la bandeja de salida. Envíalo de nuevo, salvo que otra pestaña lo haya enviado.",
   notSent: (reason) => `No se envió el mensaje. ${reason}`,
   notSentInTime: "No se pudo conectar a tiempo con el servidor.",

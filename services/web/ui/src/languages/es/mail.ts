@@ -114,6 +114,7 @@ export const mail: Texts["mail"] = {
   starred: (what) => `Destacaste ${what}.`,
   unstarred: (what) => `Dejaste de destacar ${what}.`,
   working: "Procesando…",
+  notMoved: "Algunos mensajes no se movieron ni se eliminaron porque las carpetas cambiaron en el servidor.",
   undone: "Se deshizo la acción.",
 
   back: "Volver a la lista",

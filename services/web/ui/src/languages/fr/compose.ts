@@ -122,6 +122,7 @@ export const compose: Texts["compose"] = {
   queued: "Le message est dans la boîte d’envoi. Il partira dès que le serveur sera joignable et Postino ouvert.",
   unqueue: "Annuler l’envoi",
   leftOutbox: "Un message de la boîte d’envoi n’a pas pu partir. Il est redevenu un brouillon.",
+  unreadable: "Ce navigateur contient des brouillons ou des modifications non envoyées qu’il ne peut plus lire.",
   notResumed: "Ce message était dans la boîte d’envoi. Renvoyez-le, sauf si un autre onglet l’a envoyé.",
   notSent: (reason) => `Le message n’a pas été envoyé. ${reason}`,
   notSentInTime: "Le serveur n’a pas pu être joint à temps.",

@@ -115,6 +115,7 @@ export const mail: Texts["mail"] = {
   starred: (what) => `Étoile ajoutée à ${what}.`,
   unstarred: (what) => `Étoile retirée de ${what}.`,
   working: "Opération en cours…",
+  notMoved: "Certains messages n’ont pas été déplacés ou supprimés, car les dossiers ont changé sur le serveur.",
   undone: "Action annulée.",
 
   back: "Retour à la liste",

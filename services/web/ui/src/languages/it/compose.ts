@@ -120,6 +120,7 @@ export const compose: Texts["compose"] = {
   queued: "Il messaggio è nella posta in uscita. Partirà quando il server sarà raggiungibile e Postino sarà aperto.",
   unqueue: "Annulla l’invio",
   leftOutbox: "Un messaggio in uscita non è stato inviato. È di nuovo una bozza.",
+  unreadable: "Questo browser contiene bozze o modifiche non inviate che non può più leggere.",
   notResumed: "Questo messaggio era nella posta in uscita. Invialo di nuovo, se non lo ha già inviato un’altra scheda.",
   notSent: (reason) => `Il messaggio non è stato inviato. ${reason}`,
   notSentInTime: "Il server non è stato raggiunto in tempo.",

@@ -115,6 +115,7 @@ export const mail: Texts["mail"] = {
   starred: (what) => `Stella aggiunta a ${what}.`,
   unstarred: (what) => `Stella rimossa da ${what}.`,
   working: "Operazione in corso…",
+  notMoved: "Alcuni messaggi non sono stati spostati o eliminati perché le cartelle sono cambiate sul server.",
   undone: "Operazione annullata.",
 
   back: "Torna all’elenco",
