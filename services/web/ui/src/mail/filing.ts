@@ -4,6 +4,7 @@ import { type Attempt, defineAction } from "../actions";
 import { type Jmap, JmapError, pointer, session, within } from "../jmap/client";
 import type { GetResponse, SetResponse } from "../jmap/types";
 import { refusalsOf } from "../jmap/writes";
+import { resumeOffline } from "../offline";
 import { OWNER } from "../offline/device";
 import { verdictOf } from "../shared/http";
 import { toast, toastError } from "../shared/overlays";
@@ -110,6 +111,8 @@ export const filings = defineAction<Filing & { sent?: number }>("filing", {
       if (!refusal && sent < filing.changes.length) attempt.save({ ...filing, sent });
     }
     if (refusal) throw refusal;
+    if (filing.accountId !== session().ownId) return;
+    await (await resumeOffline())?.keepConfirmed(filing.changes).catch(() => undefined);
   },
 });
 

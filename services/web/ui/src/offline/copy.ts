@@ -1,11 +1,13 @@
 // The copy of recent mail: one index, and for each message its content and its frame's document.
+
 import { isUnreachable } from "../actions/retry";
+import { randomId } from "../compose/content";
 import { PROPERTIES as FOR_REPLIES } from "../compose/prepare";
 import { batch, call, isTemporary, ref } from "../jmap/client";
 import type { GetResponse, Identity, Thread } from "../jmap/types";
 import { getAll } from "../mail/changes";
 import { CONTENT_ARGUMENTS, type Content, plainText } from "../mail/content";
-import { chunks, SUMMARY, type Summary } from "../mail/emails";
+import { type Change, chunks, SUMMARY, type Summary } from "../mail/emails";
 import { viewUrl } from "../mail/HtmlBody";
 import { findRole, type Role, withRole } from "../mail/mailboxes";
 import { NEWEST_FIRST } from "../mail/order";
@@ -50,6 +52,7 @@ export interface Index {
 }
 
 const INDEX = "/offline/index.1";
+const CONFIRMED = "/offline/confirmed";
 const contentUrl = (id: string): string => `/offline/email/${encodeURIComponent(id)}`;
 
 async function read<T>(url: string): Promise<T | undefined> {
@@ -116,6 +119,19 @@ async function put(cache: Cache, url: string, response: Response): Promise<void>
   if (!mayStore()) await cache.delete(url, { ignoreVary: true });
 }
 
+/** Keeps changes that the server has confirmed until the index has them. A failed read must not show them undone. */
+export async function keepConfirmed(changes: [string, Change][]): Promise<void> {
+  if (!mayStore()) return;
+  await put(await caches.open(MAIL_CACHE), `${CONFIRMED}?${randomId()}`, new Response(JSON.stringify(changes)));
+}
+
+/** Oldest first. */
+export async function readConfirmed(): Promise<Map<string, Change>[]> {
+  if (!(await caches.has(MAIL_CACHE))) return [];
+  const responses = await (await caches.open(MAIL_CACHE)).matchAll(CONFIRMED, { ignoreSearch: true });
+  return Promise.all(responses.map(async (response) => new Map<string, Change>(await response.json())));
+}
+
 async function storeContent(cache: Cache, id: string): Promise<void> {
   const [content] = (await call<GetResponse<Content>>("Email/get", { ...CONTENT, ids: [id] })).list;
   if (!content) return;
@@ -150,6 +166,7 @@ export async function updateCopy(): Promise<void> {
   if (!user || !mayStore()) return;
   const old = await readIndex();
   if (!old) await createTargets();
+  const confirmed = await cache.keys(CONFIRMED, { ignoreSearch: true });
   const index = await loadIndex(user);
   const ids = wantedContents(index);
   const wanted = new Set(
@@ -159,9 +176,10 @@ export async function updateCopy(): Promise<void> {
   for (const key of await cache.keys()) {
     const path = new URL(key.url).pathname;
     if (wanted.has(path)) kept.add(path);
-    else await cache.delete(key);
+    else if (path !== CONFIRMED) await cache.delete(key);
   }
   await put(cache, INDEX, new Response(JSON.stringify(index)));
+  for (const key of confirmed) await cache.delete(key);
   for (const id of ids.filter((id) => !kept.has(contentUrl(id)))) {
     // A message that the server refuses must not hold up the others.
     await storeContent(cache, id).catch((error) => {

@@ -1,15 +1,17 @@
 // Offline mail on the user's own device: keeps the copy up to date, and answers from it. It starts when it is loaded.
 import { effect, signal, untracked } from "@preact/signals";
 import { onChange } from "../jmap/push";
-import { withPending } from "../mail/emails";
+import { withChanges, withPending } from "../mail/emails";
 import { painted } from "../mail/paint";
 import { refreshAll } from "../mail/sync";
 import { errorText, HttpError, isExpired, isOffline } from "../shared/http";
 import { me } from "../shared/session";
-import { readIndex, updateCopy } from "./copy";
+import { readConfirmed, readIndex, updateCopy } from "./copy";
 import { OWNER, owner } from "./device";
 import { type Invocation, respond } from "./methods";
 import { storePages } from "./pages";
+
+export { keepConfirmed } from "./copy";
 
 /** Changes within this time share one update. */
 const DELAY_MS = 2000;
@@ -64,13 +66,14 @@ void painted.then(() => {
 });
 
 async function fromCopy(path: string, body: unknown): Promise<string | undefined> {
+  const confirmed = await readConfirmed();
   const index = await readIndex();
   if (!index || isExpired.value || index.me.address !== (me.value?.address ?? owner())) return undefined;
   if (path === "/jmap/start") return JSON.stringify({ session: index.session, exchanges: [] });
   // Only for the start: later checks must learn who is logged in now.
   if (path === "/api/session" && !body && me.value === undefined) return JSON.stringify(index.me);
   if (path !== "/jmap/api") return undefined;
-  const emails = index.emails.map(withPending);
+  const emails = index.emails.map((email) => withPending(withChanges(email, confirmed)));
   const { methodCalls } = body as { methodCalls: Invocation[] };
   return JSON.stringify({ methodResponses: await respond({ ...index, emails }, methodCalls) });
 }
