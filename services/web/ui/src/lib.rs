@@ -2,8 +2,8 @@
 
 use axum::Router;
 use axum::extract::Path;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri, Version, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 
 /// A page or an asset, in each content coding.
@@ -27,6 +27,10 @@ const ADMIN_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'se
     frame-ancestors 'none'";
 /// Has no hash in its name, unlike the assets that pages load.
 const LICENCES: &str = "assets/licences.txt";
+/// The CSP source of the pages' inline script, `shared/boot.ts`.
+const BOOT_HASH: &str = "assets/boot.txt";
+/// Browsers follow at most 20.
+const MOST_REDIRECTS: u8 = 16;
 /// Bounds the work for a long `Accept-Language`.
 const MOST_LANGUAGES: usize = 20;
 const NOT_BUILT: &str = "This Postino binary was built without web mail and the admin console.\n\n\
@@ -65,7 +69,9 @@ fn application(name: &str, policy: &'static str, request: &HeaderMap) -> Respons
         .map(|language| format!("{name}.{language}.html"))
         .find(|file| find(file).is_some());
     let file = translated.unwrap_or_else(|| format!("{name}.html"));
-    let mut response = page(&file, policy, request);
+    let hash = String::from_utf8_lossy(find(BOOT_HASH).map_or(&[][..], |file| file.plain));
+    let policy = policy.replace("script-src 'self'", &format!("script-src 'self' {hash}"));
+    let mut response = page(&file, &policy, request);
     let vary = HeaderValue::from_static("accept-encoding, accept-language, cookie");
     response.headers_mut().insert(header::VARY, vary);
     response
@@ -87,7 +93,7 @@ fn items(request: &HeaderMap, name: HeaderName, separator: char) -> impl Iterato
         .map(str::trim)
 }
 
-fn page(name: &str, policy: &'static str, request: &HeaderMap) -> Response {
+fn page(name: &str, policy: &str, request: &HeaderMap) -> Response {
     let Some(file) = find(name) else {
         return (StatusCode::NOT_IMPLEMENTED, NOT_BUILT).into_response();
     };
@@ -105,15 +111,39 @@ async fn worker(request: HeaderMap) -> Response {
     page("assets/service-worker.js", policy, &request)
 }
 
-async fn asset(Path(name): Path<String>, request: HeaderMap) -> Response {
+async fn asset(
+    Path(name): Path<String>,
+    uri: Uri,
+    version: Version,
+    request: HeaderMap,
+) -> Response {
     let Some(file) = find(&format!("assets/{name}")) else {
-        return (StatusCode::NOT_FOUND, "Not found.\n").into_response();
+        return missing(&uri, version);
     };
     let caching = match file.name {
-        LICENCES => "no-cache",
+        LICENCES | BOOT_HASH => "no-cache",
         _ => "public, max-age=31536000, immutable",
     };
     ([("cache-control", caching)], file.response(&request)).into_response()
+}
+
+/// During an upgrade, a process of the other release may have the asset. A redirect to the same path makes the
+/// browser ask the load balancer again, also for a page of 0.4.0, which has no retries of its own.
+fn missing(uri: &Uri, version: Version) -> Response {
+    let path = uri.path();
+    let hash = path
+        .rsplit_once('-')
+        .and_then(|(_, end)| end.split_once('.'));
+    let is_hashed = hash.is_some_and(|(hash, _)| hash.len() == 8);
+    let count = uri.query().unwrap_or("try=0").strip_prefix("try=");
+    let count = count.and_then(|count| count.parse::<u8>().ok());
+    let Some(count) = count.filter(|count| is_hashed && *count < MOST_REDIRECTS) else {
+        return (StatusCode::NOT_FOUND, "Not found.\n").into_response();
+    };
+    // A load balancer for TCP chooses a process for each connection.
+    let close = (version == Version::HTTP_11).then_some([("connection", "close")]);
+    let again = Redirect::temporary(&format!("{path}?try={}", count + 1));
+    ([("cache-control", "no-store")], close, again).into_response()
 }
 
 impl File {

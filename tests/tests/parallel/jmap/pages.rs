@@ -17,7 +17,7 @@ async fn pages_name_compressed_immutable_assets() -> Result<()> {
         assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
         let policy = page.header("content-security-policy");
         assert!(
-            policy.starts_with("default-src 'none'; script-src 'self';"),
+            policy.starts_with("default-src 'none'; script-src 'self' 'sha256-"),
             "{policy}"
         );
         assert!(policy.ends_with("frame-ancestors 'none'"), "{policy}");
@@ -41,7 +41,15 @@ async fn pages_name_compressed_immutable_assets() -> Result<()> {
     }
     let licences = http(web, "GET", "/assets/licences.txt", &[], b"").await?;
     assert!(licences.text().contains("== preact "));
-    for path in ["/assets/missing.js", "/assets/..%2Fadmin.html"] {
+    let other = "/assets/chunk-AAAAAAAA.js";
+    for (query, next) in [("", 1), ("?try=15", 16)] {
+        let again = http(web, "GET", &format!("{other}{query}"), &[], b"").await?;
+        assert_eq!(again.status, 307);
+        assert_eq!(again.header("location"), format!("{other}?try={next}"));
+        assert_eq!(again.header("cache-control"), "no-store");
+    }
+    let last = format!("{other}?try=16");
+    for path in ["/assets/missing.js", "/assets/..%2Fadmin.html", &last] {
         let missing = http(web, "GET", path, &[], b"").await?;
         assert_eq!(
             (missing.status, missing.header("cache-control")),
