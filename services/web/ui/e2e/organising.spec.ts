@@ -1,5 +1,15 @@
 import type { Route } from "@playwright/test";
-import { type Account, deliver, expect, expectAccessible, logIn, type Postino, screenshots, test } from "./harness";
+import {
+  type Account,
+  deliver,
+  expect,
+  expectAccessible,
+  logIn,
+  type Postino,
+  screenshots,
+  test,
+  until,
+} from "./harness";
 import { button, folder, item, row, rows, search } from "./mailbox";
 
 /** The number of messages in each mailbox that has any, as the server has them. */
@@ -35,10 +45,39 @@ test("bulk actions can be undone, and folders managed", async ({ page, server, a
   await expect(rows(page)).toHaveCount(3);
   await expectStored(server, alice, { INBOX: 3 });
 
+  // A row stays while the server has its move, but not yet the Undo.
+  const held: Route[] = [];
+  await page.route("/jmap/api", (route) =>
+    route.request().postData()?.includes("mailboxIds/") ? void held.push(route) : route.fallback(),
+  );
+  await row(page, "Two").getByRole("checkbox").click();
+  await button(page, "Archive").click();
+  await button(page, "Undo").click();
+  await (await until("the move", async () => held.shift())).continue();
+  const undo = await until("the Undo", async () => held.shift());
+  await row(page, "One").locator(".star[aria-pressed=false]").waitFor();
+  const { ids } = await server.jmap(alice, "Email/query", { filter: { subject: "One" } });
+  await server.jmap(alice, "Email/set", { update: { [ids[0]]: { "keywords/$flagged": true } } });
+  await row(page, "One").locator(".star[aria-pressed=true]").waitFor();
+  await expect(rows(page)).toHaveCount(3);
+  await undo.continue();
+  await page.unrouteAll({ behavior: "wait" });
+  await expectStored(server, alice, { INBOX: 3 });
+
   await button(page, "New folder").click();
+  await page.getByRole("textbox", { name: "Name" }).fill("Archive");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("dialog")).toContainText("already exists");
   await page.getByRole("textbox", { name: "Name" }).fill("Work");
   await screenshots(page, "new-folder");
+  // The browser repeats the request without the page's knowledge.
+  await page.route("/jmap/api", async (route) => {
+    if (route.request().postData()?.includes("Mailbox/set")) await route.fetch();
+    await route.fallback();
+  });
   await page.keyboard.press("Enter");
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  await page.unrouteAll({ behavior: "wait" });
   await row(page, "One").getByRole("link").dragTo(folder(page, "Work"));
   await expectStored(server, alice, { INBOX: 2, Work: 1 });
   await folder(page, "Work").hover();

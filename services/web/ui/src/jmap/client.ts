@@ -205,10 +205,10 @@ const hasWrite = (calls: Call[]): boolean => calls.some(([method]) => isWrite(me
 function post(calls: Call[], body: object, attempt: Attempt | undefined, next = nextSequence): Promise<Answer> {
   if (!attempt) return request("POST", API, body);
   if (!hasWrite(calls)) return requestWithin(attempt, "POST", API, body);
-  return numbered(attempt, JSON.stringify(body), next, async (sequence, isRepeat) => {
+  return numbered(attempt, JSON.stringify(body), next, async (sequence) => {
     const answer = await requestWithin<Answer>(attempt, "POST", API, body, { "Postino-Sequence": sequence });
     const methodResponses = withoutRefiling(answer.methodResponses).map((response) =>
-      isRepeat ? asFirst(calls[Number(response[2])]?.[0] ?? "", response) : response,
+      asFirst(calls[Number(response[2])]?.[0] ?? "", response),
     );
     return { ...answer, methodResponses, failures: failuresOf(methodResponses).map(({ type }) => type) };
   });

@@ -18,11 +18,14 @@ export const refusalsOf = ({ notCreated, notUpdated, notDestroyed }: SetResponse
 export const failuresOf = (responses: Invocation[]): Failure[] =>
   responses.flatMap(([name, result]) => (name === "error" ? (result as Failure) : refusalsOf(result as SetResponse)));
 
-/** The response to a repeated call, without the errors that only show that the first one was carried out. */
+/**
+ * A response without the errors that only show that an earlier copy of the call was carried out. Any call may be a
+ * repeat: the browser sends a request again by itself when a reused connection breaks.
+ */
 export function asFirst(method: string, response: Invocation): Invocation {
   const [name, result, id] = response;
   if (name === "error") {
-    const isDone = /\/(?:destroy|recover)$/.test(method) && (result as Failure).type === "notFound";
+    const isDone = method.endsWith("/destroy") && (result as Failure).type === "notFound";
     return isDone ? [method, {}, id] : response;
   }
   const set = structuredClone(result) as SetResponse;

@@ -52,8 +52,11 @@ async function save(value: (name: string) => string, own?: Mailbox): Promise<voi
   if (!folder.name || folder.name.includes("/")) throw new Error(t.badFolderName);
   const parent = mailboxOf(folder.parentId);
   const [from, to] = [own && pathOf(own), parent ? `${pathOf(parent)}/${folder.name}` : folder.name];
+  const known = mailboxes.value;
   try {
-    await set("Mailbox", own ? { update: { [own.id]: folder } } : { create: { m: { ...folder, isSubscribed: true } } });
+    const given = own ? { update: { [own.id]: folder } } : { create: { m: { ...folder, isSubscribed: true } } };
+    const { created } = await set("Mailbox", given);
+    if (known.some(({ id }) => id === created?.m?.id)) throw new Error(t.folderExists);
   } catch (error) {
     throw error instanceof JmapError && error.failure.type === "alreadyExists" ? new Error(t.folderExists) : error;
   }

@@ -1,7 +1,7 @@
 import { computed, signal } from "@preact/signals";
 import { type Call, ref } from "../jmap/client";
 import type { QueryResponse } from "../jmap/types";
-import { type Extra, isUnread, type Summary, shownIn } from "./emails";
+import { type Extra, isUnread, type Summary, shownIn, withPending } from "./emails";
 import { Feed } from "./feed";
 import { groupingChoice } from "./grouping";
 import { mailboxOf } from "./mailboxes";
@@ -140,6 +140,20 @@ export class Listing extends Feed<Slice> {
     void this.refresh();
   }
 
+  /** The old rows, with their indexes, that have left the mailbox and that a waiting Undo brings back. */
+  private returning(loaded: Row[]): [number, Row][] {
+    const id = this.mailboxId;
+    return (this.data.peek()?.rows ?? []).flatMap((row, at): [number, Row][] => {
+      if (!id || loaded.some(({ threadId }) => threadId === row.threadId)) return [];
+      // Without the mailbox, so that the row goes if the server refuses the Undo.
+      const emails = row.emails.map(({ mailboxIds: { [id]: _, ...mailboxIds }, ...email }) => ({
+        ...email,
+        mailboxIds,
+      }));
+      return emails.some((email) => withPending(email).mailboxIds[id]) ? [[at, { ...row, emails }]] : [];
+    });
+  }
+
   protected async load(): Promise<{ data: Slice; state: string }> {
     const { filter, wanted, collapseThreads } = this;
     // A search's total would make the server confirm every match.
@@ -160,7 +174,7 @@ export class Listing extends Feed<Slice> {
     });
     const [found, , marked] = results;
     const byId = new Map([...threads.values()].flat().map((email) => [email.id, email]));
-    const rows = found.ids.flatMap((id) => {
+    const rows: Row[] = found.ids.flatMap((id) => {
       const email = byId.get(id);
       if (!email) return [];
       const snippet = calculateTotal ? undefined : marked.list.find(({ emailId }) => emailId === id);
@@ -172,7 +186,9 @@ export class Listing extends Feed<Slice> {
       for (const id of found.ids) this.listed.add(id);
     }
     const hasMore = !calculateTotal && found.ids.length === wanted.limit;
-    const total = found.total ?? wanted.position + rows.length;
+    const returning = wanted.position === this.data.peek()?.position ? this.returning(rows) : [];
+    for (const [at, row] of returning) rows.splice(at, 0, row);
+    const total = found.total === undefined ? wanted.position + rows.length : found.total + returning.length;
     return { data: { position: wanted.position, rows, total, hasMore }, state: found.queryState };
   }
 }

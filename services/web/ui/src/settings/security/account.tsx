@@ -18,7 +18,7 @@ export async function account<T = void>(method: string, path: string[], body?: o
 export function revoke(path: string[]): Promise<void> {
   return perform("changes", (attempt) =>
     requestWithin(attempt, "DELETE", urlOf(path)).catch((error) => {
-      if (!(attempt.isRepeat && error instanceof HttpError && error.status === 404)) throw error;
+      if (!(error instanceof HttpError && error.status === 404)) throw error;
     }),
   );
 }
