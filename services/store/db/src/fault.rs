@@ -174,17 +174,33 @@ mod watched {
     }
 
     fn logs(directory: &Path) -> HashMap<PathBuf, u64> {
+        sizes(directory, is_log)
+    }
+
+    fn manifests(directory: &Path) -> HashMap<PathBuf, u64> {
+        sizes(directory, |path| {
+            path.to_string_lossy().contains("/MANIFEST-")
+        })
+    }
+
+    fn sizes(directory: &Path, is_wanted: fn(&Path) -> bool) -> HashMap<PathBuf, u64> {
         let entries = fs::read_dir(directory).unwrap().map(Result::unwrap);
-        let logs = entries.filter(|entry| is_log(&entry.path()));
+        let files = entries.filter(|entry| is_wanted(&entry.path()));
         // RocksDB deletes obsolete files in the background.
-        logs.filter_map(|log| Some((log.path(), log.metadata().ok()?.len())))
+        files
+            .filter_map(|file| Some((file.path(), file.metadata().ok()?.len())))
             .collect()
     }
 
     fn copy(from: &Path, length: impl Fn(&Path, u64) -> u64) -> Image {
-        let directory = tempfile::tempdir().unwrap();
-        copy_into(from, directory.path(), &length);
-        Image { directory }
+        // A crash stops flushes and compactions. If one ends during the copy, the manifest misses its files.
+        loop {
+            let (before, directory) = (manifests(from), tempfile::tempdir().unwrap());
+            copy_into(from, directory.path(), &length);
+            if manifests(from) == before {
+                return Image { directory };
+            }
+        }
     }
 
     fn copy_into(from: &Path, to: &Path, length: &impl Fn(&Path, u64) -> u64) {
