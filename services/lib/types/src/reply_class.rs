@@ -110,6 +110,13 @@ const PERMANENT: &[Rule] = &[
         &["5.1.7", "5.1.8"],
         "sender |from address|mail from|return path|receiving mail|quota",
     ),
+    // A domain can be missing for a short time, and a limit can count unknown recipients.
+    rule(
+        Other,
+        &["5.1.2", "5.4.4"],
+        "recipient domain|domain not found|domain does not exist|no such domain|unknown domain|\
+         invalid domain|host not found|host unknown|too many",
+    ),
     // 5.1.10 is a null MX (RFC 7505), and Microsoft's unknown recipient.
     rule(
         BadMailbox,
@@ -117,27 +124,71 @@ const PERMANENT: &[Rule] = &[
         "user unknown|unknown user|no such user|user not found|unknown recipient|\
          no such recipient|recipient not found|no such mailbox|mailbox not found|\
          mailbox does not exist|user does not exist|user doesn t have|mailbox is disabled|\
-         mailbox disabled|reach is disabled|reach is inactive",
+         mailbox disabled|reach is disabled|reach is inactive|\
+         no user found|no mailbox here|recipient unknown|\
+         unknown mailbox|recipient does not exist|account does not exist",
     ),
+    rule(BadMailbox, &[], UNROUTABLE),
 ];
+
+/// A server says this of an unknown user, but also of every address in a domain that it no longer serves.
+const UNROUTABLE: &str = "invalid recipient |unrouteable address|unroutable address";
+
+/// How Microsoft 365 and Outlook.com answer RCPT for an unknown user: the status, and a phrase.
+const MICROSOFT_UNKNOWN: [(&str, &str); 2] = [
+    ("5.4.1", " recipient address rejected access denied "),
+    ("5.5.0", " mailbox unavailable s2017062302 "),
+];
+
+/// RFC 3463 sections 3.3 and 3.4.
+const TOO_LARGE: Rule = rule(
+    Other,
+    &["5.2.3", "5.3.4"],
+    "message too large|message too big|message is too large|message size exceeds",
+);
 
 impl ReplyClass {
     /// Classifies a reply on one line, such as `421 4.7.28 unusual rate of mail`.
     pub fn of(reply: &str) -> Self {
+        Self::rule_for(reply).map_or(Other, |rule| rule.class)
+    }
+
+    /// Whether the reply is of the class `BadMailbox`, and shows that the server knows the domain's users.
+    #[doc(hidden)]
+    pub fn is_unknown_user(reply: &str) -> bool {
+        Self::rule_for(reply).is_some_and(|it| it.class == BadMailbox && it.phrases != UNROUTABLE)
+    }
+
+    fn rule_for(reply: &str) -> Option<&'static Rule> {
         let rules = match reply.as_bytes().first() {
             Some(b'4') => TEMPORARY,
             Some(b'5') => PERMANENT,
-            _ => return Other,
+            _ => return None,
         };
-        let (status, words) = (status(reply), words(reply));
-        let mut rules = rules.iter();
-        let found = rules.find(|rule| rule.matches(status, &words));
-        found.map_or(Other, |rule| rule.class)
+        let (statuses, words) = (statuses(reply), words(reply));
+        rules.iter().find(|rule| rule.matches(&statuses, &words))
+    }
+
+    /// Classifies a reply that is known to concern one recipient, such as a reply to RCPT.
+    #[doc(hidden)]
+    pub fn of_recipient(reply: &str) -> Self {
+        let (statuses, words) = (statuses(reply), words(reply));
+        let mut known = MICROSOFT_UNKNOWN.iter();
+        match known.any(|(status, phrase)| statuses == [*status] && words.contains(phrase)) {
+            true if reply.starts_with('5') => BadMailbox,
+            _ => Self::of(reply),
+        }
+    }
+
+    /// Whether a reply refuses a message for its size.
+    #[doc(hidden)]
+    pub fn is_too_large(reply: &str) -> bool {
+        TOO_LARGE.matches(&statuses(reply), &words(reply))
     }
 
     /// Whether a reply of the class `Rate` is known not to concern one recipient.
     pub fn is_client_rate(reply: &str) -> bool {
-        CLIENT_RATE.matches(status(reply), &words(reply))
+        CLIENT_RATE.matches(&statuses(reply), &words(reply))
     }
 
     /// Whether a reply, or an enhanced status alone, says that the message has expired: X.4.7 of
@@ -163,8 +214,11 @@ impl ReplyClass {
 }
 
 impl Rule {
-    fn matches(&self, status: &str, words: &str) -> bool {
-        let is_status = |it: &&str| status == *it || (it.ends_with('.') && status.starts_with(*it));
+    fn matches(&self, statuses: &[&str], words: &str) -> bool {
+        let is_status = |it: &&str| {
+            let mut statuses = statuses.iter();
+            statuses.any(|status| status == it || (it.ends_with('.') && status.starts_with(*it)))
+        };
         let has_phrase = |phrase: &str| {
             let mut found = words.match_indices(phrase);
             found.any(|(at, _)| words[..at].ends_with(' '))
@@ -173,11 +227,21 @@ impl Rule {
     }
 }
 
-/// The enhanced status; empty if there is none.
-fn status(reply: &str) -> &str {
-    let second = reply.split_whitespace().nth(1);
-    let status = second.filter(|word| word.parse::<EnhancedStatus>().is_ok());
-    status.unwrap_or_default()
+/// The enhanced statuses that count: the one after the code, and some in the text of a permanent reply.
+/// qmail puts its status at the end, and a gateway may quote the next server's.
+fn statuses(reply: &str) -> Vec<&str> {
+    let is_status = |word: &&str| word.parse::<EnhancedStatus>().is_ok();
+    let first = reply.split_whitespace().nth(1).filter(is_status);
+    let first = first.filter(|status| *status != "5.0.0");
+    let counts = |status: &&str| match first {
+        _ if !reply.starts_with('5') => false,
+        None => status.starts_with("5.") && *status != "5.0.0",
+        Some(_) => status.starts_with("5.7."),
+    };
+    let text = reply.split_whitespace().skip(1);
+    let text = text.map(|word| word.trim_matches(|c: char| !c.is_ascii_alphanumeric()));
+    let later = text.filter(counts).filter(is_status);
+    first.into_iter().chain(later).collect()
 }
 
 /// The words in lower case, each between spaces. Addresses, host names and URLs are left out.
@@ -225,6 +289,20 @@ bad_mailbox 550 5.2.1 The email account that you tried to reach is disabled.
 bad_mailbox 550 5.1.10 RESOLVER.ADR.RecipientNotFound
 bad_mailbox 554 delivery error: dd This user doesn't have a yahoo.com account
 bad_mailbox 550 <spam@example.net>... No such user
+bad_mailbox 550 Invalid Recipient
+bad_mailbox 550 Unrouteable address
+bad_mailbox 550 No user found
+bad_mailbox 550 sorry, that did not work (#5.1.1)
+bad_mailbox 550 5.0.0 <a@example.net> refused: 550 5.1.1.
+policy 550 No such user (#5.7.1)
+policy 550 5.1.1 Refused by the next server: 554 5.7.1 No
+other 550 5.3.0 Failed after 5.1.1
+other 550 Mail from 5.1.1.1 is refused
+other 550 Too many invalid recipients
+other 550 Invalid recipient domain
+other 550 5.1.2 <a@example.net>: Recipient address rejected: Domain not found
+other 550 Verification failed for <a@example.org> Unrouteable address Sender verify failed
+other 550 5.5.0 Requested action not taken: mailbox unavailable (S2017062302)
 policy 550 5.7.1 No such user
 policy 550 5.1.1 Your address is blocked
 policy 550 5.4.1 Recipient address rejected: Access denied.
@@ -252,6 +330,31 @@ other ";
         for line in EXAMPLES.lines() {
             let (class, reply) = line.split_once(' ').expect("a class and a reply");
             assert_eq!(ReplyClass::of(reply).name(), class, "{reply}");
+        }
+    }
+
+    #[test]
+    fn two_replies_of_microsoft_to_rcpt_mean_an_unknown_user() {
+        for (class, reply) in [
+            (
+                BadMailbox,
+                "550 5.4.1 Recipient address rejected: Access denied. AS(201806281)",
+            ),
+            (
+                BadMailbox,
+                "550 5.5.0 Requested action not taken: mailbox unavailable (S2017062302).",
+            ),
+            (
+                Policy,
+                "554 5.7.1 <a@example.net>: Recipient address rejected: Access denied",
+            ),
+            (Policy, "550 5.4.1 Access denied"),
+            (
+                Other,
+                "550 5.5.0 Requested action not taken: mailbox unavailable",
+            ),
+        ] {
+            assert_eq!(ReplyClass::of_recipient(reply), class, "{reply}");
         }
     }
 }

@@ -254,7 +254,7 @@ impl Course {
     /// Whether a backup's refusal may only mean that it no longer serves the domain. An unknown mailbox is
     /// believed, unless the backup was asked only because of a rate.
     fn may_be_stale(&self, said: &RecipientResult) -> bool {
-        let is_unknown = ReplyClass::of(&said.reply) == ReplyClass::BadMailbox;
+        let is_unknown = ReplyClass::is_unknown_user(&said.reply);
         said.outcome == Outcome::Permanent && (!is_unknown || self.rate.is_some())
     }
 

@@ -207,6 +207,23 @@ fn a_stale_backup_does_not_bounce_what_a_rate_has_deferred() {
 }
 
 #[test]
+fn a_backup_bounces_deferred_mail_only_if_it_knows_the_domains_users() {
+    for (text, expected) in [
+        ("Unrouteable address", "0 450 x mx1"),
+        ("Invalid recipient", "0 450 x mx1"),
+        ("No such user", "0 550 No such user "),
+    ] {
+        let mut course = course(1);
+        course.turn_to(10);
+        course.answered(&target(1), vec![Verdict::Open(said(0, 450, 1))]);
+        course.turn_to(20);
+        let refusal = RecipientResult::ours(0, &Reply::plain(550, text));
+        course.answered(&target(2), vec![Verdict::Final(refusal)]);
+        assert_eq!(told(course.end()), [expected]);
+    }
+}
+
+#[test]
 fn a_site_is_dead_if_no_host_took_part() {
     let mut course = course(1);
     course.failed(&target(1), &Failure::ours(Reply::plain(451, "refused")));
