@@ -15,7 +15,7 @@
 #        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh directory [--accounts N]             1,000 accounts beside many: see bench/directory.py
 #        bench.sh groups [--members N]                 one message to a large group: see bench/groups.py
-#        bench.sh send [rate | kills --requests N]     sending by HTTP beside SMTP, and under kills: see bench/send.py
+#        bench.sh send [rate | kills | backlog]        sending by HTTP: speed, kills, refused events: see bench/send.py
 #        bench.sh encryption [--messages N]            three stores with and without a key: see bench/encryption.py
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py

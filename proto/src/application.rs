@@ -55,6 +55,7 @@ impl SuppressedAddress {
     pub fn reason(&self) -> &'static str {
         match self.complaint {
             true => "complaint",
+            false if self.manual => "manual",
             false => "bounce",
         }
     }

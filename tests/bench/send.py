@@ -4,6 +4,8 @@ rate   messages accepted per second from one account: SMTP submission, HTTP with
        First to smtp-sink, then to local mailboxes. The targets are 0.8 and 1.0 times the rate of SMTP.
 kills  requests with keys, which the client retries while each role is killed in turn and the account moves. Fails
        unless each request has one local copy and one final event id.
+backlog  a webhook refuses the events of many messages. Fails unless it gets at most one request a second while all
+       fail, and the events of each new message within 5 s. Then the webhook accepts all, and none may be missing.
 """
 
 import argparse
@@ -36,27 +38,33 @@ TEXT = "A line of text\r\n" * 256
 BATCH = 100
 # The most that a request is retried, in seconds.
 RETRY_SECONDS = 180
+# The target for a new message's events behind refused ones, in seconds.
+EVENT_SECONDS = 5
 
 
 class Receiver(http.server.ThreadingHTTPServer):
-    """A webhook on loopback. `finals` has the ids of each message's final events."""
+    """A webhook on loopback. `finals` has the ids of each message's final events, and `accepted` their times.
+
+    It refuses the events of messages whose subject is in `refused`, and counts those requests.
+    """
 
     request_queue_size = 128
 
     def __init__(self, lab: Lab) -> None:
         self.finals: dict[str, set[str]] = defaultdict(set)
+        self.accepted: dict[str, dict[str, float]] = defaultdict(dict)
+        self.refused: set[str] = set()
+        self.refusals: list[float] = []
         self.certificate, key = lab.directory / "webhook.pem", lab.directory / "webhook.key"
         options = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=webhook"
         options += " -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE"
         run("openssl", *options.split(), "-keyout", key, "-out", self.certificate)
-        finals = self.finals
+        receiver = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                if event["type"] not in ("email.sent", "email.delivery_delayed"):
-                    finals[event["data"]["email_id"]].add(f"{event['type']} {self.headers['svix-id']}")
-                self.send_response_only(204)
+                self.send_response_only(receiver.take(event, self.headers["svix-id"]))
                 self.end_headers()
 
         super().__init__(("127.0.0.1", 0), Handler)
@@ -64,6 +72,17 @@ class Receiver(http.server.ThreadingHTTPServer):
         context.load_cert_chain(self.certificate, key)
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def take(self, event: dict[str, Any], event_id: str) -> int:
+        """Records an event, and returns the status of the response."""
+        kind, data = event["type"], event["data"]
+        if data["subject"] in self.refused:
+            self.refusals.append(time.monotonic())
+            return 404
+        self.accepted[data["email_id"]].setdefault(kind, time.monotonic())
+        if kind not in ("email.sent", "email.delivery_delayed"):
+            self.finals[data["email_id"]].add(f"{kind} {event_id}")
+        return 204
 
     def handle_error(self, *_: object) -> None:
         """A killed process leaves requests unfinished, and its successor repeats them."""
@@ -190,11 +209,16 @@ def copies(cluster: Deployment) -> Counter[int]:
     return Counter(map(int, re.findall(r"Request (\d+)", str(parts))))
 
 
-def kills(lab: Lab, options: argparse.Namespace) -> None:
+def create_with_webhook(lab: Lab) -> tuple[Deployment, str, Receiver]:
     receiver = lab.enter_context(Receiver(lab))
     egress = ['web_egress.allowed_networks=["127.0.0.1/32"]', f"web_egress.ca_file={receiver.certificate}"]
     cluster, key = create(lab, *egress)
     cluster.ask("account", "webhook", "add", SENDER, f"https://127.0.0.1:{receiver.server_port}/")
+    return cluster, key, receiver
+
+
+def kills(lab: Lab, options: argparse.Namespace) -> None:
+    cluster, key, receiver = create_with_webhook(lab)
     clients = [Application(cluster, key) for _ in range(options.connections)]
     ids: dict[int, set[str]] = defaultdict(set)
 
@@ -232,17 +256,52 @@ def kills(lab: Lab, options: argparse.Namespace) -> None:
     print(f"kills  each of {options.requests:,} requests has one id, one local copy and one final event id")
 
 
+def backlog(lab: Lab, options: argparse.Namespace) -> None:
+    cluster, key, receiver = create_with_webhook(lab)
+    client, old = Application(cluster, key), set()
+    receiver.refused.add("Old")
+    # Each message has two events.
+    for _ in range(0, options.events, 2 * BATCH):
+        sent = client.post("/emails/batch", [email(READER, "Old")] * BATCH, str(uuid.uuid4()))
+        old |= {it["id"] for it in sent["data"]}
+    drain(cluster)
+    start = time.monotonic()
+    time.sleep(20)
+    probes = sum(start < at <= start + 20 for at in receiver.refusals)
+    print(f"backlog  {2 * len(old):,} events are refused: {probes} requests in 20 s", flush=True)
+
+    def delay() -> float:
+        """From the acceptance of a new message to its last event."""
+        new = client.post("/emails", email(READER, "New"), str(uuid.uuid4()))["id"]
+        start = time.monotonic()
+        until("a new message has its events", lambda: len(receiver.accepted[new]) == 2, 900)
+        seconds = max(receiver.accepted[new].values()) - start
+        # Until all events fail again.
+        time.sleep(2)
+        return seconds
+
+    delays = [delay() for _ in range(10 * options.rounds)]
+    print(f"backlog  new events arrive after {statistics.median(delays):.2f} s, at most {max(delays):.2f} s", flush=True)
+    receiver.refused.clear()
+    start = time.monotonic()
+    until("all old events have arrived", lambda: all(len(receiver.accepted[it]) == 2 for it in old), 1800)
+    print(f"backlog  the repaired webhook has all events after {time.monotonic() - start:.0f} s")
+    if probes > 20 or max(delays) > EVENT_SECONDS:
+        raise SystemExit("a target is missed")
+
+
 def main() -> None:
-    rows = {"rate": rate, "kills": kills}
+    rows = {"rate": rate, "kills": kills, "backlog": backlog}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=Path, help="the directory with postino")
     parser.add_argument("row", nargs="?", choices=rows, default="rate")
     parser.add_argument("--messages", type=int, default=4000, help="rate: messages in each measurement")
     parser.add_argument("--rounds", type=int, default=3, help="rate: the result is their median")
     parser.add_argument("--requests", type=int, default=10_000, help="kills: requests in all")
+    parser.add_argument("--events", type=int, default=10_000, help="backlog: refused events")
     parser.add_argument("--connections", type=int, default=20, help="concurrent clients")
     options = parser.parse_intermixed_args()
-    if min(options.messages, options.rounds, options.connections) < 1 or options.requests < 6:
+    if min(options.messages, options.rounds, options.events, options.connections) < 1 or options.requests < 6:
         parser.error("--requests must be at least 6, and the other numbers at least 1")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with Lab(options.programs.resolve()) as lab:

@@ -623,7 +623,13 @@ tests:
     interval: 1m
     input_series:
       - {series: 'postino_queue_webhook_lag_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "0+60x40 0x10"}
+      - {series: 'postino_store_webhook_lag_seconds{namespace="post",pod="mail-postino-store-0"}', values: "0+60x20 0x3 1500+60x15 0x15"}
     alert_rule_test:
+      - {eval_time: 29m, alertname: PostinoAccountWebhookBehind}
+      - eval_time: 33m
+        alertname: PostinoAccountWebhookBehind
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 53m, alertname: PostinoAccountWebhookBehind}
       - {eval_time: 19m, alertname: PostinoWebhookBehind}
       - eval_time: 25m
         alertname: PostinoWebhookBehind

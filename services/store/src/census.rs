@@ -11,6 +11,7 @@ use postino_clock::now_ms;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_raft::Group;
+use postino_store_state::model::applications::EventQueue;
 use postino_store_state::model::quarantine::{self, QuarantineRow};
 use postino_store_state::model::spool;
 use postino_store_state::model::{Range, decode};
@@ -36,6 +37,10 @@ pub(crate) struct Backlog {
     pub(crate) due_since_ms: Option<u64>,
     /// Shards that let nothing leave for other servers since they were restored.
     pub(crate) held_shards: u64,
+    /// Events that wait for the webhooks of accounts.
+    pub(crate) events: u64,
+    /// The time of the oldest of them, as `WebhookBacklog` estimates it.
+    pub(crate) oldest_event_ms: Option<u64>,
 }
 
 /// The backlogs of the shards that this node leads.
@@ -66,6 +71,8 @@ impl Backlog {
             oldest_ms: earlier(self.oldest_ms, other.oldest_ms),
             due_since_ms: earlier(self.due_since_ms, other.due_since_ms),
             held_shards: self.held_shards + other.held_shards,
+            events: self.events + other.events,
+            oldest_event_ms: earlier(self.oldest_event_ms, other.oldest_event_ms),
         }
     }
 
@@ -92,11 +99,17 @@ impl Backlog {
             };
             all = all.and(Self {
                 letters: 1,
-                quarantined: 0,
                 due: u64::from(is_due),
                 oldest_ms,
                 due_since_ms: is_due.then_some(due_ms),
-                held_shards: 0,
+                ..Self::default()
+            });
+        }
+        for queue in EventQueue::all(snapshot, space)? {
+            all = all.and(Self {
+                events: queue.row.count,
+                oldest_event_ms: Some(queue.backlog(snapshot)?.oldest_ms).filter(|it| *it > 0),
+                ..Self::default()
             });
         }
         let mut rows = snapshot.scan_once(Family::Spool, quarantine::all(space).key_range());
@@ -180,6 +193,8 @@ mod tests {
             oldest_ms: Some(100),
             due_since_ms: Some(700),
             held_shards: 0,
+            events: 0,
+            oldest_event_ms: None,
         };
         assert_eq!(read(1_000), expected);
         let early = read(699);

@@ -319,6 +319,11 @@ fn queue(context: &Jobs, to: &mut Exposition) {
                 "Shards whose outbound mail is held after a restore",
                 backlog.held_shards,
             ),
+            (
+                "postino_store_webhook_events",
+                "Events that wait for the webhooks of accounts, on shards that this node leads",
+                backlog.events,
+            ),
         ],
     );
     let now = now_ms();
@@ -332,6 +337,11 @@ fn queue(context: &Jobs, to: &mut Exposition) {
             "postino_store_queue_overdue_seconds",
             "How long the oldest due message has been due, including messages held back from a site",
             backlog.due_since_ms,
+        ),
+        (
+            "postino_store_webhook_lag_seconds",
+            "Age of the oldest event that is next in line for an account's webhook",
+            backlog.oldest_event_ms,
         ),
     ] {
         let since = since.map_or(0, |since| now.saturating_sub(since));

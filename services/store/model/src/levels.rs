@@ -17,6 +17,7 @@
 //! the shard's level is not proposed, so that a rolling upgrade never gives a replica what its
 //! build does not know. A replica whose shard is beyond its build does not start, or halts.
 
+use postino_proto::store::v1::application_command::Change;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::merge_command::Subject;
 use postino_proto::store::v1::{
@@ -212,6 +213,10 @@ pub const KNOWN_SOURCES: u32 = 12;
 /// The level at which a new account gets an archive mailbox.
 #[doc(hidden)]
 pub const DEFAULT_ARCHIVE: u32 = 12;
+/// The level that brings a retry time for each webhook event, typed failures, manual suppressions, and API keys
+/// that outlive passwords.
+#[doc(hidden)]
+pub const APPLICATION_EVENTS: u32 = 12;
 /// The level at which a shared account can have app passwords.
 const SHARED_LOGINS: u32 = 12;
 
@@ -339,6 +344,8 @@ pub fn needed(kind: &Kind) -> u32 {
     match kind {
         Kind::Sequenced(_) => SEQUENCES,
         Kind::ImportRows(import) if has_document(import, DocumentKind::Sequences) => SEQUENCES,
+        Kind::Application(it) if matches!(it.change, Some(Change::Added(_))) => APPLICATION_EVENTS,
+        Kind::SetWebLogins(set) if has_lasting_key(set) => APPLICATION_EVENTS,
         Kind::Application(_) => APPLICATIONS,
         Kind::Accept(accept) if !accept.application.is_empty() => APPLICATIONS,
         Kind::SetWebLogins(set) if has_send_key(set) => APPLICATIONS,
@@ -584,6 +591,11 @@ fn is_application(write: &DocumentWrite) -> bool {
 fn has_send_key(command: &postino_proto::store::v1::SetWebLoginsCommand) -> bool {
     let mut tokens = command.logins.iter().flat_map(|it| &it.tokens);
     tokens.any(|it| it.kind() == postino_proto::store::v1::LoginTokenKind::Send)
+}
+
+fn has_lasting_key(command: &postino_proto::store::v1::SetWebLoginsCommand) -> bool {
+    let mut tokens = command.logins.iter().flat_map(|it| &it.tokens);
+    tokens.any(|it| it.outlives_password)
 }
 
 fn has_application_rows(import: &ImportRowsCommand) -> bool {

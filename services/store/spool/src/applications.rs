@@ -1,11 +1,13 @@
 //! `ApplicationMail`: the records of mail that applications send by HTTP.
 //!
-//! `states` derives the recipients' states from the spool, `reports` judges late bounces and complaints,
-//! and `events` hands each endpoint's events to one access process.
+//! `states` derives the recipients' states from the spool, `failures` classifies their bounces, `reports` judges
+//! late bounces and complaints, and `events` hands each endpoint's events to one access process.
 
 pub(crate) mod events;
+pub(crate) mod failures;
 pub(crate) mod held;
-mod reports;
+pub(crate) mod reports;
+mod scheduled;
 pub(crate) mod states;
 
 use std::sync::Arc;
@@ -18,17 +20,18 @@ use postino_proto::store::v1::application_command::Change;
 use postino_proto::store::v1::application_mail_server::ApplicationMail;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
-    ApplicationCommand, ApplicationDone, ChangeSuppressedRequest, FinishSentEventsRequest,
-    GetSentRequest, ListSuppressedRequest, PrepareSendRequest, PrepareSendResponse,
-    ReportSentRequest, RescheduleSentRequest, SentEventBatch, SentMessage, SuppressedAddress,
-    SuppressionPage, TakeSentEventsRequest,
+    ApiUse, ApplicationCommand, ApplicationDone, ChangeSuppressedRequest, FinishSentEventsRequest,
+    GetApiUseRequest, GetBacklogsRequest, GetSentRequest, ListSuppressedRequest,
+    PrepareSendRequest, PrepareSendResponse, ReportSentRequest, RescheduleSentRequest,
+    ScheduledByKeyPage, ScheduledByKeyRequest, SentEventBatch, SentMessage, SuppressedAddress,
+    SuppressionPage, TakeSentEventsRequest, WebhookBacklogs,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_request::pages::Pages;
 use postino_store_request::{accounts, convert};
-use postino_store_state::model::applications::{CountRow, MAX_SUPPRESSED};
+use postino_store_state::model::applications::{CountRow, EventQueue, MAX_SUPPRESSED};
 use postino_store_state::model::{Range, Rows, applications, decode};
 use postino_types::QueueId;
 use prost::Message as _;
@@ -63,7 +66,7 @@ impl Applications {
         let change = Some(change);
         let kind = Kind::Application(ApplicationCommand { change });
         self.spool.shards.propose(group, kind, None).await?;
-        Ok(Response::new(ApplicationDone {}))
+        Ok(Response::new(ApplicationDone::default()))
     }
 
     /// Apply adds no suppression to a full list.
@@ -152,6 +155,13 @@ impl ApplicationMail for Applications {
         self.report(request.into_inner()).await
     }
 
+    async fn get_api_use(
+        &self,
+        request: Request<GetApiUseRequest>,
+    ) -> Result<Response<ApiUse>, Status> {
+        self.api_use(request.into_inner()).await.map(Response::new)
+    }
+
     async fn list_suppressed(
         &self,
         request: Request<ListSuppressedRequest>,
@@ -166,19 +176,47 @@ impl ApplicationMail for Applications {
     }
 
     async fn change_suppressed(&self, request: Request<ChangeSuppressedRequest>) -> Done {
-        let mut request = request.into_inner();
-        check_addresses(request.add.len() + request.lift.len())?;
+        let request = in_lower_case(request.into_inner())?;
         let (group, account) = accounts::of(&self.spool.shards, request.account)?;
-        let added = request.add.iter_mut().map(|entry| &mut entry.address);
-        for address in added.chain(&mut request.lift) {
-            *address = address.to_lowercase();
-        }
         let is_adding = !request.add.is_empty();
         let done = self.commit(&group, Change::Suppressed(request)).await?;
         if is_adding {
             self.warn_if_full(&group, account).await;
         }
         Ok(done)
+    }
+
+    async fn add_suppressed(&self, request: Request<ChangeSuppressedRequest>) -> Done {
+        let request = in_lower_case(request.into_inner())?;
+        let (group, _) = accounts::of(&self.spool.shards, request.account)?;
+        self.commit(&group, Change::Added(request)).await
+    }
+
+    async fn get_backlogs(
+        &self,
+        request: Request<GetBacklogsRequest>,
+    ) -> Result<Response<WebhookBacklogs>, Status> {
+        let GetBacklogsRequest { shard, account } = request.into_inner();
+        let group = self.spool.shards.mail(shard)?;
+        let read = self.spool.shards.read(&group, move |rows, space| {
+            let queues = EventQueue::of_account(rows, space, account).map_err(broken)?;
+            let backlogs = queues.iter().map(|queue| queue.backlog(rows));
+            let backlogs = backlogs.collect::<Result<_, _>>().map_err(broken)?;
+            Ok(WebhookBacklogs { backlogs })
+        });
+        read.await.map(Response::new)
+    }
+
+    async fn list_scheduled_by_key(
+        &self,
+        request: Request<ScheduledByKeyRequest>,
+    ) -> Result<Response<ScheduledByKeyPage>, Status> {
+        let request = request.into_inner();
+        let group = self.spool.shards.mail(request.shard)?;
+        let read = self.spool.shards.read(&group, move |rows, space| {
+            scheduled::page(rows, space, &request).map_err(broken)
+        });
+        read.await.map(Response::new)
     }
 
     type TakeSentEventsStream = Pages<SentEventBatch>;
@@ -219,6 +257,15 @@ fn check_addresses(count: usize) -> Result<(), Status> {
         return Err(Status::invalid_argument(why));
     }
     Ok(())
+}
+
+fn in_lower_case(mut request: ChangeSuppressedRequest) -> Result<ChangeSuppressedRequest, Status> {
+    check_addresses(request.add.len() + request.lift.len())?;
+    let added = request.add.iter_mut().map(|entry| &mut entry.address);
+    for address in added.chain(&mut request.lift) {
+        *address = address.to_lowercase();
+    }
+    Ok(request)
 }
 
 fn own_message(

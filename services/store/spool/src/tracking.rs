@@ -28,10 +28,12 @@ use postino_store_raft::Group;
 use postino_store_state::levels::SPREAD_TRACKING;
 use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
 use postino_store_state::model::{Rows, decode};
-use postino_types::{ReplyClass, ShardId};
+use postino_types::ShardId;
 use prost::Message as _;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
+
+use crate::applications::failures;
 
 /// The history of all shards, as one node serves it. Clones share their state.
 #[derive(Clone)]
@@ -104,7 +106,8 @@ pub fn events_of(
     for (number, event) in (entry.first..).zip(&mut events) {
         event.cursor = cursor::of(space.shard(), number);
         if matches!(event.kind(), TrackingKind::Deferred | TrackingKind::Bounced) {
-            event.class = ReplyClass::of(&event.reason).name().to_owned();
+            let class = failures::class(&event.record(), &event.reason, &event.recipients);
+            event.class = class.name().to_owned();
         }
     }
     Ok(events)

@@ -1,9 +1,10 @@
 //! Takes the events of application mail from each shard. Posts them to the accounts' webhooks, or suppresses
 //! their recipients.
 //!
-//! A shard's leader hands out one batch per endpoint at a time, and delays the next one after a failure.
+//! A shard's leader hands out one batch per endpoint at a time, and schedules the retry of each failed event.
 
 mod payload;
+mod vocabulary;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use payload::Payload;
+use vocabulary::Vocabulary;
 
 /// How often a process asks whether any account has had a webhook or suppression. Until then it does nothing else.
 const IN_USE_POLL: Duration = Duration::from_secs(5);
@@ -31,8 +33,8 @@ const IN_USE_POLL: Duration = Duration::from_secs(5);
 const CONNECTIONS: usize = 256;
 /// Requests of a batch at the same time.
 const PARALLEL: usize = 8;
-/// How long a batch starts new requests. With [`REQUEST`], this is less than the batch's lease.
-const BATCH: Duration = Duration::from_secs(30);
+/// How long a batch starts new requests. A new event waits for the next batch, so this is short.
+const BATCH: Duration = Duration::from_secs(2);
 /// Timeout for one request, including its wait for a connection.
 const REQUEST: Duration = Duration::from_secs(25);
 
@@ -41,13 +43,15 @@ const REQUEST: Duration = Duration::from_secs(25);
 struct Outcome {
     done: Vec<u64>,
     failed: Vec<u64>,
+    /// Why the latest of `failed` has failed.
+    error: String,
 }
 
 impl Outcome {
     fn all_done(batch: &SentEventBatch) -> Self {
         Self {
             done: batch.events.iter().map(|event| event.number).collect(),
-            failed: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -104,6 +108,7 @@ impl Follower {
             webhook: batch.webhook,
             done: outcome.done,
             failed: outcome.failed,
+            error: outcome.error,
         };
         if let Err(error) = self.store.finish_sent_events(request).await {
             tracing::debug!(account, %error, "application events will be repeated");
@@ -136,14 +141,24 @@ impl Follower {
             return Ok(Outcome::all_done(batch));
         };
         let (mut payloads, mut dropped) = (Vec::new(), Vec::new());
+        let vocabulary = Vocabulary::of(webhook);
         for event in &batch.events {
-            match message_of(batch, event).and_then(|message| Payload::of(event, message)) {
+            match message_of(batch, event).and_then(|it| Payload::of(event, it, vocabulary)) {
                 Some(payload) => payloads.push((event.number, payload)),
                 None => dropped.push(event.number),
             }
         }
-        let post = |payload: Payload| self.post(&owner, webhook, payload);
-        let mut outcome = post_all(payloads, post).await;
+        let post = |payload: Payload| {
+            let request = timeout(REQUEST, self.request(&owner.address, webhook, payload));
+            request.map(|it| it.unwrap_or_else(|_| Err("timed out".to_owned())))
+        };
+        let mut outcome =
+            post_all(payloads, batch.is_accepting, Instant::now() + BATCH, post).await;
+        if !outcome.failed.is_empty() {
+            let (webhook, error) = (format!("{:016x}", webhook.id), &outcome.error);
+            let events = outcome.failed.len();
+            tracing::info!(account = owner.id, %webhook, events, %error, "an account's webhook has failed");
+        }
         outcome.done.extend(dropped);
         Ok(outcome)
     }
@@ -157,23 +172,6 @@ impl Follower {
             Some(Entry::Account(entry)) => entry.account == owner.id && entry.disabled,
             _ => false,
         })
-    }
-
-    /// Whether the endpoint has accepted the event.
-    async fn post(
-        &self,
-        owner: &PrincipalEntry,
-        webhook: &AccountWebhook,
-        payload: Payload,
-    ) -> bool {
-        let error = match timeout(REQUEST, self.request(&owner.address, webhook, payload)).await {
-            Ok(Ok(())) => return true,
-            Ok(Err(error)) => error,
-            Err(_) => "timed out".to_owned(),
-        };
-        let webhook = format!("{:016x}", webhook.id);
-        tracing::info!(account = owner.id, %webhook, %error, "an account's webhook has failed");
-        false
     }
 
     async fn request(
@@ -210,31 +208,44 @@ fn suppressions(batch: &SentEventBatch) -> Vec<SuppressedAddress> {
             complaint: event.state() == SentState::Complained,
             created_ms: event.at_ms,
             queue_id: event.queue_id.clone(),
+            manual: false,
         })
     };
     batch.events.iter().filter_map(entry).collect()
 }
 
-/// Posts the first event alone, so that a dead endpoint costs one request. Starts none after a failure.
-async fn post_all<T, F>(events: Vec<(u64, T)>, post: impl Fn(T) -> F) -> Outcome
+/// Unless the endpoint `is_accepting`, the first event goes alone, and its failure ends the batch. So a dead
+/// endpoint costs one request. Otherwise a failure concerns only its event. After the first requests, none starts
+/// beyond `deadline`.
+async fn post_all<T, F>(
+    events: Vec<(u64, T)>,
+    is_accepting: bool,
+    deadline: Instant,
+    post: impl Fn(T) -> F,
+) -> Outcome
 where
-    F: Future<Output = bool>,
+    F: Future<Output = Result<(), String>>,
 {
-    let deadline = Instant::now() + BATCH;
     let (mut waiting, mut running) = (events.into_iter(), FuturesUnordered::new());
     let mut outcome = Outcome::default();
     loop {
-        let limit = if outcome.done.is_empty() { 1 } else { PARALLEL };
-        let may_start = outcome.failed.is_empty() && Instant::now() < deadline;
-        while may_start
-            && running.len() < limit
+        let limit = match is_accepting || !outcome.done.is_empty() {
+            true => PARALLEL,
+            false => usize::from(outcome.failed.is_empty()),
+        };
+        let is_first = outcome.done.is_empty() && outcome.failed.is_empty();
+        while running.len() < limit
+            && (is_first || Instant::now() < deadline)
             && let Some((number, event)) = waiting.next()
         {
-            running.push(post(event).map(move |is_accepted| (number, is_accepted)));
+            running.push(post(event).map(move |result| (number, result)));
         }
         match running.next().await {
-            Some((number, true)) => outcome.done.push(number),
-            Some((number, false)) => outcome.failed.push(number),
+            Some((number, Ok(()))) => outcome.done.push(number),
+            Some((number, Err(error))) => {
+                outcome.failed.push(number);
+                outcome.error = error;
+            }
             None => return outcome,
         }
     }
@@ -247,20 +258,31 @@ mod tests {
     use super::*;
 
     /// The number of events that are done, and those that have failed, if one of 64 is refused.
-    async fn refusing(refused: u64) -> (usize, Vec<u64>) {
+    async fn refusing(refused: u64, is_accepting: bool) -> (usize, Vec<u64>) {
         let events = Vec::from_iter((0..64_u64).map(|number| (number, number)));
-        let post = |number: u64| std::future::ready(number != refused);
-        let outcome = post_all(events, post).await;
+        let result = |number| (number != refused).then_some(()).ok_or("404".to_owned());
+        let outcome = post_all(events, is_accepting, Instant::now() + 100 * BATCH, |it| {
+            std::future::ready(result(it))
+        })
+        .await;
+        assert_eq!(outcome.error == "404", !outcome.failed.is_empty());
         (outcome.done.len(), outcome.failed)
     }
 
     #[tokio::test]
-    async fn a_batch_starts_with_one_request_and_stops_at_a_failure() {
-        assert_eq!(refusing(64).await, (64, vec![]));
-        assert_eq!(refusing(0).await, (0, vec![0]));
-        let (done, failed) = refusing(1).await;
-        assert!((PARALLEL..64 - PARALLEL).contains(&done), "{done}");
-        assert_eq!(failed, [1]);
+    async fn a_failure_ends_a_batch_only_before_any_sign_of_life() {
+        assert_eq!(refusing(64, false).await, (64, vec![]));
+        assert_eq!(refusing(0, false).await, (0, vec![0]));
+        assert_eq!(refusing(0, true).await, (63, vec![0]));
+        assert_eq!(refusing(1, false).await, (63, vec![1]));
+    }
+
+    #[tokio::test]
+    async fn a_slow_endpoint_gets_only_the_first_requests_of_a_batch() {
+        let events = Vec::from_iter((0..64).map(|it| (it, ())));
+        let post = |()| std::future::ready(Ok(()));
+        let outcome = post_all(events, true, Instant::now(), post).await;
+        assert_eq!(outcome.done.len(), PARALLEL);
     }
 
     #[test]
@@ -288,6 +310,7 @@ mod tests {
             complaint: true,
             created_ms: 0,
             queue_id: "Q".into(),
+            manual: false,
         };
         assert_eq!(suppressions(&batch), [expected]);
     }

@@ -2,9 +2,11 @@
 
 use postino_proto::store::v1::application_mail_client::ApplicationMailClient;
 use postino_proto::store::v1::{
-    ApplicationDone, ChangeSuppressedRequest, FinishSentEventsRequest, GetSentRequest,
-    ListSuppressedRequest, PrepareSendRequest, PrepareSendResponse, ReportSentRequest,
-    RescheduleSentRequest, SentEventBatch, SentMessage, SuppressionPage, TakeSentEventsRequest,
+    ApiUse, ApplicationDone, ChangeSuppressedRequest, FinishSentEventsRequest, GetApiUseRequest,
+    GetBacklogsRequest, GetSentRequest, ListSuppressedRequest, PrepareSendRequest,
+    PrepareSendResponse, ReportSentRequest, RescheduleSentRequest, ScheduledByKeyPage,
+    ScheduledByKeyRequest, SentEventBatch, SentMessage, SuppressionPage, TakeSentEventsRequest,
+    WebhookBacklogs,
 };
 use postino_types::ShardId;
 
@@ -28,6 +30,9 @@ unary! { ApplicationMailClient, quick:
     /// Records a late bounce or a complaint, if its reference is the message's.
     #[doc(hidden)]
     report_sent(ReportSentRequest) -> ApplicationDone, Place::Shard(|r| shard_of(&r.queue_id));
+    /// Whether the account has an API key.
+    #[doc(hidden)]
+    get_api_use(GetApiUseRequest) -> ApiUse, Place::Account(|r| &mut r.account);
     /// A page of the account's suppressions.
     #[doc(hidden)]
     list_suppressed(ListSuppressedRequest) -> SuppressionPage, Place::Account(|r| &mut r.account);
@@ -35,6 +40,17 @@ unary! { ApplicationMailClient, quick:
     #[doc(hidden)]
     change_suppressed(ChangeSuppressedRequest) -> ApplicationDone,
         Place::Account(|r| &mut r.account);
+    /// Adds all these suppressions or none, also while suppression is off.
+    #[doc(hidden)]
+    add_suppressed(ChangeSuppressedRequest) -> ApplicationDone, Place::Account(|r| &mut r.account);
+    /// The events that wait for an account's webhooks on one shard.
+    #[doc(hidden)]
+    get_backlogs(GetBacklogsRequest) -> WebhookBacklogs,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    /// A page of an API key's scheduled messages on one shard. It may be empty before the end.
+    #[doc(hidden)]
+    list_scheduled_by_key(ScheduledByKeyRequest) -> ScheduledByKeyPage,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Ends a batch of `take_sent_events`.
     #[doc(hidden)]
     finish_sent_events(FinishSentEventsRequest) -> ApplicationDone,

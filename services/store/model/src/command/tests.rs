@@ -1666,6 +1666,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 }),
                 webhooks: vec![7],
                 message_id: "m".into(),
+                ..Default::default()
             })),
             "01 923a44 0a42 0a0171 1002 1a0166 220173 2a0172 320c 0a0161 1002 1803 220172 2805
              3a06 0a016e 120176 4008 4809 520178 5a08 0a0168 120166 1803
@@ -1678,6 +1679,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 state: 3,
                 reply: "r".into(),
                 suppress: true,
+                ..Default::default()
             })),
             "01 923a0e 120c 0a0171 1002 1803 220172 2801",
         ),
@@ -1693,6 +1695,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                         complaint: true,
                         created_ms: 3,
                         queue_id: "q".into(),
+                        manual: false,
                     }],
                     lift: vec!["l".into()],
                 },
@@ -1706,6 +1709,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 webhook: 3,
                 done: vec![4],
                 failed: vec![5],
+                ..Default::default()
             })),
             "01 923a15 2213 0801 1002 190300000000000000 220104 2a0105",
         ),
@@ -1718,6 +1722,39 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 },
             )),
             "01 923a09 2a07 0801 120171 1803",
+        ),
+        (
+            application(ApplicationChange::Unsent(proto::SentMessage {
+                headers: vec![proto::SentTag::default()],
+                api_key_id: 7,
+                api_key_name: "k".into(),
+                ..Default::default()
+            })),
+            "01 923a11 0a0f 7200 790700000000000000 8201016b",
+        ),
+        (
+            application(ApplicationChange::Update(proto::SentUpdate {
+                failure: proto::SentFailure::Removed.into(),
+                ..Default::default()
+            })),
+            "01 923a04 1202 3007",
+        ),
+        (
+            application(ApplicationChange::Finish(proto::FinishSentEventsRequest {
+                error: "e".into(),
+                ..Default::default()
+            })),
+            "01 923a05 2203 320165",
+        ),
+        (
+            application(ApplicationChange::Added(proto::ChangeSuppressedRequest {
+                add: vec![proto::SuppressedAddress {
+                    manual: true,
+                    ..Default::default()
+                }],
+                ..Default::default()
+            })),
+            "01 923a06 3204 1202 2801",
         ),
     ]
 }

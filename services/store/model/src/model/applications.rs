@@ -12,7 +12,9 @@
 //! | Spool 151, 1, queue id                          | `SentMessage`       |
 //! | Spool 151, 2, expires ms, queue id              | nothing             |
 //! | Spool 151, 3, account, webhook, number          | `SentEvent`         |
-//! | Spool 151, 4, account, webhook                  | [`CountRow`]        |
+//! | Spool 151, 4, account, webhook                  | [`QueueRow`]        |
+
+mod event_queue;
 
 use postino_proto::application::SETTINGS;
 use postino_proto::store::v1::{
@@ -22,7 +24,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 use postino_types::QueueId;
 use prost::Message as _;
 
-use super::{Range, Rows, decode, documents, last_u64};
+pub use self::event_queue::{EventQueue, QueueRow, is_retry, retry_number};
+use super::{Range, Rows, decode, documents};
 
 /// The tag of an account's keys and suppressions.
 pub const OF_ACCOUNT: u8 = 150;
@@ -36,22 +39,18 @@ pub const KEY_MS: u64 = DAY_MS;
 pub const MESSAGE_MS: u64 = 30 * DAY_MS;
 /// How long an event waits for its endpoint.
 pub const EVENT_MS: u64 = 3 * DAY_MS;
-/// Events that wait for one endpoint on one shard. Beyond this, the oldest is dropped.
+/// Events that wait for one endpoint on one shard. Beyond this, one is dropped for each new one.
 pub const MAX_EVENTS: u64 = 1_000_000;
 /// Suppressions of one account. Beyond this, none is added.
 pub const MAX_SUPPRESSED: u64 = 100_000;
 
-/// The size of an account's suppression list, or of an endpoint's queue. An empty one has no row.
+/// The size of an account's suppression list, or the earliest expiry of its keys. An empty list has no row.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct CountRow {
     /// The number of entries.
     #[prost(uint64, tag = "1")]
     pub count: u64,
-    /// Of a queue: the number of its next event.
-    #[prost(uint64, tag = "2")]
-    pub next: u64,
-    /// Where a scan starts, so that it passes no tombstones: no event has a lower number, or no key an
-    /// earlier expiry.
+    /// Where a scan starts, so that it passes no tombstones: no key has an earlier expiry.
     #[prost(uint64, tag = "3")]
     pub first: u64,
 }
@@ -114,35 +113,9 @@ fn endpoints(space: Space) -> Key {
     of_shard(space, 4)
 }
 
-/// The key of an endpoint's [`CountRow`].
+/// The key of an endpoint's [`QueueRow`].
 pub fn endpoint(space: Space, account: u64, webhook: u64) -> Key {
     endpoints(space).u64(account).u64(webhook)
-}
-
-/// The account, webhook and row of each endpoint that has events.
-pub fn queues(rows: &impl Rows, space: Space) -> Result<Vec<(u64, u64, CountRow)>, DbError> {
-    let mut queues = Vec::new();
-    let range = Range::prefix(endpoints(space));
-    for (key, row) in rows.page(Family::Spool, &range, usize::MAX)? {
-        let account = last_u64(&key[..key.len() - 8])?;
-        queues.push((account, last_u64(&key)?, decode(row)?));
-    }
-    Ok(queues)
-}
-
-/// The oldest events of the endpoint that has this row.
-pub fn waiting(
-    rows: &impl Rows,
-    space: Space,
-    account: u64,
-    webhook: u64,
-    row: &CountRow,
-    limit: usize,
-) -> Result<Vec<SentEvent>, DbError> {
-    let prefix = events(space, account, webhook);
-    let range = Range::prefix(prefix.clone()).from(prefix.u64(row.first));
-    let page = rows.page(Family::Spool, &range, limit)?;
-    page.into_iter().map(|(_, row)| decode(row)).collect()
 }
 
 /// Whether an event has waited too long for its endpoint.
@@ -158,14 +131,10 @@ pub fn expired_events(
     limit: usize,
 ) -> Result<Vec<(u64, u64, usize)>, DbError> {
     let (mut found, mut left) = (Vec::new(), limit);
-    for (account, webhook, row) in queues(rows, space)? {
-        let count = |limit: usize| -> Result<usize, DbError> {
-            let oldest = waiting(rows, space, account, webhook, &row, limit)?.into_iter();
-            Ok(oldest.take_while(|it| is_expired(it, now_ms)).count())
-        };
-        if left > 0 && count(1)? > 0 {
-            let events = count(left)?;
-            found.push((account, webhook, events));
+    for queue in EventQueue::all(rows, space)? {
+        let events = queue.expired(rows, now_ms, left)?.len();
+        if events > 0 {
+            found.push((queue.account, queue.webhook, events));
             left -= events;
         }
     }

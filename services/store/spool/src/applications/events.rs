@@ -1,7 +1,9 @@
 //! Hands the events of each endpoint to one access process at a time.
 //!
-//! Leases and backoff are in the leader's memory, so a new leader may repeat a batch. Nothing runs while
-//! no stream is open, and access opens none before the first webhook or suppression.
+//! Nothing runs while no stream is open, and access opens none before the first webhook or suppression.
+
+mod batch;
+mod schedule;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,27 +20,20 @@ use postino_store_raft::Group;
 use postino_store_request::leadership::{followed, led_until, shared_ticks, ticks};
 use postino_store_request::pages::{self, End, Pages, Sender};
 use postino_store_state::model::Rows;
-use postino_store_state::model::applications::{self, CountRow};
-use postino_types::{QueueId, ShardId};
-use prost::Message as _;
+use postino_store_state::model::applications::{self, EventQueue};
+use postino_types::ShardId;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::Response;
 
+use self::batch::BATCH;
+use self::schedule::{Endpoint, Ready, Schedule};
 use super::{Applications, Done};
 
 /// How often a stream looks for events.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// How long a batch may be under way.
-const LEASE: Duration = Duration::from_secs(60);
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(300);
-/// Events, and bytes, after which a batch ends.
-const BATCH: usize = 64;
-const BATCH_BYTES: usize = 512 << 10;
-
-/// An account, and one of its webhooks.
-type Endpoint = (u64, u64);
+/// Bytes of the stored error of a failed attempt.
+const MAX_ERROR: usize = 200;
 
 /// The endpoints of the shards that this node has led.
 #[derive(Default)]
@@ -64,67 +59,6 @@ impl OfShard {
     }
 }
 
-/// The endpoints of a shard that are leased or have failed.
-#[derive(Default)]
-struct Schedule {
-    waits: HashMap<Endpoint, Wait>,
-    /// The number of the latest stream.
-    streams: u64,
-}
-
-struct Wait {
-    /// The end of the lease or of the backoff.
-    until: Instant,
-    /// The stream that has the lease.
-    holder: Option<u64>,
-    /// Zero unless the latest batch has failed.
-    backoff: Duration,
-}
-
-impl Schedule {
-    /// Leases an endpoint unless it has to wait. Returns the number of events for its batch.
-    fn lease(&mut self, endpoint: Endpoint, stream: u64, now: Instant) -> Option<usize> {
-        let wait = self.waits.entry(endpoint).or_insert(Wait {
-            until: now,
-            holder: None,
-            backoff: Duration::ZERO,
-        });
-        if wait.until > now {
-            return None;
-        }
-        (wait.until, wait.holder) = (now + LEASE, Some(stream));
-        Some(if wait.backoff.is_zero() { BATCH } else { 1 })
-    }
-
-    fn free(&mut self, endpoint: Endpoint) {
-        self.waits.remove(&endpoint);
-    }
-
-    fn back_off(&mut self, endpoint: Endpoint, now: Instant) {
-        // A repeated call finds no lease, and does not double the backoff again.
-        let wait = self.waits.get_mut(&endpoint);
-        if let Some(wait) = wait.filter(|wait| wait.holder.is_some()) {
-            wait.backoff = (wait.backoff * 2).clamp(FIRST_BACKOFF, LONGEST_BACKOFF);
-            (wait.until, wait.holder) = (now + wait.backoff, None);
-        }
-    }
-
-    /// Ends the leases of a stream.
-    fn close(&mut self, stream: u64, now: Instant) {
-        for wait in self.waits.values_mut() {
-            if wait.holder == Some(stream) {
-                (wait.until, wait.holder) = (now, None);
-            }
-        }
-    }
-
-    /// Forgets the endpoints that have no events any more. `listed` is sorted.
-    fn prune(&mut self, listed: &[Endpoint], now: Instant) {
-        self.waits
-            .retain(|endpoint, wait| wait.until > now || listed.binary_search(endpoint).is_ok());
-    }
-}
-
 /// One `TakeSentEvents` call. Its leases end with it.
 struct Taker {
     shards: Shards,
@@ -135,33 +69,42 @@ struct Taker {
 
 impl Drop for Taker {
     fn drop(&mut self) {
-        self.endpoints.lock().close(self.number, Instant::now());
+        self.endpoints.lock().close(self.number);
     }
 }
 
 impl Taker {
     /// Sends a batch of each endpoint that does not have to wait.
     async fn round(&self, pages: &Sender<SentEventBatch>) -> Result<(), End> {
-        let listed = self
-            .shards
-            .look_small(self.shard, |rows, space| list(rows, space).map_err(broken));
-        let listed = listed.await?;
+        let queues = self.shards.look_small(self.shard, |rows, space| {
+            EventQueue::all(rows, space).map_err(broken)
+        });
+        let queues = queues.await?;
+        let listed = Vec::from_iter(queues.iter().map(|it| (it.account, it.webhook)));
         self.endpoints.lock().prune(&listed, Instant::now());
-        for endpoint in listed {
-            let now = Instant::now();
-            let limit = self.endpoints.lock().lease(endpoint, self.number, now);
-            let Some(limit) = limit else {
+        for (queue, endpoint) in queues.iter().zip(listed) {
+            let (now, now_ms) = (Instant::now(), now_ms());
+            let ready = match queue.untried() {
+                0 if queue.has_due_retry(now_ms) => Ready::OnlyRetries,
+                0 => continue,
+                _ => Ready::Untried,
+            };
+            let health = self
+                .endpoints
+                .lock()
+                .lease(endpoint, ready, self.number, now);
+            let Some(health) = health else {
                 continue;
             };
             // Read under the lease, so that the events of the previous batch are gone.
             let read = self.shards.look(self.shard, move |rows, space| {
-                batch(rows, space, endpoint, limit).map_err(broken)
+                batch::read(rows, space, endpoint, health, now_ms).map_err(broken)
             });
             match read.await {
-                Ok(batch) if batch.events.is_empty() => self.endpoints.lock().free(endpoint),
+                Ok(batch) if batch.events.is_empty() => self.endpoints.lock().release(endpoint),
                 Ok(batch) => pages.send(batch).await?,
-                // `broken` has logged it. The other endpoints go on.
-                Err(_) => self.endpoints.lock().back_off(endpoint, now),
+                // `broken` has logged it. The endpoint waits until its lease ends, and the others go on.
+                Err(_) => {}
             }
         }
         Ok(())
@@ -171,11 +114,7 @@ impl Taker {
 impl Applications {
     pub(super) fn hand_out(&self, group: Group) -> Pages<SentEventBatch> {
         let endpoints = self.endpoints.of(group.shard());
-        let number = {
-            let mut schedule = endpoints.lock();
-            schedule.streams += 1;
-            schedule.streams
-        };
+        let number = endpoints.lock().open();
         let taker = Taker {
             shards: self.spool.shards.clone(),
             shard: group.shard(),
@@ -203,10 +142,12 @@ impl Applications {
         })
     }
 
-    pub(super) async fn finish(&self, request: FinishSentEventsRequest) -> Done {
+    pub(super) async fn finish(&self, mut request: FinishSentEventsRequest) -> Done {
+        let error = &request.error[..request.error.floor_char_boundary(MAX_ERROR)];
+        request.error = error.replace(char::is_control, " ");
         let group = self.spool.shards.mail(request.shard)?;
         let (endpoint, done) = ((request.account, request.webhook), request.done.len());
-        let mut expired = 0;
+        let (tried, mut expired) = (done + request.failed.len(), 0);
         if !request.failed.is_empty() {
             let (shards, failed) = (&self.spool.shards, request.failed.clone());
             let counted = shards.look_small(group.shard(), move |rows, space| {
@@ -214,8 +155,8 @@ impl Applications {
             });
             expired = counted.await.unwrap_or_default();
         }
-        let outcome = match done + request.failed.len() {
-            0 => Ok(Response::new(ApplicationDone {})),
+        let outcome = match tried {
+            0 => Ok(Response::new(ApplicationDone::default())),
             _ => self.commit(&group, Change::Finish(request)).await,
         };
         if expired > 0 && outcome.is_ok() {
@@ -223,10 +164,10 @@ impl Applications {
         }
         let endpoints = self.endpoints.of(group.shard());
         if done == 0 || outcome.is_err() {
-            endpoints.lock().back_off(endpoint, Instant::now());
+            endpoints.lock().failed(endpoint, Instant::now());
         } else {
-            endpoints.lock().free(endpoint);
-            if done >= BATCH {
+            endpoints.lock().accepted(endpoint);
+            if tried >= BATCH {
                 endpoints.backlog.notify_one();
             }
         }
@@ -238,14 +179,6 @@ impl Applications {
 pub fn warn_of_expired_events(account: u64, webhook: u64, events: usize) {
     let webhook = format!("{webhook:016x}");
     tracing::warn!(account, %webhook, events, "webhook events have expired and are dropped");
-}
-
-/// The endpoints that have events, sorted.
-fn list(rows: &impl Rows, space: Space) -> Result<Vec<Endpoint>, DbError> {
-    let queues = applications::queues(rows, space)?.into_iter();
-    Ok(queues
-        .map(|(account, webhook, _)| (account, webhook))
-        .collect())
 }
 
 /// How many of these failed events apply drops instead of queuing them again.
@@ -265,120 +198,25 @@ fn count_expired(
     Ok(count)
 }
 
-/// The oldest events of an endpoint, with their messages.
-fn batch(
-    rows: &impl Rows,
-    space: Space,
-    (account, webhook): Endpoint,
-    limit: usize,
-) -> Result<SentEventBatch, DbError> {
-    let mut batch = SentEventBatch {
-        account,
-        webhook,
-        ..SentEventBatch::default()
-    };
-    let key = applications::endpoint(space, account, webhook);
-    let Some(queue) = rows.row::<CountRow>(Family::Spool, key)? else {
-        return Ok(batch);
-    };
-    let mut bytes = 0;
-    for event in applications::waiting(rows, space, account, webhook, &queue, limit)? {
-        if !batch.events.iter().any(|it| it.queue_id == event.queue_id)
-            && let Ok(id) = event.queue_id.parse::<QueueId>()
-            && let Some(message) = applications::find_message(rows, space, &id)?
-        {
-            bytes += message.encoded_len();
-            batch.messages.push(message);
-        }
-        bytes += event.encoded_len();
-        batch.events.push(event);
-        if bytes >= BATCH_BYTES {
-            break;
-        }
-    }
-    Ok(batch)
-}
-
 #[cfg(test)]
 mod tests {
-    use postino_proto::store::v1::SentMessage;
     use postino_store_db::{Db, DbSettings};
     use postino_store_state::model::encode;
 
     use super::*;
 
-    const DEAD: Endpoint = (7, 1);
-    const LIVE: Endpoint = (7, 2);
-
     #[test]
-    fn a_lease_ends_with_its_batch_its_stream_or_its_time() {
-        let (mut schedule, now) = (Schedule::default(), Instant::now());
-        assert_eq!(schedule.lease(LIVE, 1, now), Some(BATCH));
-        schedule.close(2, now);
-        schedule.prune(&[], now);
-        assert_eq!(schedule.lease(LIVE, 2, now), None);
-        schedule.close(1, now);
-        assert_eq!(schedule.lease(LIVE, 2, now), Some(BATCH));
-        schedule.free(LIVE);
-        assert_eq!(schedule.lease(LIVE, 3, now), Some(BATCH));
-        assert_eq!(schedule.lease(LIVE, 4, now + LEASE), Some(BATCH));
-        schedule.prune(&[], now + 2 * LEASE);
-        assert!(schedule.waits.is_empty());
-    }
-
-    #[test]
-    fn a_failing_endpoint_backs_off_alone() {
-        let (mut schedule, mut now) = (Schedule::default(), Instant::now());
-        assert_eq!(schedule.lease(DEAD, 1, now), Some(BATCH));
-        for seconds in [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300] {
-            schedule.back_off(DEAD, now);
-            schedule.back_off(DEAD, now);
-            assert_eq!(schedule.lease(LIVE, 1, now), Some(BATCH));
-            schedule.free(LIVE);
-            now += Duration::from_secs(seconds);
-            assert_eq!(schedule.lease(DEAD, 1, now - INTERVAL), None);
-            schedule.prune(&[DEAD], now);
-            assert_eq!(schedule.lease(DEAD, 1, now), Some(1));
-        }
-        schedule.free(DEAD);
-        assert_eq!(schedule.lease(DEAD, 1, now), Some(BATCH));
-    }
-
-    #[test]
-    fn a_batch_has_the_oldest_events_and_each_message_once() {
+    fn only_stored_events_count_as_expired() {
         let directory = tempfile::tempdir().unwrap();
         let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
         let space = db.space(ShardId::new(1)).unwrap();
-        let [kept, expired] = [1, 2].map(|it| QueueId::mint(space.shard(), 1_000, it).unwrap());
-        let message = SentMessage {
-            queue_id: kept.to_string(),
-            ..SentMessage::default()
-        };
         let mut rows = db.batch();
-        let key = applications::message(space, &kept);
-        rows.put(Family::Spool, key, encode(&message));
-        for (account, webhook) in [DEAD, LIVE] {
-            let key = applications::endpoint(space, account, webhook);
-            rows.put(Family::Spool, key, encode(&CountRow::default()));
-        }
-        for (number, id) in (0..).zip([kept, expired, kept, kept]) {
-            let event = SentEvent {
-                number,
-                queue_id: id.to_string(),
-                ..SentEvent::default()
-            };
-            let key = applications::events(space, LIVE.0, LIVE.1).u64(number);
-            rows.put(Family::Spool, key, encode(&event));
+        for number in 0..4 {
+            let key = applications::events(space, 7, 2).u64(number);
+            rows.put(Family::Spool, key, encode(&SentEvent::default()));
         }
         db.write(rows).unwrap();
-
-        assert_eq!(list(&db, space).unwrap(), [DEAD, LIVE]);
-        let found = batch(&db, space, LIVE, 3).unwrap();
-        let numbers = Vec::from_iter(found.events.iter().map(|it| it.number));
-        assert_eq!((numbers, found.messages), (vec![0, 1, 2], vec![message]));
-        assert!(batch(&db, space, DEAD, BATCH).unwrap().events.is_empty());
-
-        let expired = |now_ms| count_expired(&db, space, LIVE, &[1, 3, 9], now_ms).unwrap();
+        let expired = |now_ms| count_expired(&db, space, (7, 2), &[1, 3, 9], now_ms).unwrap();
         assert_eq!(expired(applications::EVENT_MS), 0);
         assert_eq!(expired(applications::EVENT_MS + 1), 2);
     }

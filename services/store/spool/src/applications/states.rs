@@ -4,13 +4,15 @@ use std::collections::HashSet;
 
 use postino_proto::mail::v1::{Envelope, TreatmentKind};
 use postino_proto::store::v1::{
-    DeliveryState, RecipientProgress, SentMessage, SentRecipient, SentState, SentUpdate,
+    DeliveryState, RecipientProgress, SentFailure, SentMessage, SentRecipient, SentState,
+    SentUpdate,
 };
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::{Range, Rows, applications};
-use postino_types::{EmailAddress, QueueId, ReplyClass};
+use postino_types::{EmailAddress, QueueId};
 use prost::Message as _;
 
+use super::failures::{self, Concerned};
 use crate::outbox::progress::Known;
 
 /// Bytes that an update counts in a batch beyond its own, since apply rewrites rows for it.
@@ -85,17 +87,6 @@ fn is_open(recipient: &SentRecipient) -> bool {
         && !has_had(recipient, &[Delivered, Bounced, Canceled, Suppressed])
 }
 
-/// Whether a bounce's reply justifies a suppression.
-pub(super) fn is_bad_mailbox(message: &SentMessage, reply: &str) -> bool {
-    // The refusal of an unknown sender can read like that of a recipient.
-    let sender = message.from.rsplit('<').next().unwrap_or_default();
-    let sender = sender.trim_matches(['>', ' ']).to_ascii_lowercase();
-    let names_sender = !sender.is_empty() && reply.to_ascii_lowercase().contains(&sender);
-    ReplyClass::of(reply) == ReplyClass::BadMailbox
-        && !names_sender
-        && !ReplyClass::is_expiry(reply)
-}
-
 /// A recipient's address as ingress writes it in the envelope.
 pub(super) fn spelled(recipient: &SentRecipient) -> String {
     match recipient.address.parse::<EmailAddress>() {
@@ -134,11 +125,34 @@ pub(super) fn updates(
             progress.reply.clear();
         }
     }
-    Ok(differences(message, shown))
+    let failure = |index: usize| failure(&known, message, &addresses[index]);
+    Ok(differences(message, shown, failure))
 }
 
-/// `progress` is empty, or in the order of the message's recipients.
-fn differences(message: &SentMessage, progress: Vec<RecipientProgress>) -> Vec<SentUpdate> {
+/// Why an address has failed. Of a hosted one, the sender learns only whether an operator has stopped it.
+fn failure(known: &Known, message: &SentMessage, named: &str) -> SentFailure {
+    let mut failure = SentFailure::Other;
+    for (target, state) in known.states_of(named) {
+        if target.local.is_none() && target.address == named {
+            let concerned = Concerned {
+                recipient: named,
+                has_others: known.count_alike(state) > 1,
+            };
+            return failures::of_outcome(message, state, &concerned);
+        }
+        if failures::is_removal(&state.record()) {
+            failure = SentFailure::Removed;
+        }
+    }
+    failure
+}
+
+/// `progress` is empty, or in the order of the message's recipients. `failure` takes an index of those.
+fn differences(
+    message: &SentMessage,
+    progress: Vec<RecipientProgress>,
+    failure: impl Fn(usize) -> SentFailure,
+) -> Vec<SentUpdate> {
     let mut updates = Vec::new();
     for ((index, recipient), progress) in (0..).zip(&message.recipients).zip(progress) {
         let state = match progress.state() {
@@ -150,11 +164,13 @@ fn differences(message: &SentMessage, progress: Vec<RecipientProgress>) -> Vec<S
             DeliveryState::Canceled => SentState::Canceled,
         };
         if is_open(recipient) && !has_had(recipient, &[state]) {
+            let failure = (state == SentState::Bounced).then(|| failure(index as usize));
             updates.push(SentUpdate {
                 queue_id: message.queue_id.clone(),
                 recipient: index,
                 state: state.into(),
-                suppress: state == SentState::Bounced && is_bad_mailbox(message, &progress.reply),
+                suppress: failure == Some(SentFailure::BadMailbox),
+                failure: failure.unwrap_or_default().into(),
                 reply: progress.reply,
             });
         }
@@ -195,7 +211,6 @@ pub(super) mod tests {
         reply: &str,
     ) -> (SentMessage, Vec<SentUpdate>) {
         let message = SentMessage {
-            from: "Shop <Shop@here.test>".to_owned(),
             recipients: vec![recipient("x@far.test", had)],
             ..SentMessage::default()
         };
@@ -204,7 +219,7 @@ pub(super) mod tests {
             reply: reply.to_owned(),
             ..RecipientProgress::default()
         };
-        let updates = differences(&message, vec![progress]);
+        let updates = differences(&message, vec![progress], |_| SentFailure::Other);
         (message, updates)
     }
 
@@ -241,27 +256,18 @@ pub(super) mod tests {
 
     #[test]
     fn only_a_bounce_for_a_bad_mailbox_suppresses() {
-        for (shown, reply, expected) in [
-            (DeliveryState::Failed, "550 5.1.1 No such user", true),
-            (DeliveryState::Failed, "550 User unknown", true),
-            (DeliveryState::Failed, "550 5.7.1 No such user", false),
-            (DeliveryState::Failed, "552 5.2.2 Mailbox full", false),
-            (DeliveryState::Failed, "450 4.1.1 User unknown", false),
-            (
-                DeliveryState::Failed,
-                "554 5.4.7 Expired: no such user",
-                false,
-            ),
-            (
-                DeliveryState::Failed,
-                "550 5.1.1 <shop@here.test>... User unknown",
-                false,
-            ),
-            (DeliveryState::Failed, "", false),
-            (DeliveryState::Deferred, "550 5.1.1 No such user", false),
+        let (message, _) = derive(&[Sent], DeliveryState::Queued, "");
+        for (shown, failure, expected) in [
+            (DeliveryState::Failed, SentFailure::BadMailbox, true),
+            (DeliveryState::Failed, SentFailure::Policy, false),
+            (DeliveryState::Deferred, SentFailure::BadMailbox, false),
         ] {
-            let (_, updates) = derive(&[Sent], shown, reply);
-            assert_eq!(updates[0].suppress, expected, "{shown:?} {reply}");
+            let progress = RecipientProgress {
+                state: shown.into(),
+                ..RecipientProgress::default()
+            };
+            let updates = differences(&message, vec![progress], |_| failure);
+            assert_eq!(updates[0].suppress, expected, "{shown:?} {failure:?}");
         }
     }
 

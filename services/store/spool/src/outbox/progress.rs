@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 use postino_clock::now_ms;
 use postino_proto::NEVER_MS;
-use postino_proto::mail::v1::Envelope;
+use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::{
     DeliveryState, LetterFate, MessageProgress, MessageStage, OutcomeCause, RecipientProgress,
     RecipientState, RecipientStatus,
@@ -70,6 +70,23 @@ impl Known {
         self.envelope.as_ref()
     }
 
+    /// The targets of an address that the sender named, as far as they have a state.
+    pub(crate) fn states_of<'a>(
+        &'a self,
+        named: &'a str,
+    ) -> impl Iterator<Item = (&'a Recipient, &'a RecipientState)> {
+        let targets = self.envelope.iter().flat_map(move |it| targets(it, named));
+        targets.filter_map(|(index, target)| Some((target, self.states.get(&index)?)))
+    }
+
+    /// The recipients whose latest attempt has ended with the same reply at the same stage.
+    pub(crate) fn count_alike(&self, state: &RecipientState) -> usize {
+        let is_alike = |it: &&RecipientState| {
+            it.last_reply == state.last_reply && it.record().stage() == state.record().stage()
+        };
+        self.states.values().filter(is_alike).count()
+    }
+
     pub(crate) fn progress(&self, account: u64, recipients: &[String]) -> MessageProgress {
         let stage = self.stage(account);
         let alike = |state| vec![plain(state); recipients.len()];
@@ -112,11 +129,7 @@ impl Known {
         let sender = envelope.origin.as_ref()?.authenticated_address.as_str();
         let sender_domain = sender.rsplit('@').next();
         let mut is_told = None;
-        for (index, target) in (0_u32..).zip(&envelope.recipients) {
-            if (target.address != named && target.original != named) || envelope.is_journal(target)
-            {
-                continue;
-            }
+        for (index, _) in targets(envelope, named) {
             let state = self.states.get(&index)?;
             let why = state
                 .quarantine
@@ -151,11 +164,7 @@ impl Known {
     fn recipient(&self, envelope: &Envelope, named: &str) -> RecipientProgress {
         let mut mailboxes = Vec::new();
         let mut is_removed = false;
-        for (index, target) in (0_u32..).zip(&envelope.recipients) {
-            if (target.address != named && target.original != named) || envelope.is_journal(target)
-            {
-                continue;
-            }
+        for (index, target) in targets(envelope, named) {
             let state = self.states.get(&index);
             let status = state.map_or(RecipientStatus::Delivered, RecipientState::status);
             match (&target.local, state) {
@@ -205,6 +214,16 @@ impl Known {
     }
 }
 
+/// The recipients that an address stands for, with their indexes.
+fn targets<'a>(
+    envelope: &'a Envelope,
+    named: &'a str,
+) -> impl Iterator<Item = (u32, &'a Recipient)> {
+    (0_u32..).zip(&envelope.recipients).filter(move |(_, it)| {
+        (it.address == named || it.original == named) && !envelope.is_journal(it)
+    })
+}
+
 fn plain(state: DeliveryState) -> RecipientProgress {
     RecipientProgress {
         state: state.into(),
@@ -215,7 +234,7 @@ fn plain(state: DeliveryState) -> RecipientProgress {
 #[cfg(test)]
 mod tests {
     use RecipientStatus::{Bounced, Delivered, Pending};
-    use postino_proto::mail::v1::{LocalTarget, Origin, Recipient};
+    use postino_proto::mail::v1::{LocalTarget, Origin};
 
     use super::*;
 

@@ -206,7 +206,8 @@ fn removals(row: &PendingRow, envelope: &Envelope) -> Vec<TrackingEvent> {
 mod tests {
     use postino_proto::mail::v1::{Origin, Recipient};
     use postino_proto::store::v1::{
-        AttemptEnd, RecipientStatus, SentMessage, SentRecipient, SentState,
+        AttemptEnd, OutcomeRecord, RecipientStatus, RefusalScope, SentFailure, SentMessage,
+        SentRecipient, SentState, SmtpStage,
     };
     use postino_store_db::{Db, DbSettings};
     use postino_store_state::model::spool::StoryRow;
@@ -283,6 +284,11 @@ mod tests {
                 recipients: vec![0],
                 status: RecipientStatus::Bounced.into(),
                 reply: "550 5.1.1 No such user".to_owned(),
+                record: Some(OutcomeRecord {
+                    stage: SmtpStage::Rcpt.into(),
+                    scope: RefusalScope::Recipient.into(),
+                    ..OutcomeRecord::default()
+                }),
                 ..AttemptEnd::default()
             }],
             envelope: envelope.encode_to_vec().into(),
@@ -339,6 +345,7 @@ mod tests {
             state: SentState::Bounced.into(),
             reply: "550 5.1.1 No such user".to_owned(),
             suppress: true,
+            failure: SentFailure::BadMailbox.into(),
         };
         let pending = read(&db, space).unwrap();
         assert_eq!(pending.sent, [bounced(by_row), bounced(by_child)]);

@@ -18,6 +18,7 @@ use prost::Message as _;
 pub(super) use reschedule::is_postponed;
 pub(super) use states::update;
 
+use self::suppressions::Source;
 use super::commit::{Commit, Outcome, refuse};
 use super::spool::{abandoned, mark_of, queue_id};
 use crate::levels;
@@ -37,7 +38,8 @@ pub(super) fn change(commit: &mut Commit<'_>, command: ApplicationCommand) -> Ou
     match command.change {
         Some(Change::Unsent(message)) => unsent(commit, message)?,
         Some(Change::Update(one)) => update(commit, &[one])?,
-        Some(Change::Suppressed(request)) => suppressions::change(commit, request)?,
+        Some(Change::Suppressed(request)) => suppressions::change(commit, request, Source::Event)?,
+        Some(Change::Added(request)) => suppressions::change(commit, request, Source::Request)?,
         Some(Change::Finish(request)) => events::finish(commit, &request)?,
         Some(Change::Reschedule(request)) => reschedule::reschedule(commit, &request)?,
         None => return Err(refuse(RefusalKind::Invalid, "the command has no change")),
@@ -76,12 +78,20 @@ fn record(commit: &mut Commit<'_>, id: &QueueId, mut message: SentMessage) -> Ou
         // The key moves with the account. A restore must not have it without the message.
         super::undo_leave::note_spooled(commit, account);
     }
+    if !has_typed_events(commit) {
+        (message.headers, message.api_key_id, message.api_key_name) = Default::default();
+    }
     let settings = applications::settings(&commit.rows, space, account)?;
     message.webhooks = settings.webhooks.iter().map(|it| it.id).collect();
     states::start(commit, &mut message)?;
     put(commit, id, &message);
     commit.extension.has_sent_mail = true;
     Ok(())
+}
+
+/// Whether every replica stores the fields of messages and events that came after feature level 11.
+fn has_typed_events(commit: &Commit<'_>) -> bool {
+    commit.shard.level() >= levels::APPLICATION_EVENTS
 }
 
 /// Writes a message and its expiry row.

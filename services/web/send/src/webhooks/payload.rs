@@ -4,11 +4,10 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use postino_proto::store::v1::{SentEvent, SentMessage, SentState};
-use postino_types::ReplyClass;
+use postino_proto::store::v1::{SentEvent, SentFailure, SentMessage, SentState};
 use serde_json::{Map, Value, json};
 
-use crate::time::rfc3339;
+use super::vocabulary::Vocabulary;
 
 pub(super) struct Payload {
     id: String,
@@ -17,13 +16,19 @@ pub(super) struct Payload {
 
 impl Payload {
     /// `None` for a state that has no event, or an unknown recipient.
-    pub(super) fn of(event: &SentEvent, message: &SentMessage) -> Option<Self> {
+    pub(super) fn of(
+        event: &SentEvent,
+        message: &SentMessage,
+        vocabulary: Vocabulary,
+    ) -> Option<Self> {
         let state = event.state();
+        let is_failed = vocabulary == Vocabulary::Resend && event.failure() == SentFailure::Removed;
         let kind = match state {
             SentState::Scheduled | SentState::Canceled => return None,
             SentState::Sent => "email.sent",
             SentState::Delayed => "email.delivery_delayed",
             SentState::Delivered => "email.delivered",
+            SentState::Bounced if is_failed => "email.failed",
             SentState::Bounced | SentState::BouncedLate => "email.bounced",
             SentState::Suppressed => "email.suppressed",
             SentState::Complained => "email.complained",
@@ -37,19 +42,40 @@ impl Payload {
         for tag in &message.tags {
             tags.insert(tag.name.clone(), Value::from(tag.value.as_str()));
         }
+        let headers = message.headers.iter();
+        let headers = Vec::from_iter(headers.map(|it| json!({"name": it.name, "value": it.value})));
         let mut data = json!({
             "email_id": message.queue_id,
             "message_id": message.message_id,
             "from": message.from,
             "to": to,
             "subject": message.subject,
-            "created_at": rfc3339(message.created_ms),
+            "created_at": vocabulary.time(message.created_ms),
+            "headers": headers,
             "tags": tags,
         });
-        if matches!(state, SentState::Bounced | SentState::BouncedLate) {
-            data["bounce"] = bounce(&event.reply);
+        match state {
+            SentState::Bounced if is_failed => {
+                data["failed"] = json!({"reason": "removed_from_queue"});
+            }
+            SentState::Bounced | SentState::BouncedLate => {
+                let (kind, sub_type) = vocabulary.bounce(event.failure(), &event.reply);
+                let replies = Vec::from_iter(Some(&event.reply).filter(|it| !it.is_empty()));
+                data["bounce"] = json!({
+                    "type": kind,
+                    "subType": sub_type,
+                    "message": event.reply,
+                    "diagnosticCode": replies,
+                });
+            }
+            SentState::Suppressed => {
+                let text = "The address is on the account's suppression list.";
+                data["suppressed"] = json!({"type": "OnAccountSuppressionList", "message": text});
+            }
+            _ => {}
         }
-        let body = json!({ "type": kind, "created_at": rfc3339(event.at_ms), "data": data });
+        let created_at = vocabulary.time(event.at_ms);
+        let body = json!({ "type": kind, "created_at": created_at, "data": data });
         Some(Self {
             id: event.id(),
             body: body.to_string().into(),
@@ -72,16 +98,6 @@ impl Payload {
             ("content-type", "application/json".to_owned()),
         ]
     }
-}
-
-fn bounce(reply: &str) -> Value {
-    // After an expiry, a later message may arrive.
-    let is_transient = reply.starts_with('4') || ReplyClass::is_expiry(reply);
-    let kind = match is_transient {
-        true => "Transient",
-        false => "Permanent",
-    };
-    json!({ "type": kind, "subType": ReplyClass::of(reply).name(), "message": reply })
 }
 
 #[cfg(test)]
@@ -115,6 +131,20 @@ mod tests {
     }
 
     fn body(state: SentState, recipient: u32) -> Option<Value> {
+        body_in(
+            Vocabulary::Postino,
+            state,
+            recipient,
+            SentFailure::BadMailbox,
+        )
+    }
+
+    fn body_in(
+        vocabulary: Vocabulary,
+        state: SentState,
+        recipient: u32,
+        failure: SentFailure,
+    ) -> Option<Value> {
         let to = |address: &str| SentRecipient {
             address: address.into(),
             ..SentRecipient::default()
@@ -129,7 +159,11 @@ mod tests {
                 name: "order".into(),
                 value: "7".into(),
             }],
-            created_ms: 1000,
+            headers: vec![SentTag {
+                name: "X-Metadata".into(),
+                value: r#"{"order": 17}"#.into(),
+            }],
+            created_ms: 1007,
             reference: Bytes::from_static(b"secret"),
             ..SentMessage::default()
         };
@@ -140,8 +174,10 @@ mod tests {
             state: state.into(),
             reply: "550 5.1.1 No such user".into(),
             at_ms: 2000,
+            failure: failure.into(),
+            attempts: 0,
         };
-        let payload = Payload::of(&event, &message)?;
+        let payload = Payload::of(&event, &message, vocabulary)?;
         Some(serde_json::from_slice(&payload.body).unwrap())
     }
 
@@ -149,19 +185,21 @@ mod tests {
     fn an_event_names_its_recipient_and_the_tags() {
         let expected = json!({
             "type": "email.bounced",
-            "created_at": rfc3339(2000),
+            "created_at": "1970-01-01T00:00:02Z",
             "data": {
                 "email_id": "Q",
                 "message_id": "<m@a.test>",
                 "from": "Shop <shop@a.test>",
                 "to": ["two@b.test"],
                 "subject": "Order",
-                "created_at": rfc3339(1000),
+                "created_at": "1970-01-01T00:00:01Z",
+                "headers": [{"name": "X-Metadata", "value": r#"{"order": 17}"#}],
                 "tags": {"order": "7"},
                 "bounce": {
                     "type": "Permanent",
                     "subType": "bad_mailbox",
                     "message": "550 5.1.1 No such user",
+                    "diagnosticCode": ["550 5.1.1 No such user"],
                 },
             },
         });
@@ -173,14 +211,24 @@ mod tests {
     }
 
     #[test]
-    fn only_a_temporary_reply_or_expiry_is_transient() {
-        for (reply, kind) in [
-            ("451 4.3.0 Try later", "Transient"),
-            ("550 5.4.7 Expired", "Transient"),
-            ("550 5.7.1 Spam", "Permanent"),
-            ("", "Permanent"),
-        ] {
-            assert_eq!(bounce(reply)["type"], kind, "{reply}");
-        }
+    fn resends_vocabulary_has_milliseconds_and_a_type_for_removals() {
+        let event = |state, failure| body_in(Vocabulary::Resend, state, 1, failure).unwrap();
+        let bounced = event(SentState::Bounced, SentFailure::BadMailbox);
+        assert_eq!(bounced["created_at"], "1970-01-01T00:00:02.000Z");
+        assert_eq!(bounced["data"]["created_at"], "1970-01-01T00:00:01.007Z");
+        let removed = event(SentState::Bounced, SentFailure::Removed);
+        assert_eq!(removed["type"], "email.failed");
+        assert_eq!(removed["data"]["failed"]["reason"], "removed_from_queue");
+        assert_eq!(removed["data"].get("bounce"), None);
+        let kept = body_in(
+            Vocabulary::Postino,
+            SentState::Bounced,
+            1,
+            SentFailure::Removed,
+        );
+        assert_eq!(kept.unwrap()["type"], "email.bounced");
+        let suppressed = event(SentState::Suppressed, SentFailure::Unspecified);
+        let kind = &suppressed["data"]["suppressed"]["type"];
+        assert_eq!(kind, "OnAccountSuppressionList");
     }
 }

@@ -18,6 +18,8 @@ export interface Received {
 export class HttpsHost {
   readonly requests: Received[] = [];
   origin = "";
+  /** Requests for which this is true get 404, and are not recorded. */
+  refuses = (_: Received): boolean => false;
   private readonly directory = mkdtempSync(join(tmpdir(), "postino-https-"));
   readonly certificate = join(this.directory, "cert.pem");
   private server: Server | undefined;
@@ -31,7 +33,9 @@ export class HttpsHost {
       { key: readFileSync(key), cert: readFileSync(this.certificate) },
       async (request, response) => {
         const { method = "", url: path = "", headers } = request;
-        this.requests.push({ method, path, headers, body: Buffer.concat(await request.toArray()) });
+        const received = { method, path, headers, body: Buffer.concat(await request.toArray()) };
+        if (this.refuses(received)) return void response.writeHead(404).end();
+        this.requests.push(received);
         response.writeHead(path === "/moved" ? 307 : 201, { Location: "/target" }).end();
       },
     );

@@ -48,6 +48,10 @@ export async function sendSmtp(server: string, envelope: Envelope, message: stri
 export class RemoteServer {
   /** The reply to RCPT for a recipient, such as "451 4.7.1 Try later". Others are accepted. */
   readonly replies = new Map<string, string>();
+  /** The reply to the final dot of a message with this recipient. */
+  readonly finalReplies = new Map<string, string>();
+  /** The reply to MAIL for a sender. */
+  readonly senderReplies = new Map<string, string>();
   readonly received: { to: string[]; message: string }[] = [];
   private readonly server = createServer((socket) => this.serve(socket));
 
@@ -64,16 +68,20 @@ export class RemoteServer {
     const reply = (line: string): string | undefined => {
       if (data && line !== ".") return void data.push(line.replace(/^\./, ""));
       if (data) {
-        this.received.push({ to, message: data.join("\r\n") });
+        const refusal = to.map((it) => this.finalReplies.get(it)).find(Boolean);
+        if (!refusal) this.received.push({ to, message: data.join("\r\n") });
         data = undefined;
-        return "250 2.0.0 Queued";
+        return refusal ?? "250 2.0.0 Queued";
       }
       const verb = line.slice(0, 4).toUpperCase();
-      if (verb === "MAIL") to = [];
+      const address = /<(.*?)>/.exec(line)?.[1] ?? "";
+      if (verb === "MAIL") {
+        to = [];
+        if (this.senderReplies.has(address)) return this.senderReplies.get(address);
+      }
       if (verb === "RCPT") {
-        const recipient = /<(.*?)>/.exec(line)?.[1] ?? "";
-        if (this.replies.has(recipient)) return this.replies.get(recipient);
-        to.push(recipient);
+        if (this.replies.has(address)) return this.replies.get(address);
+        to.push(address);
       }
       if (verb === "DATA") data = [];
       return { EHLO: "250-remote.test\r\n250 8BITMIME", DATA: "354 Go ahead", QUIT: "221 Bye" }[verb] ?? "250 Ok";

@@ -6,7 +6,7 @@ use postino_proto::store::v1::{SentEvent, SentMessage, SentRecipient, SentState,
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
-use super::events;
+use super::{events, has_typed_events};
 use crate::apply::commit::Commit;
 use crate::model::applications;
 
@@ -108,15 +108,21 @@ fn advance(
     }
     recipient.seen |= state.bit();
     if has_event {
+        let failure = if has_typed_events(commit) {
+            update.failure
+        } else {
+            0
+        };
         let suppressor = update.suppress.then_some(SUPPRESSOR);
         for webhook in message.webhooks.iter().copied().chain(suppressor) {
             let event = SentEvent {
-                number: 0,
                 queue_id: message.queue_id.clone(),
                 recipient: update.recipient,
                 state: state.into(),
                 reply: update.reply.clone(),
                 at_ms: commit.now_ms(),
+                failure,
+                ..SentEvent::default()
             };
             events::add(commit, message.account, webhook, event)?;
         }

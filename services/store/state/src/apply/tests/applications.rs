@@ -8,7 +8,9 @@ use postino_proto::application::{SETTINGS, SUPPRESSOR};
 use super::settling::{delivered, due, lease, settle, states};
 use super::*;
 use crate::apply::mend::Later;
-use crate::model::applications::{self, CountRow, EVENT_MS, KEY_MS, MAX_EVENTS, MESSAGE_MS};
+use crate::model::applications::{
+    self, CountRow, EVENT_MS, EventQueue, KEY_MS, MAX_EVENTS, MAX_SUPPRESSED, MESSAGE_MS,
+};
 use crate::model::pending_events::{self, PendingRow};
 use crate::model::{Range, RowType, encode, spool};
 
@@ -27,6 +29,7 @@ fn settings(webhooks: &[u64], suppression: bool) -> Kind {
     let settings = ApplicationSettings {
         webhooks: webhooks.iter().map(webhook).collect(),
         suppression,
+        ..ApplicationSettings::default()
     };
     let write = DocumentWrite {
         kind: DocumentKind::Application.into(),
@@ -106,18 +109,22 @@ fn find(bench: &Bench, number: u64) -> Option<SentMessage> {
     applications::find_message(&bench.db, bench.space, &id(number)).unwrap()
 }
 
-/// An endpoint's events. Its row must count them.
+fn queue(bench: &Bench, webhook: u64) -> Option<EventQueue> {
+    EventQueue::find(&bench.db, bench.space, 1, webhook).unwrap()
+}
+
+/// An endpoint's untried events, then its retries. Its row must count them.
 fn events(bench: &Bench, webhook: u64) -> Vec<SentEvent> {
-    let key = applications::endpoint(bench.space, 1, webhook);
-    let row: Option<CountRow> = Rows::row(&bench.db, Family::Spool, key).unwrap();
     let stored = bench.count(Family::Spool, applications::events(bench.space, 1, webhook));
-    assert_eq!(
-        row.map(|it| it.count),
-        (stored > 0).then_some(stored as u64)
-    );
-    let row = row.unwrap_or_default();
-    let events = applications::waiting(&bench.db, bench.space, 1, webhook, &row, 99).unwrap();
-    assert_eq!(events.len(), stored);
+    let Some(queue) = queue(bench, webhook) else {
+        assert_eq!(stored, 0);
+        return Vec::new();
+    };
+    let retries = queue.retries(&bench.db, 99).unwrap();
+    assert_eq!(queue.row.retries, retries.len() as u64);
+    let events = [queue.oldest(&bench.db, 99).unwrap(), retries].concat();
+    assert_eq!((events.len(), queue.row.count), (stored, stored as u64));
+    assert_ne!(stored, 0);
     events
 }
 
@@ -135,6 +142,7 @@ fn finish(done: &[u64], failed: &[u64]) -> Kind {
         webhook: HOOK,
         done: done.to_vec(),
         failed: failed.to_vec(),
+        error: "404".to_owned(),
     }))
 }
 
@@ -144,7 +152,7 @@ fn suppress(add: &[(&str, bool)], lift: &[&str]) -> Kind {
         address: (*address).to_owned(),
         complaint: *complaint,
         created_ms: 3,
-        queue_id: String::new(),
+        ..SuppressedAddress::default()
     };
     change(Change::Suppressed(ChangeSuppressedRequest {
         account: Some(Account {
@@ -323,7 +331,7 @@ fn published_updates_reach_the_webhooks_of_the_acceptance_and_the_suppressor() {
 }
 
 #[test]
-fn a_failed_event_goes_to_the_end_and_no_number_repeats() {
+fn at_level_11_a_failed_event_goes_to_the_end_and_no_number_repeats() {
     let mut bench = bench();
     for number in 1..=3 {
         assert_eq!(send(&mut bench, &sent(number)), None);
@@ -346,17 +354,148 @@ fn a_failed_event_goes_to_the_end_and_no_number_repeats() {
 fn a_full_queue_loses_its_oldest_event() {
     let mut bench = bench();
     assert_eq!(send(&mut bench, &sent(1)), None);
-    let (_, _, mut row) = applications::queues(&bench.db, bench.space).unwrap()[0];
+    let mut row = queue(&bench, HOOK).unwrap().row;
     row.count = MAX_EVENTS;
     let mut batch = bench.db.batch();
     let key = applications::endpoint(bench.space, 1, HOOK);
     batch.put(Family::Spool, key, encode(&row));
     bench.db.write(batch).unwrap();
     assert_eq!(send(&mut bench, &sent(2)), None);
-    let left = applications::waiting(&bench.db, bench.space, 1, HOOK, &row, 9).unwrap();
+    let full = queue(&bench, HOOK).unwrap();
+    let left = full.oldest(&bench.db, 9).unwrap();
     assert_eq!((left.len(), &left[0].queue_id), (1, &id(2).to_string()));
-    let (_, _, row) = applications::queues(&bench.db, bench.space).unwrap()[0];
-    assert_eq!(row.count, MAX_EVENTS);
+    assert_eq!(full.row.count, MAX_EVENTS);
+
+    // A refused event goes before an untried one.
+    bench.done(raise(12));
+    bench.done(finish(&[], &[left[0].number]));
+    for number in 3..=4 {
+        assert_eq!(send(&mut bench, &sent(number)), None);
+        let full = queue(&bench, HOOK).unwrap();
+        assert_eq!((full.row.retries, full.row.first_retry), (0, 0));
+        assert_eq!(full.oldest(&bench.db, 9).unwrap().len(), 1);
+    }
+}
+
+#[test]
+fn each_failed_event_has_its_own_retries_behind_the_new_ones() {
+    let mut bench = bench();
+    bench.done(raise(12));
+    let due = |bench: &Bench| {
+        let retries = queue(bench, HOOK)
+            .unwrap()
+            .due_retries(&bench.db, bench.now_ms, 9);
+        Vec::from_iter(
+            retries
+                .unwrap()
+                .into_iter()
+                .map(|it| (it.queue_id, it.attempts)),
+        )
+    };
+    for number in 1..=2 {
+        assert_eq!(send(&mut bench, &sent(number)), None);
+    }
+    let untried = events(&bench, HOOK);
+    for _ in 0..2 {
+        bench.done(finish(&[], &[untried[0].number]));
+    }
+    assert_eq!(due(&bench), []);
+    bench.now_ms += 1_000;
+    assert_eq!(due(&bench), [(id(1).to_string(), 1)]);
+    let first = events(&bench, HOOK)[1].number;
+    bench.done(finish(&[], &[first, untried[1].number]));
+    assert_eq!(send(&mut bench, &sent(3)), None);
+    let order = Vec::from_iter(events(&bench, HOOK).into_iter().map(|it| it.queue_id));
+    assert_eq!(order, [3, 2, 1].map(|it| id(it).to_string()));
+    let expected = WebhookBacklog {
+        webhook: HOOK,
+        events: 3,
+        refused: 2,
+        oldest_ms: START_MS,
+        last_error: "404".to_owned(),
+        last_error_ms: bench.now_ms,
+    };
+    let backlog = queue(&bench, HOOK).unwrap().backlog(&bench.db);
+    assert_eq!(backlog.unwrap(), expected);
+    bench.now_ms += 1_000;
+    assert_eq!(due(&bench), [(id(2).to_string(), 1)]);
+    bench.now_ms += 1_000;
+    assert_eq!(due(&bench)[1], (id(1).to_string(), 2));
+
+    for (age_ms, left) in [(EVENT_MS + 1, 1), (EVENT_MS + 1_001, 0)] {
+        bench.now_ms = START_MS + age_ms;
+        reap_all(&mut bench);
+        assert_eq!(events(&bench, HOOK).len(), left);
+    }
+}
+
+#[test]
+fn level_11_stores_no_field_that_its_release_lacks() {
+    for level in [11, 12] {
+        let mut bench = bench();
+        bench.done(raise(level));
+        let message = SentMessage {
+            headers: vec![SentTag::default()],
+            api_key_id: 5,
+            api_key_name: "shop".to_owned(),
+            ..sent(1)
+        };
+        assert_eq!(send(&mut bench, &message), None);
+        bench.done(change(Change::Update(SentUpdate {
+            failure: SentFailure::Policy.into(),
+            ..update(1, 0, Bounced)
+        })));
+        bench.done(finish(&[], &[events(&bench, HOOK)[1].number]));
+        let (row, event) = (find(&bench, 1).unwrap(), &events(&bench, HOOK)[1]);
+        let stored = [
+            !row.headers.is_empty(),
+            row.api_key_id != 0,
+            !row.api_key_name.is_empty(),
+            event.failure != 0,
+            event.attempts != 0,
+            queue(&bench, HOOK).unwrap().row.error_ms != 0,
+        ];
+        assert_eq!(stored, [level == 12; 6]);
+    }
+}
+
+#[test]
+fn requested_suppressions_are_added_all_or_none_also_while_suppression_is_off() {
+    let mut bench = bench();
+    bench.done(settings(&[], false));
+    let add = |addresses: &[&str]| {
+        let entry = |address: &&str| SuppressedAddress {
+            address: (*address).to_owned(),
+            manual: true,
+            ..SuppressedAddress::default()
+        };
+        change(Change::Added(ChangeSuppressedRequest {
+            account: Some(Account {
+                account: 1,
+                shard: 1,
+            }),
+            add: addresses.iter().map(entry).collect(),
+            lift: Vec::new(),
+        }))
+    };
+    assert_eq!(bench.refused(add(&["a"])), FailedPrecondition);
+    bench.done(raise(12));
+    let almost_full = CountRow {
+        count: MAX_SUPPRESSED - 1,
+        first: 0,
+    };
+    let mut batch = bench.db.batch();
+    let key = applications::suppressed_count(bench.space, 1);
+    batch.put(Family::Mailbox, key, encode(&almost_full));
+    bench.db.write(batch).unwrap();
+    assert_eq!(bench.refused(add(&["a", "b"])), FailedPrecondition);
+    let all = applications::suppressed(bench.space, 1, "");
+    assert_eq!(bench.count(Family::Mailbox, all.clone()), 0);
+    for _ in 0..2 {
+        bench.done(add(&["a", "a"]));
+    }
+    let row = Rows::row::<SuppressedAddress>(&bench.db, Family::Mailbox, all.bytes(b"a"));
+    assert_eq!(row.unwrap().unwrap().reason(), "manual");
 }
 
 #[test]
@@ -613,6 +752,17 @@ fn rows_are_golden() {
         "97 02 0000018c6a643000 ID = 01",
         "97 03 0000000000000001 0000000000000007 0000000000500000 = 01 088080c002 1218ID 2001 3080d095ffbc31",
         "97 04 0000000000000001 0000000000000007 = 01 0801 108180c002 188080c002",
+    ];
+    assert_eq!(rows, golden.map(|row| row.replace(' ', "")));
+
+    bench.done(raise(12));
+    bench.done(finish(&[], &[events(&bench, HOOK)[0].number]));
+    let retry = &events(&bench, HOOK)[0];
+    let rows = [encode(retry), encode(&queue(&bench, HOOK).unwrap().row)];
+    let rows = rows.map(|row| hex(&row).replace(&hex(message.queue_id.as_bytes()), "ID"));
+    let golden = [
+        "01 08808080f4ebcabfde9801 1218ID 2001 3080d095ffbc31 4001",
+        "01 0801 108180c002 188180c002 2001 28808080f4ebcabfde9801 3203343034 3880d095ffbc31",
     ];
     assert_eq!(rows, golden.map(|row| row.replace(' ', "")));
     let mut shard = spool::ShardExtension::default();

@@ -271,6 +271,7 @@ mod tests {
             ApplicationSettings {
                 webhooks: ids.iter().map(webhook).collect(),
                 suppression: true,
+                discard_reports: false,
             }
         };
         let shard = |number: u32, ids: &[u64]| {
