@@ -97,6 +97,7 @@ fn envelopes_are_golden() {
         first_queue_id: String::new(),
         bulk: false,
         passage: None,
+        awaits_room: false,
     };
     check(
         envelope,

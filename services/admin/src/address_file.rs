@@ -3,18 +3,28 @@
 use std::path::Path;
 
 use postino_command::input;
-use postino_roster::{Notes, read_addresses};
+use postino_roster::{Notes, Problem, read_addresses};
 
 use crate::{AdminError, output};
 
 /// The addresses in a file of at most `limit` bytes. Prints the warnings.
 pub(crate) fn read(path: &Path, limit: u64) -> Result<Vec<String>, AdminError> {
+    read_with(path, limit, read_addresses).map(|(addresses, _)| addresses)
+}
+
+/// The same with another reader. Also returns the rows that it has left out.
+pub(crate) fn read_with<T>(
+    path: &Path,
+    limit: u64,
+    reader: fn(&[u8], &mut Notes) -> Result<T, Problem>,
+) -> Result<(T, Vec<Problem>), AdminError> {
     let bytes = input::bytes(path, limit)
         .map_err(|error| AdminError::Input(format!("{}: {error}", path.display())))?;
     let mut notes = Notes::default();
-    let addresses = read_addresses(&bytes, &mut notes);
+    let content = reader(&bytes, &mut notes);
     output::warnings(&Vec::from_iter(
         notes.warnings.iter().map(|it| it.in_file(path)),
     ));
-    addresses.map_err(|problem| AdminError::Input(problem.in_file(path)))
+    let content = content.map_err(|problem| AdminError::Input(problem.in_file(path)))?;
+    Ok((content, notes.skipped))
 }

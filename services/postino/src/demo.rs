@@ -71,7 +71,7 @@ async fn api_key(data: &Path, admin: &AdminClient) -> anyhow::Result<Option<Stri
     let (address, path) = (ACCOUNTS[0].to_owned(), data.join(API_KEY));
     let request = GetApplicationRequest {
         address: address.clone(),
-        after: String::new(),
+        ..GetApplicationRequest::default()
     };
     let keys = admin.get_application(request).await?.keys;
     let exists = keys.iter().any(|key| key.name == KEY_NAME);
@@ -81,7 +81,11 @@ async fn api_key(data: &Path, admin: &AdminClient) -> anyhow::Result<Option<Stri
         return Ok(exists.then_some(key));
     }
     let name = KEY_NAME.to_owned();
-    let request = ApiKeyRequest { address, name };
+    let request = ApiKeyRequest {
+        address,
+        name,
+        ..ApiKeyRequest::default()
+    };
     if exists {
         // An interrupted start has lost its secret.
         admin.remove_api_key(request.clone()).await?;

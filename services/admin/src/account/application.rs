@@ -1,65 +1,33 @@
-//! `postino account api-key`, `postino account webhook` and `postino account suppression`.
+//! `postino account suppression` and `postino account reports`, and the calls that they share with the
+//! commands for API keys and webhooks.
 
 use clap::Subcommand;
-use postino_client::AdminClient;
+use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
-    AddWebhookRequest, ApiKeyRequest, Application, ApplicationSecret, GetApplicationRequest,
-    LiftSuppressionRequest, RemoveWebhookRequest, SetSuppressionRequest,
+    Application, ApplicationSecret, GetApplicationRequest, LiftSuppressionRequest,
+    SetReportDeliveryRequest, SetSuppressionRequest,
 };
 use serde_json::json;
 
+use super::suppression_import::{self, AddArgs};
 use crate::{AdminError, output};
 
 pub(super) const API_KEYS: &str = "postino account api-key list ADDRESS shows the API keys";
 pub(super) const WEBHOOKS: &str = "postino account webhook list ADDRESS shows the webhooks";
 
-/// The subcommands of `postino account api-key`.
+/// The subcommands of `postino account reports`.
 #[doc(hidden)]
 #[derive(Debug, Subcommand)]
-pub enum ApiKeyAction {
-    /// Generate a key and print it. It cannot be shown again.
-    Add {
-        /// The account's address.
-        address: String,
-        /// A name for the key, such as "shop".
-        name: String,
-    },
-    /// List an account's keys, with their last use.
-    List {
+pub enum ReportsAction {
+    /// Deliver bounces and complaints to the account's mailbox. This is the default.
+    Keep {
         /// The account's address.
         address: String,
     },
-    /// Revoke a key.
-    Remove {
+    /// Do not deliver those that are recorded for a message of an API key. Webhooks still get their events.
+    Discard {
         /// The account's address.
         address: String,
-        /// The key's name.
-        name: String,
-    },
-}
-
-/// The subcommands of `postino account webhook`.
-#[doc(hidden)]
-#[derive(Debug, Subcommand)]
-pub enum WebhookAction {
-    /// Add a webhook, and print its signing secret. It cannot be shown again.
-    Add {
-        /// The account's address.
-        address: String,
-        /// The URL that receives the events: https, or one of web_egress.webhook_hosts.
-        url: String,
-    },
-    /// List an account's webhooks.
-    List {
-        /// The account's address.
-        address: String,
-    },
-    /// Remove a webhook, and drop its waiting events.
-    Remove {
-        /// The account's address.
-        address: String,
-        /// The webhook's id in the list.
-        id: String,
     },
 }
 
@@ -82,6 +50,8 @@ pub enum SuppressionAction {
         /// The account's address.
         address: String,
     },
+    /// Suppress recipients, or import a former provider's list.
+    Add(AddArgs),
     /// Send to a suppressed recipient again.
     Lift {
         /// The account's address.
@@ -91,72 +61,67 @@ pub enum SuppressionAction {
     },
 }
 
-async fn get(admin: &AdminClient, address: &str, after: String) -> Result<Application, AdminError> {
-    let address = address.to_owned();
-    let request = GetApplicationRequest { address, after };
-    Ok(admin.get_application(request).await?)
+/// The keys and the webhooks, with a page of suppressions. The first page has the webhooks' backlogs.
+pub(super) async fn page(
+    admin: &AdminClient,
+    address: &str,
+    after: String,
+) -> Result<Application, CallError> {
+    let request = GetApplicationRequest {
+        address: address.to_owned(),
+        after,
+        brief: false,
+    };
+    admin.get_application(request).await
 }
 
-fn print_secret(json: bool, new: &ApplicationSecret) {
+/// Only the keys and the settings.
+pub(super) async fn brief(admin: &AdminClient, address: &str) -> Result<Application, CallError> {
+    let request = GetApplicationRequest {
+        address: address.to_owned(),
+        after: String::new(),
+        brief: true,
+    };
+    admin.get_application(request).await
+}
+
+/// Refuses an option that a store of an older release would ignore.
+pub(super) async fn require_options(
+    admin: &AdminClient,
+    address: &str,
+    option: &str,
+) -> Result<(), AdminError> {
+    match brief(admin, address).await?.has_options {
+        true => Ok(()),
+        false => Err(AdminError::Input(format!(
+            "{option} needs feature level 12; finish the upgrade"
+        ))),
+    }
+}
+
+pub(super) fn print_secret(json: bool, new: &ApplicationSecret) {
     let result = json!({ "id": new.id, "secret": new.secret });
     output::done(json, &new.secret, &result);
 }
 
-pub(super) async fn api_key(
+pub(super) async fn reports(
     admin: &AdminClient,
-    action: ApiKeyAction,
+    action: ReportsAction,
     json: bool,
 ) -> Result<(), AdminError> {
-    match action {
-        ApiKeyAction::Add { address, name } => {
-            let new = admin.add_api_key(ApiKeyRequest { address, name }).await?;
-            print_secret(json, &new);
-        }
-        ApiKeyAction::List { address } => {
-            let mut rows = Vec::new();
-            for key in get(admin, &address, String::new()).await?.keys {
-                let (created, used) = (output::time(key.created_ms), output::time(key.used_ms));
-                rows.push(json!({ "name": key.name, "created": created, "used": used }));
-            }
-            output::rows(json, &["name", "created", "used"], &rows);
-        }
-        ApiKeyAction::Remove { address, name } => {
-            let sentence = format!("revoked the API key {name:?} of {address}");
-            let result = json!({ "address": address, "name": name });
-            let request = ApiKeyRequest { address, name };
-            admin.remove_api_key(request).await?;
-            output::done(json, &sentence, &result);
-        }
-    }
-    Ok(())
-}
-
-pub(super) async fn webhook(
-    admin: &AdminClient,
-    action: WebhookAction,
-    json: bool,
-) -> Result<(), AdminError> {
-    match action {
-        WebhookAction::Add { address, url } => {
-            let request = AddWebhookRequest { address, url };
-            print_secret(json, &admin.add_webhook(request).await?);
-        }
-        WebhookAction::List { address } => {
-            let mut rows = Vec::new();
-            for it in get(admin, &address, String::new()).await?.webhooks {
-                let created = output::time(it.created_ms);
-                rows.push(json!({ "id": it.id, "url": it.url, "created": created }));
-            }
-            output::rows(json, &["id", "url", "created"], &rows);
-        }
-        WebhookAction::Remove { address, id } => {
-            let sentence = format!("removed the webhook {id} of {address}");
-            let result = json!({ "address": address, "id": id });
-            let request = RemoveWebhookRequest { address, id };
-            admin.remove_webhook(request).await?;
-            output::done(json, &sentence, &result);
-        }
-    }
+    let (address, discard_reports, word) = match action {
+        ReportsAction::Keep { address } => (address, false, "delivered"),
+        ReportsAction::Discard { address } => (address, true, "not delivered"),
+    };
+    let sentence =
+        format!("recorded bounces and complaints are {word} to the mailbox of {address}");
+    let result = json!({ "address": address, "discard_reports": discard_reports });
+    let request = SetReportDeliveryRequest {
+        address,
+        discard_reports,
+    };
+    admin.set_report_delivery(request).await?;
+    output::done(json, &sentence, &result);
     Ok(())
 }
 
@@ -169,6 +134,7 @@ pub(super) async fn suppression(
         SuppressionAction::On { address } => (address, true),
         SuppressionAction::Off { address } => (address, false),
         SuppressionAction::List { address } => return list_suppressed(admin, &address, json).await,
+        SuppressionAction::Add(args) => return suppression_import::run(admin, args, json).await,
         SuppressionAction::Lift { address, recipient } => {
             let sentence = format!("{recipient} is not suppressed for {address}");
             let result = json!({ "address": address, "recipient": recipient });
@@ -194,7 +160,7 @@ fn state(address: &str, enabled: bool) -> String {
 async fn list_suppressed(admin: &AdminClient, address: &str, json: bool) -> Result<(), AdminError> {
     let (mut rows, mut after) = (Vec::new(), String::new());
     let enabled = loop {
-        let application = get(admin, address, after).await?;
+        let application = page(admin, address, after).await?;
         let page = application.suppressed.unwrap_or_default();
         for entry in page.entries {
             rows.push(json!({

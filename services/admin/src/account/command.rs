@@ -4,10 +4,9 @@ use clap::Subcommand;
 use clap::builder::NonEmptyStringValueParser;
 use postino_config::ByteSize;
 
+use super::api_key::{self, ApiKeyAction};
 use super::app_password::{self, AppPasswordAction};
-use super::application::{
-    self, API_KEYS, ApiKeyAction, SuppressionAction, WEBHOOKS, WebhookAction,
-};
+use super::application::{self, API_KEYS, ReportsAction, SuppressionAction, WEBHOOKS};
 use super::archive::{self, CreateArchiveArgs};
 use super::deleted_mail::{self, RecoverArgs};
 use super::limits::{self, AccountLimitsArgs};
@@ -17,6 +16,7 @@ use super::removal::{self, RemovedArgs};
 use super::source::{self, AdoptionArgs};
 use super::spam::{self, SpamDelivery};
 use super::vacation::{self, VacationAction};
+use super::webhook::{self, WebhookAction};
 use super::{forward, moves, one_time, quota, recent_logins, room, secure, show};
 use crate::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
 use crate::provision::{self, AccountImportArgs};
@@ -124,6 +124,11 @@ pub enum Action {
     Suppression {
         #[command(subcommand)]
         action: SuppressionAction,
+    },
+    /// Choose whether bounces and complaints about mail of API keys also reach the mailbox.
+    Reports {
+        #[command(subcommand)]
+        action: ReportsAction,
     },
     /// Forward an account's mail to other addresses.
     Forward {
@@ -277,7 +282,7 @@ fn lists(action: &Action) -> (&'static str, &'static str) {
             _ => (ACCOUNTS, API_KEYS),
         },
         Action::Webhook {
-            action: WebhookAction::Remove { .. },
+            action: WebhookAction::Remove { .. } | WebhookAction::Set { .. },
         } => (WEBHOOKS, WEBHOOKS),
         Action::Forward { action } if action.is_about_domains() => (DOMAINS, DOMAINS),
         _ => (ACCOUNTS, ACCOUNTS),
@@ -343,11 +348,12 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             messages,
         } => super::set_quota(&target.admin()?, address, size, messages, json).await,
         Action::AppPassword { action } => app_password::run(&target.admin()?, action, json).await,
-        Action::ApiKey { action } => application::api_key(&target.admin()?, action, json).await,
-        Action::Webhook { action } => application::webhook(&target.admin()?, action, json).await,
+        Action::ApiKey { action } => api_key::run(&target.admin()?, action, json).await,
+        Action::Webhook { action } => webhook::run(&target.admin()?, action, json).await,
         Action::Suppression { action } => {
             application::suppression(&target.admin()?, action, json).await
         }
+        Action::Reports { action } => application::reports(&target.admin()?, action, json).await,
         Action::Forward { action } => forward::run(target, action).await,
         Action::Import(arguments) => provision::import_accounts(target, arguments).await,
         Action::Move {

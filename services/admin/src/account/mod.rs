@@ -1,5 +1,6 @@
 //! `postino account`.
 
+pub(crate) mod api_key;
 pub(crate) mod app_password;
 mod application;
 mod archive;
@@ -20,8 +21,10 @@ mod secure;
 pub(crate) mod show;
 mod source;
 mod spam;
+mod suppression_import;
 pub(crate) mod usage;
 mod vacation;
+mod webhook;
 
 use postino_client::AdminClient;
 use postino_client::credential::Params;
@@ -116,11 +119,12 @@ async fn passwd(
         credential: Some(password::credential(password, &params).await?),
         revoke_app_passwords,
     };
-    admin.set_password(request).await?;
+    let ended = api_key::set_password(admin, request).await?;
     source::warn_of_local_password(admin, address).await;
     output::warnings(weakness.as_slice());
     let sentence = format!("{address} has a new password");
-    told(target.json, &sentence, address);
+    let result = json!({ "address": address, "ended_api_keys": ended });
+    output::done(target.json, &sentence, &result);
     Ok(())
 }
 

@@ -5,9 +5,9 @@ use postino_client::credential::make_one_time_password;
 use postino_proto::admin::v1::{AddNamedAccountRequest, SetPasswordRequest};
 use postino_proto::store::v1::Credential;
 use postino_types::Secret;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::password;
+use super::{api_key, password};
 use crate::target::Target;
 use crate::upgrade::require_level;
 use crate::{AdminError, output};
@@ -27,8 +27,10 @@ async fn generate(
     Ok((secret, credential.into_one_time()))
 }
 
-fn print(target: &Target, address: &str, secret: &Secret) {
-    let result = json!({ "address": address, "password": secret.expose() });
+/// `result` has the further keys of the JSON output.
+fn print(target: &Target, address: &str, secret: &Secret, mut result: Value) {
+    result["address"] = json!(address);
+    result["password"] = json!(secret.expose());
     output::done(target.json, secret.expose(), &result);
     if !target.json {
         output::aside(&format_args!(
@@ -47,7 +49,7 @@ pub(crate) async fn add(target: &Target, address: String, name: String) -> Resul
         ..AddNamedAccountRequest::default()
     };
     admin.add_named_account(request).await?;
-    print(target, &address, &secret);
+    print(target, &address, &secret, json!({}));
     Ok(())
 }
 
@@ -67,7 +69,12 @@ pub(crate) async fn reset(
         credential: Some(credential),
         revoke_app_passwords,
     };
-    admin.set_password(request).await?;
-    print(target, &address, &secret);
+    let ended = api_key::set_password(&admin, request).await?;
+    print(
+        target,
+        &address,
+        &secret,
+        json!({ "ended_api_keys": ended }),
+    );
     Ok(())
 }

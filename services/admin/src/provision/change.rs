@@ -344,7 +344,7 @@ impl Writer<'_> {
                         revoke_app_passwords: false,
                     };
                     drop(turn);
-                    admin.set_password(request).await?;
+                    crate::account::api_key::set_password(admin, request).await?;
                 }
                 self.set_quota(&address, *quota).await?;
             }

@@ -52,6 +52,9 @@ struct Story {
     trace_id: String,
     /// "queued", "settled", "filed", "given up" or "forgotten".
     state: &'static str,
+    /// The key with which an application has sent it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    api_key: Option<ApiKey>,
     events: Vec<Event>,
     /// From the tracking history; also of redirects and group members.
     outcomes: Vec<RecipientOutcome>,
@@ -61,6 +64,12 @@ struct Story {
     /// The queue ids of those among them that may wait, each with its envelope sender.
     #[serde(skip)]
     remote_ids: Vec<(String, String)>,
+}
+
+#[derive(Debug, Serialize)]
+struct ApiKey {
+    id: String,
+    name: String,
 }
 
 /// Runs `postino trace`.
@@ -116,6 +125,9 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
         if let Some(url) = site.and_then(|it| TraceContext::url(&it.jaeger_url, &story.trace_id)) {
             output::line(&output::harmless(&url));
         }
+    }
+    if let Some(ApiKey { id, name }) = &story.api_key {
+        output::line(&format_args!("sent with the API key {name:?}, id {id}"));
     }
     let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
     output::rows(false, &COLUMNS, &events);
@@ -184,6 +196,10 @@ fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
         queue_id: id.to_string(),
         trace_id,
         state,
+        api_key: (known.api_key_id != 0).then(|| ApiKey {
+            id: format!("{:016x}", known.api_key_id),
+            name: known.api_key_name.clone(),
+        }),
         events,
         outcomes: Vec::new(),
         waits_for: Vec::new(),

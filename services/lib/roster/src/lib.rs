@@ -17,6 +17,7 @@ mod logins;
 mod problem;
 mod quota;
 mod status;
+mod suppressions;
 mod table;
 mod text;
 
@@ -37,6 +38,8 @@ pub use list::read_addresses;
 pub use logins::{Login, read_logins};
 pub use problem::{Notes, Problem, Remedy};
 pub use quota::Quota;
+#[doc(hidden)]
+pub use suppressions::{SuppressionReason, read_suppressions};
 pub use table::{Field, Mapping};
 pub use text::decode;
 

@@ -103,7 +103,7 @@ impl WebLogin for OwnAccounts {
                 second_factor(logins, &request.code)?;
             }
             if password.is_some() {
-                logins.tokens.clear();
+                logins.tokens.retain(|row| row.outlives_password);
             }
             new.add_to(logins)
         };
@@ -156,6 +156,10 @@ impl WebLogin for OwnAccounts {
             sso: row.sso,
             external: stored.credential.is_external(),
             grant_withheld: stored.is_grant_withheld,
+            key_name: match is_api_key(&row) {
+                true => row.name,
+                false => String::new(),
+            },
         }))
     }
 
@@ -262,7 +266,9 @@ impl WebLogin for OwnAccounts {
         };
         let change = |_: &Stored, logins: &mut WebLogins| {
             session.check_in(logins)?;
-            logins.tokens.retain(|row| row.id == session.id);
+            logins
+                .tokens
+                .retain(|row| row.id == session.id || row.outlives_password);
             Ok(())
         };
         let account = session.account();

@@ -12,7 +12,7 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_filter::FIRST_HELD_COPY;
 use postino_store_request::convert;
 use postino_store_state::model::spool::{self, MarkRow, ShardRow, StoryRow};
-use postino_store_state::model::{Rows, decode, last_u32, sieve};
+use postino_store_state::model::{Rows, applications, decode, last_u32, sieve};
 use postino_types::QueueId;
 use prost::Message;
 use tonic::{Request, Response, Status};
@@ -47,7 +47,14 @@ fn marks(rows: &impl Rows, space: Space, id: &QueueId) -> Result<FindMarksRespon
     // Users and domain administrators must not learn of a legal hold.
     filed.retain(|mark| mark.recipient < FIRST_HELD_COPY);
     let known = match id.shard() == space.shard() {
-        true => story(rows, space, id)?,
+        true => {
+            let sent = applications::find_message(rows, space, id)?.unwrap_or_default();
+            FindMarksResponse {
+                api_key_id: sent.api_key_id,
+                api_key_name: sent.api_key_name,
+                ..story(rows, space, id)?
+            }
+        }
         false => FindMarksResponse::default(),
     };
     Ok(FindMarksResponse { filed, ..known })

@@ -22,6 +22,10 @@ pub struct SendCaller {
     pub account: Account,
     /// The account's address.
     pub address: EmailAddress,
+    /// The key's id.
+    pub key_id: u64,
+    /// The key's name; empty if a store of an older release has checked the key.
+    pub key_name: String,
     /// The client's IP address.
     pub client: IpAddr,
     /// The memory of the request, which counts against the account.
@@ -48,6 +52,8 @@ impl SendCaller {
                 shard: holder.shard,
             },
             address: address.map_err(Problem::unavailable)?,
+            key_id: holder.token_id,
+            key_name: holder.key_name.clone(),
             client,
             memory,
         })

@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
-    AccountEntry, AccountProfile, AccountState, CreateAccountCommand, Credential,
+    Account, AccountEntry, AccountProfile, AccountState, CreateAccountCommand, Credential,
     ExternalChange as Change, ExternalEntry, ExternalKind, ExternalLink, ExternalOutcome,
     LinkExternalCommand, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
     RenameAccountCommand, RevokeAppPasswordCommand, SetAccountNameCommand, SetAliasCommand,
@@ -218,6 +218,12 @@ impl Writer<'_> {
             account: AccountId::new(account),
             shard,
         };
+        // The account may now be another person's.
+        if plan.ending.app_passwords {
+            let account = Account::on(owner.account, shard);
+            let identity = &self.service.admin.identity;
+            identity.revoke_lasting_keys(account).await?;
+        }
         super::logins::end(shards, owner, plan).await?;
         let disabled = plan.has(Change::Disabled);
         if !disabled && !plan.has(Change::Enabled) {

@@ -1,5 +1,8 @@
 //! `Applications`: an account's API keys, webhooks and suppressions.
 
+mod backlog;
+mod scheduled;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
@@ -8,14 +11,16 @@ use postino_net::{HttpsUrl, InternalUrl};
 use postino_proto::admin::v1::applications_client::ApplicationsClient;
 use postino_proto::admin::v1::applications_server::Applications;
 use postino_proto::admin::v1::{
-    AddWebhookRequest, ApiKeyEntry, ApiKeyRequest, Application, ApplicationChanged,
-    ApplicationSecret, GetApplicationRequest, LiftSuppressionRequest, RemoveWebhookRequest,
-    SetSuppressionRequest, WebhookEntry,
+    AddSuppressionsRequest, AddWebhookRequest, ApiKeyEntry, ApiKeyRequest, Application,
+    ApplicationChanged, ApplicationSecret, CancelScheduledRequest, GetApplicationRequest,
+    LiftSuppressionRequest, RemoveWebhookRequest, SetReportDeliveryRequest, SetSuppressionRequest,
+    SetWebhookRequest, WebhookEntry,
 };
 use postino_proto::application::{IN_USE, MAX_WEBHOOKS, SETTINGS};
 use postino_proto::store::v1::{
     Account, AccountWebhook, ApplicationSettings, ChangeSuppressedRequest, DocumentKind,
-    DocumentWrite, ListSuppressedRequest, PutRecordRequest, RecordKind, WriteDocumentsRequest,
+    DocumentWrite, ListSuppressedRequest, PutRecordRequest, RecordKind, SuppressedAddress,
+    WriteDocumentsRequest,
 };
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::control_or_forward;
@@ -44,6 +49,8 @@ pub(crate) fn shown(webhook: &AccountWebhook) -> WebhookEntry {
         id: id_text(webhook.id),
         url: url.to_owned(),
         created_ms: webhook.created_ms,
+        resend_vocabulary: webhook.resend_vocabulary,
+        backlog: None,
     }
 }
 
@@ -60,6 +67,38 @@ fn add(settings: &mut ApplicationSettings, new: &AccountWebhook) -> Result<(), S
     Ok(())
 }
 
+/// The place of the webhook with this id.
+fn position(settings: &ApplicationSettings, id: &str) -> Result<usize, Status> {
+    let wanted = u64::from_str_radix(id, 16).ok();
+    let place = settings
+        .webhooks
+        .iter()
+        .position(|it| Some(it.id) == wanted);
+    place.ok_or_else(|| Status::not_found(format!("there is no webhook {id:?}")))
+}
+
+/// A recipient as the list of suppressions has it.
+fn folded(recipient: &str) -> Result<String, Status> {
+    match recipient.parse::<EmailAddress>() {
+        Ok(address) => Ok(address.to_string().to_lowercase()),
+        Err(_) => Err(Status::invalid_argument(format!(
+            "{recipient:?} is not an address"
+        ))),
+    }
+}
+
+/// An entry as it is stored. A restored one keeps its time.
+fn checked(entry: SuppressedAddress, now_ms: u64) -> Result<SuppressedAddress, Status> {
+    Ok(SuppressedAddress {
+        address: folded(&entry.address)?,
+        created_ms: match entry.created_ms {
+            0 => now_ms,
+            given => given,
+        },
+        ..entry
+    })
+}
+
 impl PeopleAdmin {
     fn applications_at(&self, endpoint: &str) -> Result<ApplicationsClient<Channel>, Status> {
         let channel = self.shards.channel_to(endpoint)?;
@@ -69,6 +108,20 @@ impl PeopleAdmin {
     /// Whether the feature level allows keys, webhooks and suppressions.
     pub(crate) fn allows_applications(&self) -> bool {
         self.shards.level(ShardId::CONTROL) >= levels::APPLICATIONS
+    }
+
+    fn has_options(&self) -> bool {
+        self.shards.level(ShardId::CONTROL) >= levels::APPLICATION_EVENTS
+    }
+
+    fn require_options(&self, what: &str) -> Result<(), Status> {
+        match self.has_options() {
+            true => Ok(()),
+            false => Err(Status::failed_precondition(format!(
+                "{what} needs feature level {}; finish the upgrade",
+                levels::APPLICATION_EVENTS
+            ))),
+        }
     }
 
     /// The account that a change is for.
@@ -150,20 +203,36 @@ impl Applications for PeopleAdmin {
                 name: key.name,
                 created_ms: key.created_ms,
                 used_ms: key.used_ms,
+                outlives_password: key.outlives_password,
+                id: id_text(key.id),
             });
         }
         let (settings, _) = self.everywhere.application_settings(account).await?;
+        let mut application = Application {
+            keys,
+            webhooks: settings.webhooks.iter().map(shown).collect(),
+            suppression: settings.suppression,
+            suppressed: None,
+            discard_reports: settings.discard_reports,
+            has_options: self.has_options(),
+        };
+        if request.brief {
+            return Ok(Response::new(application));
+        }
+        if request.after.is_empty()
+            && !settings.webhooks.is_empty()
+            && let Some(parts) = self.backlogs(account.account).await
+        {
+            for (entry, webhook) in application.webhooks.iter_mut().zip(&settings.webhooks) {
+                entry.backlog = Some(backlog::total(&parts, webhook.id));
+            }
+        }
         let page = ListSuppressedRequest {
             account: Some(account),
             after: request.after,
         };
-        let suppressed = Some(self.everywhere.list_suppressed(page).await?);
-        Ok(Response::new(Application {
-            keys,
-            webhooks: settings.webhooks.iter().map(shown).collect(),
-            suppression: settings.suppression,
-            suppressed,
-        }))
+        application.suppressed = Some(self.everywhere.list_suppressed(page).await?);
+        Ok(Response::new(application))
     }
 
     async fn add_api_key(
@@ -172,7 +241,10 @@ impl Applications for PeopleAdmin {
     ) -> Result<Response<ApplicationSecret>, Status> {
         let (group, request) = control_or_forward!(self, request, applications_at.add_api_key);
         let account = self.sending_account(&group, &request.address).await?;
-        let issued = self.identity.issue_api_key(account.account, &request.name);
+        if request.outlives_password {
+            self.require_options("a key that outlives passwords")?;
+        }
+        let issued = self.identity.issue_api_key(account.account, &request);
         let issued = issued.await?;
         Ok(Response::new(ApplicationSecret {
             id: id_text(issued.id),
@@ -187,8 +259,33 @@ impl Applications for PeopleAdmin {
         let (group, request) = control_or_forward!(self, request, applications_at.remove_api_key);
         let account = self.sending_account(&group, &request.address).await?;
         let revoked = self.identity.revoke_api_key(account.account, &request.name);
-        revoked.await?;
-        Ok(Response::new(ApplicationChanged {}))
+        let key_id = revoked.await?;
+        let mut changed = ApplicationChanged::default();
+        if self.has_options() {
+            changed.key_id = key_id;
+            changed.scheduled = self.count_scheduled(account.account, key_id).await;
+        }
+        Ok(Response::new(changed))
+    }
+
+    async fn cancel_scheduled(
+        &self,
+        request: Request<CancelScheduledRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.cancel_scheduled);
+        let account = self.sending_account(&group, &request.address).await?;
+        self.require_options("cancelling a key's messages")?;
+        // A message without a recorded key has the id 0.
+        let key = u64::from_str_radix(&request.key_id, 16).ok();
+        let Some(key) = key.filter(|id| *id != 0 && request.key_id.len() == 16) else {
+            let why = format!(
+                "{:?} is not a key's id of 16 hexadecimal digits",
+                request.key_id
+            );
+            return Err(Status::invalid_argument(why));
+        };
+        let changed = self.cancel_some(account.account, key).await?;
+        Ok(Response::new(changed))
     }
 
     async fn add_webhook(
@@ -197,6 +294,9 @@ impl Applications for PeopleAdmin {
     ) -> Result<Response<ApplicationSecret>, Status> {
         let (group, request) = control_or_forward!(self, request, applications_at.add_webhook);
         let account = self.sending_account(&group, &request.address).await?;
+        if request.resend_vocabulary {
+            self.require_options("Resend's vocabulary")?;
+        }
         lookup::login_owner(&self.shards, &group, &request.address).await?;
         let owner = lookup::find_account(&self.shards, &group, &request.address).await?;
         // The access role checks the list and the host's addresses for each request.
@@ -214,6 +314,7 @@ impl Applications for PeopleAdmin {
             url: request.url,
             secret: Bytes::copy_from_slice(&secret),
             created_ms: postino_clock::now_ms(),
+            resend_vocabulary: request.resend_vocabulary,
         };
         self.begin_events().await?;
         let change = |settings: &mut ApplicationSettings| add(settings, &webhook);
@@ -230,19 +331,69 @@ impl Applications for PeopleAdmin {
     ) -> Result<Response<ApplicationChanged>, Status> {
         let (group, request) = control_or_forward!(self, request, applications_at.remove_webhook);
         let account = self.sending_account(&group, &request.address).await?;
-        // No webhook has the id 0.
-        let id = u64::from_str_radix(&request.id, 16).unwrap_or(0);
         let (settings, _) = self.everywhere.application_settings(account).await?;
-        if !settings.webhooks.iter().any(|it| it.id == id) {
-            let why = format!("there is no webhook {:?}", request.id);
-            return Err(Status::not_found(why));
-        }
+        let id = settings.webhooks[position(&settings, &request.id)?].id;
         let change = |settings: &mut ApplicationSettings| {
             settings.webhooks.retain(|it| it.id != id);
             Ok(())
         };
         self.change_application(account, change).await?;
-        Ok(Response::new(ApplicationChanged {}))
+        Ok(Response::new(ApplicationChanged::default()))
+    }
+
+    async fn set_webhook(
+        &self,
+        request: Request<SetWebhookRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.set_webhook);
+        let account = self.sending_account(&group, &request.address).await?;
+        if request.resend_vocabulary {
+            self.require_options("Resend's vocabulary")?;
+        }
+        let change = |settings: &mut ApplicationSettings| {
+            let place = position(settings, &request.id)?;
+            settings.webhooks[place].resend_vocabulary = request.resend_vocabulary;
+            Ok(())
+        };
+        self.change_application(account, change).await?;
+        lookup::in_force().await;
+        Ok(Response::new(ApplicationChanged::default()))
+    }
+
+    async fn set_report_delivery(
+        &self,
+        request: Request<SetReportDeliveryRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) =
+            control_or_forward!(self, request, applications_at.set_report_delivery);
+        let account = self.sending_account(&group, &request.address).await?;
+        if request.discard_reports {
+            self.require_options("discarding reports")?;
+        }
+        let change = |settings: &mut ApplicationSettings| {
+            settings.discard_reports = request.discard_reports;
+            Ok(())
+        };
+        self.change_application(account, change).await?;
+        Ok(Response::new(ApplicationChanged::default()))
+    }
+
+    async fn add_suppressions(
+        &self,
+        request: Request<AddSuppressionsRequest>,
+    ) -> Result<Response<ApplicationChanged>, Status> {
+        let (group, request) = control_or_forward!(self, request, applications_at.add_suppressions);
+        let account = self.sending_account(&group, &request.address).await?;
+        self.require_options("adding a suppression")?;
+        let now_ms = postino_clock::now_ms();
+        let entries = request.entries.into_iter().map(|it| checked(it, now_ms));
+        let change = ChangeSuppressedRequest {
+            account: Some(account),
+            add: entries.collect::<Result<_, _>>()?,
+            lift: Vec::new(),
+        };
+        self.everywhere.add_suppressed(change).await?;
+        Ok(Response::new(ApplicationChanged::default()))
     }
 
     async fn set_suppression(
@@ -261,7 +412,7 @@ impl Applications for PeopleAdmin {
         self.change_application(account, change).await?;
         // An access process remembers for a second that suppression is off.
         lookup::in_force().await;
-        Ok(Response::new(ApplicationChanged {}))
+        Ok(Response::new(ApplicationChanged::default()))
     }
 
     async fn lift_suppression(
@@ -270,23 +421,39 @@ impl Applications for PeopleAdmin {
     ) -> Result<Response<ApplicationChanged>, Status> {
         let (group, request) = control_or_forward!(self, request, applications_at.lift_suppression);
         let account = self.sending_account(&group, &request.address).await?;
-        let Ok(recipient) = request.recipient.parse::<EmailAddress>() else {
-            let why = format!("{:?} is not an address", request.recipient);
-            return Err(Status::invalid_argument(why));
-        };
         let change = ChangeSuppressedRequest {
             account: Some(account),
             add: Vec::new(),
-            lift: vec![recipient.to_string().to_lowercase()],
+            lift: vec![folded(&request.recipient)?],
         };
         self.everywhere.change_suppressed(change).await?;
-        Ok(Response::new(ApplicationChanged {}))
+        Ok(Response::new(ApplicationChanged::default()))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_added_entry_is_folded_and_keeps_its_other_fields() {
+        let entry = |address: &str, created_ms| SuppressedAddress {
+            address: address.into(),
+            complaint: true,
+            queue_id: "Q".into(),
+            created_ms,
+            manual: false,
+        };
+        assert_eq!(
+            checked(entry("A@B.test", 5), 9).unwrap(),
+            entry("a@b.test", 5)
+        );
+        assert_eq!(
+            checked(entry("a@b.test", 0), 9).unwrap(),
+            entry("a@b.test", 9)
+        );
+        assert!(checked(entry("a", 0), 9).is_err());
+    }
 
     #[test]
     fn webhooks_are_limited_and_listed_without_their_query() {

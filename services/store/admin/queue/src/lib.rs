@@ -6,6 +6,7 @@ pub mod quarantine;
 pub mod queue_control;
 pub mod queue_survey;
 pub mod removal;
+pub mod scheduled;
 mod sites;
 mod stopped;
 pub mod trace;

@@ -64,6 +64,8 @@ pub async fn tell(
         envelope: known.envelope,
         trace: known.trace,
         filtered,
+        api_key_id: known.api_key_id,
+        api_key_name: known.api_key_name,
     })
 }
 

@@ -96,6 +96,12 @@ impl NewToken {
         self
     }
 
+    /// Keeps an API key across new passwords, if the request asks for that.
+    pub(crate) fn outliving_password_if(mut self, outlives: bool) -> Self {
+        self.row.outlives_password = outlives;
+        self
+    }
+
     pub(super) fn issued_to(mut self, client_address: &str) -> Self {
         self.row.client_address = client_address.to_owned();
         self

@@ -10,7 +10,7 @@ use postino_store_db::Family;
 use postino_types::MailboxName;
 
 use super::commit::{Commit, Outcome, refuse};
-use super::web_logins::logged_out;
+use super::web_logins::{after_new_password, logged_out};
 use super::{hold, mailbox, provisional, recovery};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
@@ -189,7 +189,7 @@ pub(super) fn set_credential(commit: &mut Commit<'_>, command: SetCredentialComm
             disabled: old.disabled,
             web: match command.rehash {
                 true => old.web,
-                false => logged_out(old.web),
+                false => after_new_password(old.web),
             },
             ..command.credential.unwrap_or_default()
         })

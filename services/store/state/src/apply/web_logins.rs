@@ -41,7 +41,15 @@ pub(super) fn set(commit: &mut Commit<'_>, command: SetWebLoginsCommand) -> Outc
     Ok(Answer::Done(Done {}))
 }
 
-/// What remains after a new password or in a disabled account: only the second factor.
+/// What remains after a new password: the second factor, and the API keys that outlive passwords.
+pub(super) fn after_new_password(logins: Option<Box<WebLogins>>) -> Option<Box<WebLogins>> {
+    let mut logins = logins?;
+    logins.tokens.retain(|token| token.outlives_password);
+    logins.enrolment = None;
+    Some(logins)
+}
+
+/// What remains in a disabled or removed account: only the second factor.
 pub(super) fn logged_out(logins: Option<Box<WebLogins>>) -> Option<Box<WebLogins>> {
     let mut logins = logins?;
     logins.tokens.clear();

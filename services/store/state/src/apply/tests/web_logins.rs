@@ -78,6 +78,51 @@ fn a_new_password_and_disabling_end_tokens_and_keep_totp() {
 }
 
 #[test]
+fn a_lasting_key_outlives_a_password_but_not_disabling_or_removal() {
+    let password = |revoke_app_passwords| {
+        Kind::SetCredential(SetCredentialCommand {
+            account: 1,
+            revoke_app_passwords,
+            ..SetCredentialCommand::default()
+        })
+    };
+    let disable = Kind::SetDisabled(SetDisabledCommand {
+        account: 1,
+        disabled: true,
+        by_source: false,
+    });
+    let remove = Kind::SetAccountStatus(SetAccountStatusCommand {
+        account: 1,
+        version: 1,
+        removed: true,
+        ..SetAccountStatusCommand::default()
+    });
+    for (change, kept) in [
+        (password(false), &[true][..]),
+        (password(true), &[true]),
+        (disable, &[]),
+        (remove, &[]),
+    ] {
+        let mut bench = Bench::new();
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 12 }));
+        let keys = [false, true].map(|outlives_password| LoginToken {
+            kind: LoginTokenKind::Send.into(),
+            outlives_password,
+            ..LoginToken::default()
+        });
+        let mut command = write(1, 0, 5);
+        command.logins.as_mut().unwrap().tokens.extend(keys);
+        let command = Kind::SetWebLogins(command);
+        assert_eq!(crate::levels::needed(&command), 12);
+        bench.done(command);
+        bench.done(change);
+        let tokens = stored(&bench).web.unwrap().tokens;
+        let lasting = Vec::from_iter(tokens.iter().map(|it| it.outlives_password));
+        assert_eq!(lasting, kept);
+    }
+}
+
+#[test]
 fn a_grant_loses_removed_domains_and_ends_with_its_account() {
     let mut bench = Bench::empty(ShardId::CONTROL);
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 8 }));
@@ -132,6 +177,7 @@ fn rows_are_golden() {
         version: 1,
         tokens: vec![LoginToken {
             sso: false,
+            outlives_password: false,
             id: 2,
             hash: "H".into(),
             kind: LoginTokenKind::Admin.into(),

@@ -1,0 +1,98 @@
+//! The scheduled messages of an API key. An account that has moved can have some on any shard.
+
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use postino_proto::admin::v1::ApplicationChanged;
+use postino_proto::store::v1::ScheduledByKeyRequest;
+use postino_store_admin_queue::scheduled::cancel;
+use tokio::time::{Instant, timeout};
+use tonic::Status;
+
+use crate::PeopleAdmin;
+
+/// How long a call lists messages, and how long it then cancels them.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// Messages that are cancelled concurrently.
+const AT_ONCE: usize = 64;
+
+impl PeopleAdmin {
+    /// The queue ids on each shard, or why the shard has not listed them.
+    async fn scheduled(&self, account: u64, key: u64) -> Vec<Result<Vec<String>, Status>> {
+        let count = match self.shards.mail_shards() {
+            Ok(count) => count,
+            Err(status) => return vec![Err(status)],
+        };
+        let mut lists = Vec::new();
+        for shard in 1..=count {
+            lists.push(self.scheduled_on(ScheduledByKeyRequest {
+                shard,
+                account,
+                api_key_id: key,
+                ..ScheduledByKeyRequest::default()
+            }));
+        }
+        join_all(lists).await
+    }
+
+    async fn scheduled_on(
+        &self,
+        mut request: ScheduledByKeyRequest,
+    ) -> Result<Vec<String>, Status> {
+        let (mut ids, shard) = (Vec::new(), request.shard);
+        let silent = |_| Status::unavailable(format!("shard {shard} does not answer"));
+        loop {
+            let page = self.everywhere.list_scheduled_by_key(request.clone());
+            let page = timeout(TIMEOUT, page).await.map_err(silent)??;
+            ids.extend(page.queue_ids);
+            if page.next.is_empty() {
+                return Ok(ids);
+            }
+            request.after = page.next;
+        }
+    }
+
+    /// `None` unless all shards answer in time.
+    pub(super) async fn count_scheduled(&self, account: u64, key: u64) -> Option<u64> {
+        let lists = timeout(TIMEOUT, self.scheduled(account, key)).await.ok()?;
+        let counts = lists.into_iter().map(|ids| Some(ids.ok()?.len() as u64));
+        counts.sum()
+    }
+
+    /// Cancels for a limited time, and counts the rest. Fails for a silent shard once the others are done.
+    pub(super) async fn cancel_some(
+        &self,
+        account: u64,
+        key: u64,
+    ) -> Result<ApplicationChanged, Status> {
+        let (mut ids, mut failure) = (Vec::new(), None);
+        for list in self.scheduled(account, key).await {
+            match list {
+                Ok(list) => ids.extend(list),
+                Err(status) => failure = Some(status),
+            }
+        }
+        let (mut cancelled, mut left) = (0, ids.len());
+        let deadline = Instant::now() + TIMEOUT;
+        for batch in ids.chunks(AT_ONCE) {
+            let mut cancels = Vec::new();
+            for id in batch {
+                cancels.push(cancel(&self.queue, id.clone()));
+            }
+            let outcomes = try_join_all(cancels).await?;
+            cancelled += outcomes.into_iter().map(u64::from).sum::<u64>();
+            left -= batch.len();
+            if Instant::now() >= deadline {
+                break;
+            }
+        }
+        match failure {
+            Some(status) if left == 0 => Err(status),
+            _ => Ok(ApplicationChanged {
+                scheduled: Some(left as u64),
+                cancelled,
+                ..ApplicationChanged::default()
+            }),
+        }
+    }
+}
