@@ -98,7 +98,11 @@ routes! {
     delete "/api/admin/accounts/{address}/api-keys/{name}" => applications::remove_api_key;
     post "/api/admin/accounts/{address}/webhooks" => applications::add_webhook;
     delete "/api/admin/accounts/{address}/webhooks/{id}" => applications::remove_webhook;
+    patch "/api/admin/accounts/{address}/webhooks/{id}" => applications::set_webhook;
+    delete "/api/admin/accounts/{address}/scheduled-by-key/{id}" => applications::cancel_scheduled;
+    put "/api/admin/accounts/{address}/report-delivery" => applications::set_report_delivery;
     put "/api/admin/accounts/{address}/suppression" => applications::set_suppression;
+    put "/api/admin/accounts/{address}/suppressions/{recipient}" => applications::add_suppression;
     delete "/api/admin/accounts/{address}/suppressions/{recipient}" => applications::lift_suppression;
     post "/api/admin/users" => help_desk::add_user;
     post "/api/admin/accounts/{address}/one-time-password" => help_desk::reset_password;

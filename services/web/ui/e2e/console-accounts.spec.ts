@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { expect, logIn, test } from "./harness";
 import { act, fill, go, inspect, openConsole, row } from "./operator";
 import { totp } from "./totp";
@@ -188,27 +188,110 @@ test("the help desk sees failures, sets a vacation reply and resets a password",
 test("an account's page manages its API keys, webhooks and suppression", async ({ page, server, alice, bob }) => {
   await openConsole(page, server, alice, `#/accounts?q=${bob.address}`);
   await page.getByRole("link", { name: bob.address }).click();
-  const add = async (button: string, label: string, value: string): Promise<string> => {
+  const dialog = page.getByRole("dialog");
+  const add = async (
+    button: string,
+    label: string,
+    value: string,
+    choose?: () => Promise<unknown>,
+  ): Promise<string> => {
     await page.getByRole("button", { name: button }).click();
-    const dialog = page.getByRole("dialog");
     await dialog.getByLabel(label, { exact: true }).fill(value);
+    await choose?.();
     await dialog.getByRole("button", { name: "Add", exact: true }).click();
     const secret = await dialog.locator("code").innerText();
     await page.keyboard.press("Escape");
     await expect(dialog).toHaveCount(0);
     return secret;
   };
-  const headers = { Authorization: `Bearer ${await add("New API key", "Name", "shop")}` };
-  const status = async () => (await fetch(`${server.url}/api/send/suppressions`, { headers })).status;
-  expect(await status()).toBe(200);
-  expect(await add("New webhook", "URL", "https://hooks.test/mail")).toMatch(/^whsec_/);
+  const send = (key: string, path: string, body?: object): Promise<Response> =>
+    fetch(`${server.url}/api/send/${path}`, {
+      headers: { Authorization: `Bearer ${key}`, "Content-Type": "application/json" },
+      ...(body && { method: "POST", body: JSON.stringify(body) }),
+    });
+  const status = async (key: string) => (await send(key, "suppressions")).status;
+  const command = async (...words: string[]) => JSON.parse(await server.command([...words, "--json"]));
+  const shop = await add("New API key", "Name", "shop", () => dialog.getByLabel("Keep this key").check());
+  const blog = await add("New API key", "Name", "blog");
+  expect([await status(shop), await status(blog)]).toEqual([200, 200]);
+
+  const hook = "https://hooks.test/mail";
+  const vocabulary = (name: string) => dialog.getByLabel("Vocabulary", { exact: true }).selectOption(name);
+  expect(await add("New webhook", "URL", hook, () => vocabulary("Resend"))).toMatch(/^whsec_/);
+  await expect(row(page, hook)).toContainText("Resend");
+  await act(page, hook, "Change vocabulary");
+  await vocabulary("Postino");
+  await fill(page, {}, "Save");
+  const [listed] = await command("account", "webhook", "list", bob.address);
+  expect(listed).toMatchObject({ vocabulary: "postino", waiting: 0, refused: 0, last_error: null });
+
+  await page.getByRole("button", { name: "Suppress a recipient" }).click();
+  await fill(page, { Address: "Gone@remote.test" }, "Add");
+  await expect(row(page, "gone@remote.test")).toContainText("Added manually");
+  const file = test.info().outputPath("export.csv");
+  await writeFile(file, "Email;Origin\r\nangry@remote.test;complaint\r\n");
+  const imported = await command("account", "suppression", "add", bob.address, "--file", file);
+  expect(imported).toMatchObject({ recipients: 1, enabled: false });
+  await command("account", "reports", "discard", bob.address);
   await page.getByRole("button", { name: "Turn suppression on" }).click();
   await expect(page.getByRole("button", { name: "Turn suppression off" })).toBeVisible();
+  await expect(row(page, "angry@remote.test")).toContainText("Complaint");
+  await expect(page.getByRole("switch")).not.toBeChecked();
+  await page.getByRole("switch").click();
+  await expect(page.getByRole("switch")).toHaveAttribute("aria-checked", "true");
   await inspect(page, "application");
-  for (const name of ["shop", "https://hooks.test/mail"]) {
-    await act(page, name, "Remove");
-    await fill(page, {}, "Remove");
-    await expect(row(page, name)).toHaveCount(0);
+  await act(page, hook, "Remove");
+  await fill(page, {}, "Remove");
+  await expect(row(page, hook)).toHaveCount(0);
+
+  const schedule = async (key: string): Promise<string> => {
+    const scheduled_at = new Date(Date.now() + 3_600_000).toISOString();
+    const email = { from: bob.address, to: alice.address, subject: "Later", text: "x", scheduled_at };
+    return (await (await send(key, "emails", email)).json()).id;
+  };
+  const [ofShop, ofBlog] = [await schedule(shop), await schedule(blog)];
+  await act(page, bob.address, "Set permanent password");
+  await expect(dialog).toContainText("A new password ends these API keys: blog.");
+  await fill(page, { Password: "walnut ferry compass" }, "Save");
+  await expect(row(page, "blog")).toHaveCount(0);
+  expect([await status(shop), await status(blog)]).toEqual([200, 403]);
+  const { api_key: ended } = await command("trace", ofBlog);
+  expect(ended.name).toBe("blog");
+  expect(await command("account", "api-key", "cancel-scheduled", bob.address, ended.id)).toMatchObject({
+    cancelled: 1,
+  });
+  const state = async (id: string) => (await (await send(shop, `emails/${id}`)).json()).last_event;
+  expect([await state(ofShop), await state(ofBlog)]).toEqual(["scheduled", "canceled"]);
+
+  await command("account", "api-key", "add", bob.address, "old");
+  const reset = await command("account", "passwd", bob.address, "--one-time");
+  expect(reset.ended_api_keys).toEqual(["old"]);
+  // The user replaces that password at the login, and then changes it.
+  let [cookie, password] = ["", reset.password];
+  for (const [path, newPassword, login] of [
+    ["session", "maple harbour lantern", { address: bob.address }],
+    ["account/password", "cedar meadow anchor", {}],
+  ] as const) {
+    const response = await fetch(`${server.url}/api/${path}`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json", "X-Requested-With": "postino", Cookie: cookie },
+      body: JSON.stringify({ ...login, password, newPassword }),
+    });
+    expect(response.ok, await response.text()).toBe(true);
+    const cookies = response.headers.getSetCookie().map((field) => field.split(";")[0]);
+    [cookie, password] = [cookies.join("; "), newPassword];
+    expect(await status(shop)).toBe(200);
   }
-  expect(await status()).toBe(403);
+  const leaked = (await command("account", "api-key", "add", bob.address, "leaked")).secret;
+  await schedule(leaked);
+  const removed = await command("account", "api-key", "remove", bob.address, "leaked", "--cancel-scheduled");
+  expect(removed).toMatchObject({ scheduled: 0, cancelled: 1 });
+
+  await act(page, "shop", "Remove");
+  await dialog.getByRole("button", { name: "Remove", exact: true }).click();
+  await expect(dialog).toContainText("that will still be sent: 1.");
+  await fill(page, {}, "Cancel scheduled messages");
+  await expect(page.getByText("Scheduled messages cancelled: 1")).toBeVisible();
+  await expect(row(page, "shop")).toHaveCount(0);
+  expect(await status(shop)).toBe(403);
 });

@@ -3,6 +3,7 @@ import { messages } from "../shared/i18n";
 import type { MenuItem } from "../shared/Menu";
 import { ask, show } from "../shared/overlays";
 import { url } from "./api";
+import { EndingKeys } from "./apiKeys";
 import { CopyButton } from "./CopyButton";
 import { Checkbox } from "./Input";
 import type { Schemas } from "./types";
@@ -42,6 +43,7 @@ export function passwordReset(address: string, onDone: () => void): MenuItem {
       body: (
         <>
           <p>{own.resetting}</p>
+          <EndingKeys address={address} />
           <Checkbox label={own.revoke} name="revoke" />
         </>
       ),

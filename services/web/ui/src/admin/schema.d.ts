@@ -201,7 +201,10 @@ export interface components {
         ApiKey: {
             /** Format: int64 */
             createdAt: number;
+            id: string;
             name: string;
+            /** @description Whether the key stays when the account gets a new password. */
+            outlivesPassword: boolean;
             /**
              * Format: int64
              * @description Up to an hour behind. Null if no use is recorded.
@@ -215,6 +218,8 @@ export interface components {
         };
         Application: {
             apiKeys: components["schemas"]["ApiKey"][];
+            /** @description Whether recorded bounces and complaints are kept out of the mailbox. */
+            discardReports: boolean;
             /** @description `after` for the next suppressions; null on the last page. */
             next?: string | null;
             /** @description Whether bounces and complaints suppress their recipients. */
@@ -275,6 +280,15 @@ export interface components {
         Bucket: components["schemas"]["Counts"] & {
             /** Format: int64 */
             at: number;
+        };
+        CancelledMessages: {
+            /** Format: int64 */
+            cancelled: number;
+            /**
+             * Format: int64
+             * @description Repeat the request until this is 0.
+             */
+            remaining: number;
         };
         Cluster: {
             /** @description That of the worst shard; degraded if a node is unhealthy or full, and unavailable if a role is lost. */
@@ -575,6 +589,20 @@ export interface components {
             /** @description Of a refusal: the SMTP command. */
             stage: string;
             user: string;
+        };
+        EventBacklog: {
+            lastError?: string | null;
+            /** Format: int64 */
+            lastErrorAt?: number | null;
+            /** Format: int64 */
+            oldestAt?: number | null;
+            /**
+             * Format: int64
+             * @description Those of the waiting events that have had a failed attempt.
+             */
+            refused: number;
+            /** Format: int64 */
+            waiting: number;
         };
         /** @enum {string} */
         EventKind: "accepted" | "refused" | "deferred" | "delivered" | "bounced" | "tlsFailed" | "discarded" | "cancelled" | "complained";
@@ -937,6 +965,8 @@ export interface components {
         };
         NewApiKey: {
             name: string;
+            /** @description Keep the key when the account gets a new password. */
+            outlivesPassword?: boolean;
         };
         NewAppPassword: {
             name: string;
@@ -1021,6 +1051,7 @@ export interface components {
         };
         NewWebhook: {
             url: string;
+            vocabulary?: components["schemas"]["WebhookVocabulary"];
         };
         Node: {
             alive: boolean;
@@ -1756,6 +1787,15 @@ export interface components {
              */
             periodMs: number;
         };
+        RemovedApiKey: {
+            /** @description Null during an upgrade, while messages do not record their key. */
+            id?: string | null;
+            /**
+             * Format: int64
+             * @description The key's messages that will still be sent. Null if unknown.
+             */
+            scheduled?: number | null;
+        };
         Rename: {
             /** @description The new address or domain. */
             to: string;
@@ -1790,6 +1830,9 @@ export interface components {
             /** @description It has work and makes no progress. */
             stalled: boolean;
             voter: boolean;
+        };
+        ReportDelivery: {
+            discard: boolean;
         };
         Reporter: {
             /** Format: int64 */
@@ -2004,7 +2047,7 @@ export interface components {
             address: string;
             /** Format: int64 */
             createdAt: number;
-            /** @description `bounce` stops all mail to the address, and `complaint` only bulk mail. */
+            /** @description `bounce` and `manual` stop all mail to the address, and `complaint` only bulk mail. */
             reason: string;
         };
         SuppressionSwitch: {
@@ -2103,12 +2146,22 @@ export interface components {
             until?: number | null;
         };
         Webhook: {
+            backlog?: components["schemas"]["EventBacklog"] | null;
             /** Format: int64 */
             createdAt: number;
             id: string;
             /** @description Without its query. */
             url: string;
+            vocabulary: components["schemas"]["WebhookVocabulary"];
         };
+        WebhookChange: {
+            vocabulary: components["schemas"]["WebhookVocabulary"];
+        };
+        /**
+         * @description The names and formats in a webhook's events.
+         * @enum {string}
+         */
+        WebhookVocabulary: "postino" | "resend";
         Zone: {
             hostname: string;
             notes: string[];

@@ -60,12 +60,17 @@ account app-password revoke: DELETE /accounts/{address}/app-passwords/{name}
 account api-key add: POST /accounts/{address}/api-keys
 account api-key list: GET /accounts/{address}/application
 account api-key remove: DELETE /accounts/{address}/api-keys/{name}
+account api-key cancel-scheduled: DELETE /accounts/{address}/scheduled-by-key/{id}
+account reports keep: PUT /accounts/{address}/report-delivery
+account reports discard: PUT /accounts/{address}/report-delivery
+account webhook set: PATCH /accounts/{address}/webhooks/{id}
 account webhook add: POST /accounts/{address}/webhooks
 account webhook list: GET /accounts/{address}/application
 account webhook remove: DELETE /accounts/{address}/webhooks/{id}
 account suppression on: PUT /accounts/{address}/suppression
 account suppression off: PUT /accounts/{address}/suppression
 account suppression list: GET /accounts/{address}/application
+account suppression add: PUT /accounts/{address}/suppressions/{recipient}
 account suppression lift: DELETE /accounts/{address}/suppressions/{recipient}
 account forward set: PUT /accounts/{address}/forwarding
 account forward show: GET /accounts/{address}/details

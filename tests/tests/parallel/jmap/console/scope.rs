@@ -102,6 +102,8 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /accounts/{address}/application",
         "DELETE /accounts/{address}/api-keys/{name}",
         "DELETE /accounts/{address}/webhooks/{id}",
+        "DELETE /accounts/{address}/scheduled-by-key/{id}",
+        "PUT /accounts/{address}/suppressions/{recipient}",
         "DELETE /accounts/{address}/suppressions/{recipient}",
         "GET /accounts/{address}/scripts",
         "GET /accounts/{address}/scripts/{name}",
@@ -154,6 +156,14 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         (
             "PUT /accounts/{address}/suppression",
             json!({"enabled": true}),
+        ),
+        (
+            "PATCH /accounts/{address}/webhooks/{id}",
+            json!({"vocabulary": "resend"}),
+        ),
+        (
+            "PUT /accounts/{address}/report-delivery",
+            json!({"discard": true}),
         ),
         ("PUT /accounts/{address}/scripts/{name}", source.clone()),
         ("PUT /accounts/{address}/active-script", named.clone()),

@@ -8,6 +8,7 @@ export interface ConsoleTexts extends SharedTexts {
   accountsPage: typeof import("../pages/Accounts").own;
   administratorsPage: typeof import("../pages/Administrators").own;
   aliasesPage: typeof import("../pages/Aliases").own;
+  apiKeys: typeof import("../apiKeys").own;
   apiPage: typeof import("../pages/Api").own;
   applicationPage: typeof import("../pages/Application").own;
   archivePage: typeof import("../pages/Archive").own;

@@ -150,7 +150,7 @@ export function Account({ address }: { address: string }): JSX.Element {
             </section>
             <OwnerShares key={`shares ${account.disabled}`} owner={address} />
             {account.logins && <AccountLogins address={address} logins={account.logins} onDone={details.reload} />}
-            {!account.shared && <Application key={`application ${account.disabled}`} address={address} />}
+            {!account.shared && <Application key={`application ${account.disabled}`} account={account} />}
             <DeletedMail address={address} onDone={details.reload} />
           </>
         )}

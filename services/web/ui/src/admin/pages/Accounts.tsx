@@ -10,6 +10,7 @@ import { common } from "../../shared/messages";
 import { ask, toast, toastError } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { isGlobal, may, url, usePaged } from "../api";
+import { EndingKeys } from "../apiKeys";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
@@ -66,6 +67,7 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
       body: (
         <>
           <DirectoryWarning address={address} />
+          <EndingKeys address={address} />
           <Input label={common.password} name="password" kind="password" />
           <Checkbox label={own.revoke} name="revoke" />
         </>

@@ -170,6 +170,21 @@ export const roomZone: ConsoleTexts["roomZone"] = {
   hint: "Vale per le prenotazioni di un giorno intero. Senza fuso, si usa quello dell’altra prenotazione.",
 };
 
+export const apiKeys: ConsoleTexts["apiKeys"] = {
+  removal: "Le applicazioni che usano questa chiave non potranno più inviare.",
+  alsoCancel: "Annulla anche i suoi messaggi programmati",
+  cancel: "Annulla i messaggi programmati",
+  removed: (name) => `Chiave rimossa: ${name}`,
+  scheduled: (number) => `Messaggi programmati di questa chiave che saranno comunque inviati: ${number}.`,
+  uncounted: "Questa chiave potrebbe avere ancora messaggi programmati.",
+  later: "Per annullarli in seguito, esegui:",
+  unrecorded:
+    "Finché l’aggiornamento non è completo, i messaggi non registrano la loro chiave. Controlla la posta programmata nella coda.",
+  cancelled: (number) => `Messaggi programmati annullati: ${number}`,
+  ending: (names) => `Una nuova password revoca queste chiavi API: ${names}.`,
+  unknown: "Una nuova password potrebbe revocare delle chiavi API. L’elenco non è disponibile.",
+};
+
 export const applicationPage: ConsoleTexts["applicationPage"] = {
   title: "Posta delle applicazioni",
   keys: "Chiavi API",
@@ -177,7 +192,10 @@ export const applicationPage: ConsoleTexts["applicationPage"] = {
   addKey: "Nuova chiave API",
   keyOnce:
     "Copia subito questa chiave: non potrà essere mostrata di nuovo. Può inviare a nome dell’account, ma non leggerne la posta.",
-  keyRemoval: "Le applicazioni che usano questa chiave non potranno più inviare.",
+  outlive: "Mantieni questa chiave quando cambia la password",
+  onPassword: "Dopo una nuova password",
+  stays: "Resta valida",
+  ends: "Viene revocata",
   created: "Creazione",
   used: "Ultimo uso",
   webhooks: "Webhook",
@@ -186,6 +204,17 @@ export const applicationPage: ConsoleTexts["applicationPage"] = {
   url: "URL",
   secretOnce: "Copia subito questo segreto di firma: non potrà essere mostrato di nuovo.",
   webhookRemoval: "Gli eventi in attesa per questo webhook saranno eliminati.",
+  vocabulary: "Vocabolario",
+  vocabularyHint:
+    "Con quello di Resend, solo un indirizzo inesistente dà un mancato recapito permanente e gli orari hanno i millisecondi.",
+  setVocabulary: "Cambia il vocabolario",
+  waiting: "Eventi in attesa",
+  unknown: "Sconosciuto",
+  refused: (number) => `Rifiutati: ${number}`,
+  oldest: (time) => `Il più vecchio: ${time}`,
+  lastError: "Ultimo errore",
+  keepReports: "Recapita anche nella casella i mancati recapiti e i reclami registrati",
+  addSuppression: "Sopprimi un destinatario",
   suppressions: "Destinatari soppressi",
   noSuppressions: "Nessun destinatario è soppresso.",
   turnOn: "Attiva la soppressione",
@@ -194,6 +223,7 @@ export const applicationPage: ConsoleTexts["applicationPage"] = {
   reason: "Motivo",
   bounce: "Mancato recapito: non riceve posta",
   complaint: "Reclamo: non riceve invii di massa",
+  manual: "Aggiunto a mano: non riceve posta",
   lifting: "Le applicazioni potranno di nuovo inviare a questo destinatario.",
   next: "Pagina successiva",
 };
