@@ -5,8 +5,8 @@ use std::sync::Arc;
 use postino_proto::ingress::v1::submission_server::{Submission, SubmissionServer};
 use postino_proto::ingress::v1::submit_request::Step;
 use postino_proto::ingress::v1::{
-    CheckSenderRequest, CheckSenderResponse, GetLimitsRequest, SubmissionLimits, SubmitRequest,
-    SubmitResponse,
+    CheckSenderRequest, CheckSenderResponse, GetLimitsRequest, SubmissionLimits, SubmitBegin,
+    SubmitRequest, SubmitResponse,
 };
 use postino_proto::routing::v1 as routing;
 use postino_telemetry::{Role, role};
@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tracing::Instrument;
 
 use crate::server::Server;
-use crate::session::Delegated;
+use crate::session::{Delegated, refused_recipients};
 
 /// The gRPC service of the ingress role.
 #[derive(Clone)]
@@ -60,6 +60,14 @@ impl Submission for SubmissionService {
                 .is_some();
         }
         Ok(Response::new(CheckSenderResponse { allowed }))
+    }
+
+    async fn check_recipients(
+        &self,
+        request: Request<SubmitBegin>,
+    ) -> Result<Response<SubmitResponse>, Status> {
+        let refusals = refused_recipients(&self.0, request.into_inner()).await;
+        Ok(Response::new(SubmitResponse { refusals }))
     }
 
     async fn submit(

@@ -30,6 +30,15 @@ pub(super) struct Delegation {
     pub(super) traceparent: String,
     /// An encoded `SentMessage` for the commit that accepts the message, or empty.
     pub(super) application: Bytes,
+    /// A recipient's mailbox is full, so quotas are left to the queue.
+    awaits_room: bool,
+}
+
+impl Session {
+    /// See `Envelope.awaits_room`.
+    pub(super) fn awaits_room(&self) -> bool {
+        self.delegation.as_ref().is_some_and(|it| it.awaits_room)
+    }
 }
 
 /// A session, and the replies that it has sent.
@@ -86,6 +95,7 @@ impl Delegated {
             release_ms: begin.release_ms,
             traceparent: begin.traceparent.clone(),
             application: begin.application.clone(),
+            awaits_room: false,
         }));
         Some(Self {
             session,
@@ -113,7 +123,7 @@ impl Delegated {
         }
         let mut refusals = Vec::new();
         for (index, recipient) in (0..).zip(&begin.recipients) {
-            let reply = self.command(line("RCPT TO", recipient)).await;
+            let reply = self.recipient(recipient).await;
             if !reply.is_positive() {
                 refusals.push(refusal(RefusalSubject::Recipient, index, &reply));
             }
@@ -127,6 +137,17 @@ impl Delegated {
             refusals.extend((!reply.is_positive()).then(|| refusal(subject, 0, &reply)));
         }
         Ok(refusals)
+    }
+
+    /// An application cannot retry for one recipient, so a full mailbox does not refuse its message.
+    async fn recipient(&mut self, path: &Path) -> Reply {
+        let reply = self.command(line("RCPT TO", path)).await;
+        let is_full = reply.status() == Some(EnhancedStatus::temporary(2, 2));
+        match &mut self.session.delegation {
+            Some(it) if is_full && !it.application.is_empty() => it.awaits_room = true,
+            _ => return reply,
+        }
+        self.command(line("RCPT TO", path)).await
     }
 
     /// Sends the chunks by `BDAT`, and returns the last reply.
@@ -201,7 +222,7 @@ fn line(command: &str, path: &Path) -> Result<String, Reply> {
     Ok(line)
 }
 
-fn refusal(subject: RefusalSubject, recipient: u32, reply: &Reply) -> Refusal {
+pub(super) fn refusal(subject: RefusalSubject, recipient: u32, reply: &Reply) -> Refusal {
     Refusal {
         subject: subject.into(),
         recipient,

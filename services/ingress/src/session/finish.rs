@@ -114,6 +114,7 @@ impl Finish<'_> {
             eight_bit,
             accepted_ms,
             release_ms: self.session.release_ms(),
+            awaits_room: self.session.awaits_room(),
             spam: self.spam,
             assessment: Some(self.assessment.clone()),
             screening: Some(self.screening),

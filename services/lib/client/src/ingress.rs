@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures::Stream;
 use postino_proto::ingress::v1::submission_client::SubmissionClient;
 use postino_proto::ingress::v1::{
-    CheckSenderRequest, GetLimitsRequest, SubmissionLimits, SubmitRequest, SubmitResponse,
+    CheckSenderRequest, GetLimitsRequest, SubmissionLimits, SubmitBegin, SubmitRequest,
+    SubmitResponse,
 };
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,8 @@ use crate::{CallError, Channel, Channels};
 /// The time to find an ingress process that answers, and the timeout for one of them.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout for the recipients of a batch.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for a message, with its filters.
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -104,6 +107,16 @@ impl Submitter {
             .stub
             .check_sender(CheckSenderRequest { account, address });
         Ok(answer(call, CONNECT_TIMEOUT).await?.allowed)
+    }
+
+    /// The refusals that an application's message would get for its recipients.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn check_recipients(
+        &mut self,
+        begin: SubmitBegin,
+    ) -> Result<SubmitResponse, CallError> {
+        answer(self.stub.check_recipients(begin), CHECK_TIMEOUT).await
     }
 
     /// Submits a message. The call is never repeated; after an error, only the store knows the outcome.

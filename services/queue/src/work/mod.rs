@@ -6,6 +6,7 @@ mod conclusion;
 pub(crate) mod group;
 pub(crate) mod local;
 pub mod outcome;
+mod quota;
 pub(crate) mod record;
 pub(crate) mod result;
 pub mod state;
@@ -366,10 +367,7 @@ impl Desk {
     async fn attempt(&self, job: &Job<'_>, group: &Group, turn: Turn, tenure: &Tenure) -> Delivery {
         let end = match group {
             Group::Local { shard, recipients } => {
-                let calls = &job.node_calls;
-                self.local
-                    .deliver(job.letter, *shard, recipients, calls)
-                    .await
+                self.deliver_locally(job, *shard, recipients).await
             }
             Group::Remote { domain, recipients } if !job.has_seat => {
                 let remote = &self.remote;

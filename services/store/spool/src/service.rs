@@ -511,6 +511,7 @@ fn letter_command(
 ) -> Result<AcceptCommand, Status> {
     let mut envelope = required(envelope, "the envelope")?;
     envelope.bulk = envelope.bulk && context.shards.level(id.shard()) >= levels::BULK_CLASS;
+    envelope.awaits_room &= context.shards.level(id.shard()) >= levels::APPLICATION_EVENTS;
     let recipients = u32::try_from(envelope.recipients.len()).unwrap_or(u32::MAX);
     let limit = context.config.recipients_limit as usize;
     if recipients == 0 || counted_recipients(&envelope) > limit {
@@ -539,6 +540,7 @@ fn letter_command(
             && envelope.expanded_from.is_empty()
             && envelope.child_of.is_empty()
             && !is_treated
+            && !envelope.awaits_room
             && !postino_proto::probe::has_sent(&envelope)
         {
             local.push(DeliverTarget {

@@ -168,6 +168,14 @@ impl Known {
             let state = self.states.get(&index);
             let status = state.map_or(RecipientStatus::Delivered, RecipientState::status);
             match (&target.local, state) {
+                // The sender may know that the mailbox is full: RCPT would have said so.
+                (Some(_), Some(state))
+                    if envelope.awaits_room
+                        && status != RecipientStatus::Delivered
+                        && state.record().status == "4.2.2" =>
+                {
+                    return self.remote(state);
+                }
                 (Some(_), _) => mailboxes.push(status),
                 (None, Some(state)) if target.address == named => return self.remote(state),
                 // Without an attempt, the state says nothing of the forwarding target.

@@ -1,0 +1,65 @@
+//! Defers the copies for full mailboxes, if ingress has accepted the message despite one.
+
+use futures::future::try_join_all;
+use postino_proto::store::v1::Letter;
+use postino_types::{EnhancedStatus, Scope};
+
+use super::group::{GroupEnd, recipient};
+use super::result::RecipientResult;
+use super::{Desk, Job};
+use crate::ports::CallError;
+use crate::remote::sites::Postponed;
+
+impl Desk {
+    /// Delivers to mailboxes of one shard.
+    pub(super) async fn deliver_locally(
+        &self,
+        job: &Job<'_>,
+        shard: u32,
+        recipients: &[u32],
+    ) -> GroupEnd {
+        let letter = job.letter;
+        if letter.envelope.as_ref().is_some_and(|it| it.awaits_room) {
+            return Box::pin(self.deliver_within_quota(letter, shard, recipients)).await;
+        }
+        let calls = &job.node_calls;
+        self.local.deliver(letter, shard, recipients, calls).await
+    }
+
+    async fn deliver_within_quota(
+        &self,
+        letter: &Letter,
+        shard: u32,
+        recipients: &[u32],
+    ) -> GroupEnd {
+        let checks = recipients.iter().map(|it| self.deferral(letter, *it));
+        let Ok(deferrals) = try_join_all(checks).await else {
+            return GroupEnd::postponed(Postponed::briefly(self.internal_retry));
+        };
+        let checked = recipients.iter().zip(&deferrals);
+        let open = checked.filter(|(_, deferral)| deferral.is_none());
+        let open: Vec<u32> = open.map(|(index, _)| *index).collect();
+        // A node's shared call would include the full mailboxes.
+        let mut end = match open.is_empty() {
+            true => GroupEnd::results(Vec::new()),
+            false => self.local.deliver(letter, shard, &open, &[]).await,
+        };
+        end.results.extend(deferrals.into_iter().flatten());
+        end
+    }
+
+    /// Asks about the address that the client has named, so that the rules are those of RCPT.
+    async fn deferral(
+        &self,
+        letter: &Letter,
+        index: u32,
+    ) -> Result<Option<RecipientResult>, CallError> {
+        let Some(named) = recipient(letter, index).filter(|it| !it.original.is_empty()) else {
+            return Ok(None);
+        };
+        let refusal = self.notifier.routing.refusal(&named.original, letter.size);
+        let full = Some(EnhancedStatus::temporary(2, 2));
+        let reply = refusal.await?.filter(|it| it.status() == full);
+        Ok(reply.map(|it| RecipientResult::ours(index, &it).with_scope(Scope::Recipient)))
+    }
+}
