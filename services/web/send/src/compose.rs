@@ -1,15 +1,14 @@
 //! Checks a new message, and writes it as MIME by way of a JMAP Email object.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use axum::http::StatusCode;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use postino_jmap::{Object, SetError};
 use postino_jmap_email::{Defaults, Draft};
-use postino_message::{
-    ContentType, fields, first_field, format_date, media_type_of, parse_date, replace_controls,
-};
-use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
+use postino_message::{ContentType, fields, first_field, media_type_of, replace_controls};
+use postino_proto::application::MAX_RECIPIENTS;
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
 use postino_types::EmailAddress;
@@ -17,31 +16,21 @@ use serde_json::{Value, json};
 
 use crate::address::Mailbox;
 use crate::error::ApiError;
-use crate::request::{Addresses, Attachment, Email, Tag, items};
-use crate::time;
+use crate::request::{Addresses, Attachment, Content, Email, Tag, items};
+use crate::{custom_fields, text_part, time};
 
 /// Bytes of a tag's name or value.
 const MAX_TAG: usize = 256;
 /// Bytes of the subject in the message's row. The header has all of it.
 const STORED_SUBJECT: usize = 1000;
-/// RFC 5322 section 2.1.1.
-const MAX_LINE: usize = 998;
-/// Header fields that `headers` cannot set, besides `Content-*`.
-const RESERVED: [&str; 9] = [
-    "From",
-    "Sender",
-    "To",
-    "Cc",
-    "Bcc",
-    "Subject",
-    "MIME-Version",
-    "Return-Path",
-    REFERENCE_FIELD,
-];
+/// Bytes of the largest HTML body that gets a text part. The memory of a request has room for that text.
+const MAX_DERIVED: usize = 4 << 20;
+/// Bytes that are left free for the header fields that are added after this.
+const LATER_FIELDS: usize = 4096;
 
 /// A message that is ready to be submitted under any queue id.
 pub(crate) struct Message {
-    /// Without the queue id, the account and the idempotency key.
+    /// Without the queue id, the account and its keys.
     pub(crate) row: SentMessage,
     pub(crate) sender: EmailAddress,
     /// Without the reference field.
@@ -51,7 +40,8 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    pub(crate) fn compose(email: Email, now_ms: u64) -> Result<Self, ApiError> {
+    /// `limit` is the largest message, in bytes.
+    pub(crate) fn compose(email: Email, now_ms: u64, limit: usize) -> Result<Self, ApiError> {
         if email.template.is_some() {
             return Err(ApiError::unsupported("template"));
         }
@@ -71,17 +61,21 @@ impl Message {
         let scheduled_at = scheduled_at.map(|it| time::release_ms(it, now_ms));
         let release_ms = scheduled_at.transpose()?.flatten();
 
-        let mut object = bodies(email.text, email.html)?;
-        let blobs = attach(&mut object, items(email.attachments))?;
-        for (name, value) in email.headers.map(|it| it.0).unwrap_or_default() {
-            let (property, value) = custom_field(&name, value)?;
-            object.insert(property, value);
-        }
+        let html = email.html.as_deref().unwrap_or_default();
+        let (attachments, blobs) = attach(items(email.attachments), html)?;
+        let derived =
+            (email.text.is_none() && html.len() <= MAX_DERIVED).then(|| text_part::derive(html));
+        let derived = derived.filter(|it| !it.is_empty());
+        let is_derived = derived.is_some();
+        let mut object = bodies(email.text.or(derived), email.html)?;
+        object.insert("attachments".into(), attachments);
         object.insert("from".into(), address_list(std::slice::from_ref(&from)));
         object.insert("to".into(), address_list(&to));
         object.insert("cc".into(), address_list(&cc));
         object.insert("replyTo".into(), address_list(&reply_to));
         object.insert("subject".into(), subject.as_str().into());
+        let headers = email.headers.map(|it| it.0).unwrap_or_default();
+        let headers = custom_fields::add(&mut object, headers, &from, &reply_to)?;
 
         let mut random = [0; 32];
         getrandom::fill(&mut random).map_err(ApiError::unavailable)?;
@@ -93,9 +87,17 @@ impl Message {
             unique: &unique,
             domain: from.address.domain().as_str(),
         };
-        let content = Draft::parse(&object)
-            .map_err(refused)?
-            .write(&blobs, defaults);
+        let write = |object: &Object| Draft::parse(object).map(|it| it.write(&blobs, defaults));
+        let mut content = write(&object).map_err(refused)?;
+        if is_derived && content.len() + LATER_FIELDS > limit {
+            drop(content);
+            object.remove("textBody");
+            content = write(&object).map_err(refused)?;
+        }
+        if content.len() > limit {
+            let text = format!("The encoded message must not exceed {limit} bytes.");
+            return Err(ApiError::refused(StatusCode::PAYLOAD_TOO_LARGE, text));
+        }
 
         let message_id = first_field(&content, "Message-ID");
         let message_id = message_id.map(|it| String::from_utf8_lossy(&it.unfolded()).into_owned());
@@ -105,6 +107,7 @@ impl Message {
             reply_to: reply_to.iter().map(|it| it.address.to_string()).collect(),
             recipients: recipients([(Field::To, to), (Field::Cc, cc), (Field::Bcc, bcc)])?,
             tags: tags(items(email.tags))?,
+            headers,
             created_ms: now_ms,
             release_ms: release_ms.unwrap_or(0),
             reference: Bytes::copy_from_slice(reference),
@@ -137,7 +140,7 @@ fn mailboxes(field: &str, list: Option<Addresses>) -> Result<Vec<Mailbox>, ApiEr
         .collect()
 }
 
-fn address_list(list: &[Mailbox]) -> Value {
+pub(crate) fn address_list(list: &[Mailbox]) -> Value {
     let object = |it: &Mailbox| json!({"name": it.name, "email": it.address.to_string()});
     list.iter().map(object).collect()
 }
@@ -165,13 +168,20 @@ fn recipients(lists: [(Field, Vec<Mailbox>); 3]) -> Result<Vec<SentRecipient>, A
 }
 
 fn tags(list: Vec<Tag>) -> Result<Vec<SentTag>, ApiError> {
-    let is_valid = |it: &Tag| (1..=MAX_TAG).contains(&it.name.len()) && it.value.len() <= MAX_TAG;
-    if !list.iter().all(is_valid) {
+    let stored = |tag: Tag| {
+        let (name, value) = match (tag.name, tag.value, tag.symfony) {
+            (Some(name), Some(value), None) => (name, value),
+            (None, None, Some(value)) => ("X-Tag".to_owned(), value),
+            _ => return None,
+        };
+        let is_valid = (1..=MAX_TAG).contains(&name.len()) && value.len() <= MAX_TAG;
+        is_valid.then_some(SentTag { name, value })
+    };
+    let tags: Option<_> = list.into_iter().map(stored).collect();
+    tags.ok_or_else(|| {
         let text = format!("Each of `tags` needs a name and a value of at most {MAX_TAG} bytes.");
-        return Err(ApiError::invalid(text));
-    }
-    let stored = |Tag { name, value }| SentTag { name, value };
-    Ok(list.into_iter().map(stored).collect())
+        ApiError::invalid(text)
+    })
 }
 
 /// An Email object with these bodies. An empty body is left out beside another.
@@ -194,26 +204,34 @@ fn bodies(text: Option<String>, html: Option<String>) -> Result<Object, ApiError
     Ok(object)
 }
 
-/// Adds the attachments to an Email object, and returns their contents by blob id.
-fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, Bytes>, ApiError> {
+/// The `attachments` of an Email object, and their contents by blob id.
+fn attach(list: Vec<Attachment>, html: &str) -> Result<(Value, HashMap<String, Bytes>), ApiError> {
     let (mut parts, mut blobs) = (Vec::new(), HashMap::new());
+    let mut embedded = embedded(&list, html);
     for attachment in list {
         if attachment.path.is_some() {
             return Err(ApiError::unsupported("path"));
         }
         let content = attachment
             .content
-            .ok_or_else(|| ApiError::missing("content"))?
-            .0;
+            .ok_or_else(|| ApiError::missing("content"))?;
         let (id, name) = (
             parts.len().to_string(),
             filled(attachment.filename.as_deref()),
         );
         let media_type = filled(attachment.content_type.as_deref());
         let media_type = media_type.or_else(|| name.and_then(media_type_of));
-        let charset = media_type.and_then(|it| charset_of(it, &content));
+        let (media_type, content) = match content {
+            Content::Bytes(bytes) => (media_type.map(str::to_owned), bytes),
+            Content::Text(text) => (Some(calendar_type(media_type, &text)?), text.into_bytes()),
+        };
+        let charset = media_type
+            .as_deref()
+            .and_then(|it| charset_of(it, &content));
         let cid = filled(attachment.content_id.as_deref());
-        let cid = cid.map(|it| it.trim_matches(['<', '>']));
+        let cid = cid.or_else(|| name.filter(|it| embedded.remove(*it)));
+        // Laravel's default is the file name, which may have spaces.
+        let cid = cid.map(|it| it.trim_matches(['<', '>']).replace(' ', "%20"));
         parts.push(json!({
             "blobId": id,
             "name": name.map(replace_controls),
@@ -223,8 +241,45 @@ fn attach(object: &mut Object, list: Vec<Attachment>) -> Result<HashMap<String, 
         }));
         blobs.insert(id, Bytes::from(content));
     }
-    object.insert("attachments".into(), Value::Array(parts));
-    Ok(blobs)
+    Ok((Value::Array(parts), blobs))
+}
+
+/// The file names that the HTML uses as content ids, unless an attachment has that id. Symfony sends no ids.
+fn embedded<'a>(list: &[Attachment], html: &'a str) -> HashSet<&'a str> {
+    let names = list.iter().filter_map(|it| it.filename.as_deref());
+    let mut names: HashSet<_> = names.collect();
+    for id in list.iter().filter_map(|it| it.content_id.as_deref()) {
+        names.remove(id.trim_matches(['<', '>']));
+    }
+    if names.is_empty() {
+        return HashSet::new();
+    }
+    let is_end = |it: char| !it.is_ascii_graphic() || "\"'<>)".contains(it);
+    let ids = html
+        .split("cid:")
+        .skip(1)
+        .filter_map(|it| it.split(is_end).next());
+    ids.filter(|it| names.contains(it)).collect()
+}
+
+/// The type of an attachment that is not Base64. Laravel sends calendars so, and drops the `method` parameter
+/// that makes them invitations (RFC 6047 section 2.4).
+fn calendar_type(media_type: Option<&str>, text: &str) -> Result<String, ApiError> {
+    let given = replace_controls(media_type.unwrap_or_default());
+    let parsed = ContentType::parse(given.as_bytes());
+    let Some(parsed) = parsed.filter(|it| it.media == "text" && it.subtype == "calendar") else {
+        return Err(ApiError::invalid(
+            "`attachments`: `content`: the text is not Base64.",
+        ));
+    };
+    let method = text.lines().find_map(|it| it.strip_prefix("METHOD:"));
+    let method = method.filter(|it| it.bytes().all(|byte| byte.is_ascii_alphabetic()));
+    Ok(
+        match method.filter(|_| parsed.parameter("method").is_none()) {
+            Some(method) => format!("{given}; method={method}"),
+            None => given,
+        },
+    )
 }
 
 /// The charset that an attachment's type names, or else UTF-8 for a text that is valid in it.
@@ -234,79 +289,6 @@ fn charset_of(media_type: &str, content: &[u8]) -> Option<String> {
         let is_utf8 = parsed.media == "text" && std::str::from_utf8(content).is_ok();
         is_utf8.then(|| "utf-8".to_owned())
     })
-}
-
-/// The JMAP property and value of a custom header field. A value that is not ASCII is encoded (RFC 2047).
-fn custom_field(name: &str, value: String) -> Result<(String, Value), ApiError> {
-    let is_name = |byte: u8| byte.is_ascii_graphic() && byte != b':';
-    let is_reserved = RESERVED.iter().any(|it| it.eq_ignore_ascii_case(name))
-        || name.to_ascii_lowercase().starts_with("content-");
-    let fault = if name.is_empty() || !name.bytes().all(is_name) {
-        "is not a field name"
-    } else if is_reserved {
-        "is set by the server"
-    } else if value.contains(|c: char| c.is_control() && c != '\t') {
-        "has a line break or another control character"
-    } else if name.eq_ignore_ascii_case("Date") {
-        match date(&value) {
-            Some(date) => return Ok((format!("header:{name}"), format!(" {date}").into())),
-            None => "must be a date such as Tue, 24 Nov 2026 14:32:18 +0000",
-        }
-    } else if value.is_ascii() {
-        let mut value = format!(" {value}");
-        if name.len() + 1 + value.len() > MAX_LINE {
-            // Between the message ids or URLs of a list.
-            value = format!(" {}", value.trim_start().replace(" <", "\r\n <"));
-        }
-        return Ok((format!("header:{name}"), value.into()));
-    } else if name.eq_ignore_ascii_case("List-Id")
-        && let Some((phrase, id)) = value.strip_suffix('>').and_then(|it| it.rsplit_once('<'))
-        && id.is_ascii()
-    {
-        // Only the phrase may be encoded (RFC 2919 section 3), as in an address.
-        let list = json!([{"name": phrase.trim().trim_matches('"'), "email": id}]);
-        return Ok((format!("header:{name}:asAddresses"), list));
-    } else if name.eq_ignore_ascii_case("Reply-To") {
-        match reply_addresses(&value) {
-            Some(list) => return Ok((format!("header:{name}:asAddresses"), address_list(&list))),
-            None => "must be a list of addresses",
-        }
-    } else {
-        let property = format!("header:{name}:asText");
-        // A field with a syntax of its own, such as References, has no text form.
-        let probe = Object::from_iter([(property.clone(), Value::from("a"))]);
-        if Draft::parse(&probe).is_ok() {
-            return Ok((property, value.into()));
-        }
-        "must be ASCII"
-    };
-    Err(ApiError::invalid(format!("`{name}` in `headers` {fault}.")))
-}
-
-/// A date in the form of RFC 5322 section 3.3. The parser takes an unknown zone for UTC, so the zone is checked here.
-fn date(value: &str) -> Option<String> {
-    let mut words = value.split('(').next()?.split_whitespace();
-    let (zone, time) = (words.next_back()?, words.next_back()?);
-    let is_offset =
-        |digits: &str| digits.len() == 4 && digits.bytes().all(|it| it.is_ascii_digit());
-    let is_zone = matches!(zone, "GMT" | "UT" | "UTC")
-        || zone.strip_prefix(['+', '-']).is_some_and(is_offset);
-    let date = parse_date(value.as_bytes())?;
-    (is_zone && time.contains(':')).then(|| format_date(date))
-}
-
-/// The addresses of a Reply-To value, if it has any and all are valid.
-fn reply_addresses(value: &str) -> Option<Vec<Mailbox>> {
-    let header = format!("Reply-To: {value}\r\n\r\n");
-    let field = first_field(header.as_bytes(), "Reply-To")?;
-    let mut list = Vec::new();
-    for it in postino_jmap_email::header::address_list(&field) {
-        list.push(Mailbox {
-            name: it.name.unwrap_or_default(),
-            address: it.email.parse().ok()?,
-        });
-    }
-    (!list.is_empty()).then_some(list)
 }
 
 /// Names the request's field instead of the JMAP property.
@@ -339,11 +321,95 @@ mod tests {
         for (name, value) in changes.as_object().expect("an object") {
             email[name] = value.clone();
         }
-        Message::compose(parse(email.to_string().as_bytes())?, 1000)
+        Message::compose(parse(email.to_string().as_bytes())?, 1000, usize::MAX)
     }
 
     fn field(message: &Message, name: &str) -> Option<String> {
         first_field(&message.content, name).map(|it| it.decoded())
+    }
+
+    fn assert_contains(message: &Message, expected: &[&str]) {
+        let text = String::from_utf8_lossy(&message.content);
+        for expected in expected {
+            assert!(text.contains(expected), "{expected} in {text}");
+        }
+    }
+
+    #[test]
+    fn laravel_sends_empty_arrays_and_calendars_as_text() {
+        let calendar = "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nEND:VCALENDAR\r\n";
+        let mut changes = json!({
+            "from": "\"Shop\" <a@b.test>", "to": ["c@d.test"], "cc": [], "bcc": [], "reply_to": [],
+            "headers": [], "html": "<p>T</p>", "text": null, "attachments": [],
+        });
+        assert!(
+            compose(changes.clone())
+                .expect("a message")
+                .row
+                .headers
+                .is_empty()
+        );
+        changes["headers"] = json!({
+            "Return-Path": "<a@b.test>", "X-Tag": "a", "X-Metadata-note": "=?utf-8?Q?=C3=A8?=\r\n =?utf-8?Q?=C3=A9?=",
+        });
+        changes["attachments"] = json!([
+            {"content_type": "text/calendar", "content": calendar, "filename": "invite.ics"},
+            {"content_type": "image/png", "content": "aGk=", "filename": "a b.png", "content_id": "a b.png"},
+        ]);
+        let message = compose(changes).expect("a message");
+        assert_eq!(field(&message, "X-Metadata-note").as_deref(), Some("èé"));
+        assert_eq!(field(&message, "Return-Path"), None);
+        let encoded = data_encoding::BASE64.encode(calendar.as_bytes());
+        assert_contains(
+            &message,
+            &["method=\"REQUEST\"", &encoded, "Content-ID: <a%20b.png>"],
+        );
+    }
+
+    #[test]
+    fn symfony_repeats_addresses_in_headers_and_has_no_content_ids() {
+        let changes = json!({
+            "from": "Shop, Inc. <a@b.test>", "reply_to": "e@d.test", "html": "<img src=\"cid:logo.png\">",
+            "headers": {"Reply-To": "Eve <e@d.test>, f@d.test", "Sender": "\"Shop, Inc.\" <a@b.test>"},
+            "tags": [{"X-Tag": "receipt"}],
+            "attachments": [{"filename": "logo.png", "content": "aGk="}, {"filename": "logo", "content": "aGk="}],
+        });
+        let message = compose(changes).expect("a message");
+        let reply_to = field(&message, "Reply-To");
+        assert_eq!(reply_to.as_deref(), Some("Eve <e@d.test>, f@d.test"));
+        assert_eq!(field(&message, "Sender"), None);
+        let tag = &message.row.tags[0];
+        assert_eq!((&*tag.name, &*tag.value), ("X-Tag", "receipt"));
+        assert_contains(&message, &["multipart/related", "Content-ID: <logo.png>"]);
+        let text = String::from_utf8_lossy(&message.content);
+        assert_eq!(text.matches("Content-ID").count(), 1);
+    }
+
+    #[test]
+    fn long_metadata_is_folded_in_the_message_and_stored_whole() {
+        let value = format!("{{{}\"z\":  1}}", "\"key\": \"value\", ".repeat(200));
+        let message = compose(json!({"headers": {"X-Metadata": value}})).expect("a message");
+        assert_eq!(field(&message, "X-Metadata").as_ref(), Some(&value));
+        let name = "X-Metadata".to_owned();
+        assert_eq!(message.row.headers, [SentTag { name, value }]);
+    }
+
+    #[test]
+    fn html_gets_a_text_part_unless_that_is_declined_or_does_not_fit() {
+        let has_text = |text: Value, html: &str, limit| {
+            let email = json!({"from": "a@b.test", "to": "c@d.test", "subject": "S", "text": text, "html": html});
+            let email = parse(email.to_string().as_bytes()).expect("a request");
+            let message = Message::compose(email, 0, limit).expect("a message");
+            String::from_utf8_lossy(&message.content).contains("text/plain")
+        };
+        let html = "<p>Thank you.</p>\n".repeat(1000);
+        assert!(has_text(Value::Null, &html, 100_000));
+        assert!(!has_text(Value::Null, &html, 28_000));
+        assert!(!has_text(json!(""), &html, 100_000));
+        assert!(!has_text(Value::Null, "<img src=a>", 100_000));
+        let message = compose(json!({"text": null, "html": "<a href='https://b.test'>Pay</a>"}));
+        let expected = ["multipart/alternative", "\r\n\r\nPay <https://b.test>"];
+        assert_contains(&message.expect("a message"), &expected);
     }
 
     #[test]
@@ -500,7 +566,8 @@ mod tests {
         for (name, value) in [
             ("Date", "x"),
             ("date", "Tue Nov 24 2026 14:32:18 GMT+0100"),
-            ("Return-Path", "<a@b.test>"),
+            ("Return-Path", "<other@b.test>"),
+            ("Sender", "a@b.test, other@b.test"),
             ("Reply-To", "Jö"),
             ("References", "<ö@b.test>"),
             ("X-A", long.as_str()),
@@ -528,6 +595,16 @@ mod tests {
             (json!({"template": {"id": "a"}}), "`template`"),
             (json!({"topic_id": "a"}), "`topic_id`"),
             (json!({"attachments": [{"path": "a"}]}), "`path`"),
+            (json!({"attachments": [{"content": "a*"}]}), "not Base64"),
+            (
+                json!({"attachments": [{"content": "a*", "filename": "a.txt"}]}),
+                "not Base64",
+            ),
+            (
+                json!({"reply_to": "e@d.test", "headers": {"Reply-To": "f@d.test"}}),
+                "twice",
+            ),
+            (json!({"tags": [{"name": "a"}]}), "`tags`"),
             (json!({"scheduled_at": "tomorrow"}), "`scheduled_at`"),
             (json!({"tags": [{"name": "", "value": "a"}]}), "`tags`"),
             (json!({"headers": {"bcc": "e@d.test"}}), "`bcc`"),

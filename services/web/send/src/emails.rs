@@ -15,16 +15,18 @@ use postino_proto::store::v1::{
 };
 use postino_telemetry::{client, mark};
 use postino_types::QueueId;
-use postino_web_login::memory::Tenure;
+use postino_web_login::memory::{RequestMemory, Tenure};
 use postino_web_login::{JSON_LIMIT, Json, SendCaller};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tonic::Code;
 use tracing::Instrument as _;
 
+use crate::batch::Validation;
+use crate::body::Packer;
 use crate::compose::Message;
 use crate::error::ApiError;
-use crate::request::{self, Batch};
+use crate::request;
 use crate::routes::{Answer, Api, Authorized, Segment};
 use crate::sending::Sending;
 use crate::time::{self, rfc3339};
@@ -33,12 +35,14 @@ use crate::time::{self, rfc3339};
 const MAX_KEY: usize = 256;
 /// Larger bodies are parsed on a blocking thread.
 const LARGE: usize = 256 << 10;
+/// The body may be this many times as large as a message: an array takes up to five bytes for one, as in "255, ".
+const ARRAY_FACTOR: usize = 5;
 
 /// Whether a request has one message or an array.
 #[derive(Clone, Copy)]
 enum Shape {
     Single,
-    Batch,
+    Batch(Validation),
 }
 
 impl Shape {
@@ -46,7 +50,14 @@ impl Shape {
     fn name(self) -> &'static str {
         match self {
             Self::Single => "emails",
-            Self::Batch => "batch",
+            Self::Batch(_) => "batch",
+        }
+    }
+
+    fn validation(self) -> Validation {
+        match self {
+            Self::Single => Validation::Strict,
+            Self::Batch(validation) => validation,
         }
     }
 }
@@ -57,8 +68,7 @@ pub(crate) async fn send(
     headers: HeaderMap,
     body: Body,
 ) -> Answer {
-    let ids = traced(&api, &caller, Shape::Single, &headers, body).await?;
-    Ok(Json(json!({"id": ids.first()})))
+    traced(&api, &caller, Shape::Single, &headers, body).await
 }
 
 pub(crate) async fn send_batch(
@@ -67,15 +77,8 @@ pub(crate) async fn send_batch(
     headers: HeaderMap,
     body: Body,
 ) -> Answer {
-    let validation = headers.get("x-batch-validation");
-    if validation.is_some_and(|mode| mode.as_bytes() != b"strict") {
-        return Err(ApiError::invalid(
-            "`x-batch-validation` supports only strict.",
-        ));
-    }
-    let ids = traced(&api, &caller, Shape::Batch, &headers, body).await?;
-    let data: Vec<_> = ids.iter().map(|id| json!({"id": id})).collect();
-    Ok(Json(json!({"data": data})))
+    let shape = Shape::Batch(Validation::of(&headers)?);
+    traced(&api, &caller, shape, &headers, body).await
 }
 
 async fn traced(
@@ -84,17 +87,17 @@ async fn traced(
     shape: Shape,
     headers: &HeaderMap,
     body: Body,
-) -> Result<Vec<String>, ApiError> {
+) -> Answer {
     let traceparent = client::traceparent(headers);
     let span = client::request_span("send", shape.name(), caller.account.account, traceparent);
     let sending = submit(api, caller, shape, headers, body);
-    let ids = sending.instrument(span.clone()).await;
-    let status = ids.as_ref().err().map_or(StatusCode::OK, |it| it.status);
+    let answer = sending.instrument(span.clone()).await;
+    let status = answer.as_ref().err().map_or(StatusCode::OK, |it| it.status);
     span.record("http.response.status_code", i64::from(status.as_u16()));
     if status.is_server_error() {
         mark::failed(&span, "the request failed");
     }
-    ids
+    answer.map(Json)
 }
 
 async fn submit(
@@ -103,10 +106,10 @@ async fn submit(
     shape: Shape,
     headers: &HeaderMap,
     body: Body,
-) -> Result<Vec<String>, ApiError> {
+) -> Result<Value, ApiError> {
     let limit = api.message_size;
-    let body = caller.memory.read_body(body, limit).await?;
-    let key = idempotency_key(headers, shape, &body)?;
+    let (body, fingerprint) = read(&caller.memory, shape, body, limit).await?;
+    let key = idempotency_key(headers, fingerprint)?;
     let messages = if body.len() > LARGE {
         // For the composed messages. The memory of a small body has room for them.
         let held = caller.memory.take(body.len() as u64, Tenure::Short).await?;
@@ -120,16 +123,40 @@ async fn submit(
         api,
         caller,
         key,
+        validation: shape.validation(),
         running: api.busy.enter(caller.account.account),
         traceparent: client::traceparent(headers),
     };
-    sending.run(messages).await
+    let progress = sending.run(messages).await?;
+    match shape {
+        Shape::Single => progress.into_single(),
+        Shape::Batch(_) => progress.into_batch(),
+    }
+}
+
+/// The body with its arrays of bytes packed, and the fingerprint of the request as it was sent.
+async fn read(
+    memory: &RequestMemory,
+    shape: Shape,
+    body: Body,
+    limit: usize,
+) -> Result<(Bytes, blake3::Hash), ApiError> {
+    let (mut packer, mut fingerprint) = (Packer::default(), Box::new(blake3::Hasher::new()));
+    fingerprint.update(shape.name().as_bytes());
+    let pack = |frame: Bytes| {
+        let mut packed = Vec::with_capacity(frame.len());
+        fingerprint.update(&frame);
+        packer.feed(&frame, &mut packed);
+        Bytes::from(packed)
+    };
+    let sent_limit = limit.saturating_mul(ARRAY_FACTOR);
+    let body = memory.read_rewritten(body, sent_limit, limit, pack).await?;
+    Ok((body, fingerprint.finalize()))
 }
 
 fn idempotency_key(
     headers: &HeaderMap,
-    shape: Shape,
-    body: &[u8],
+    fingerprint: blake3::Hash,
 ) -> Result<Option<IdempotencyKey>, ApiError> {
     let Some(value) = headers.get("idempotency-key") else {
         return Ok(None);
@@ -143,20 +170,23 @@ fn idempotency_key(
         ));
     }
     let short = |hash: blake3::Hash| Bytes::copy_from_slice(&hash.as_bytes()[..KEY_HASH]);
-    let mut request = blake3::Hasher::new();
-    request.update(shape.name().as_bytes()).update(body);
     Ok(Some(IdempotencyKey {
         hash: short(blake3::hash(value.as_bytes())),
-        fingerprint: short(request.finalize()),
+        fingerprint: short(fingerprint),
         item: 0,
     }))
 }
 
-/// Checks and composes all messages of a request. `limit` is the largest message, in bytes.
-fn compose(shape: Shape, body: Bytes, limit: usize) -> Result<Vec<Message>, ApiError> {
+/// Checks and composes all messages of a request. Only a permissive batch gets past an invalid one. `limit` is
+/// the largest message, in bytes.
+fn compose(
+    shape: Shape,
+    body: Bytes,
+    limit: usize,
+) -> Result<Vec<Result<Message, ApiError>>, ApiError> {
     let emails = match shape {
-        Shape::Single => vec![request::parse(&body)?],
-        Shape::Batch => request::parse::<Batch>(&body)?.0,
+        Shape::Single => vec![request::parse(&body)],
+        Shape::Batch(_) => request::parse_batch(&body)?,
     };
     drop(body);
     if emails.is_empty() {
@@ -164,21 +194,16 @@ fn compose(shape: Shape, body: Bytes, limit: usize) -> Result<Vec<Message>, ApiE
     }
     let (now_ms, mut messages) = (now_ms(), Vec::with_capacity(emails.len()));
     for (index, email) in emails.into_iter().enumerate() {
-        let message = Message::compose(email, now_ms).and_then(|it| within(it, limit));
-        messages.push(message.map_err(|error| match shape {
-            Shape::Single => error,
-            Shape::Batch => error.of_item(index),
-        })?);
+        match (
+            email.and_then(|it| Message::compose(it, now_ms, limit)),
+            shape,
+        ) {
+            (Err(error), Shape::Single) => return Err(error),
+            (Err(error), Shape::Batch(Validation::Strict)) => return Err(error.of_item(index)),
+            (message, _) => messages.push(message),
+        }
     }
     Ok(messages)
-}
-
-fn within(message: Message, limit: usize) -> Result<Message, ApiError> {
-    if message.content.len() > limit {
-        let text = format!("The encoded message must not exceed {limit} bytes.");
-        return Err(ApiError::refused(StatusCode::PAYLOAD_TOO_LARGE, text));
-    }
-    Ok(message)
 }
 
 /// A message that the account has sent through this API.
@@ -329,11 +354,13 @@ fn not_scheduled() -> ApiError {
 mod tests {
     use super::*;
 
+    const STRICT: Shape = Shape::Batch(Validation::Strict);
+
     #[test]
     fn a_batch_is_checked_whole_and_names_its_bad_item() {
         let good = json!({"from": "a@b.test", "to": "c@d.test", "subject": "S", "text": "T"});
         let batch = |items: Value, limit| {
-            let messages = compose(Shape::Batch, items.to_string().into(), limit);
+            let messages = compose(STRICT, items.to_string().into(), limit);
             messages.map(|it| it.len()).map_err(|it| it.message)
         };
         assert_eq!(batch(json!([good, good]), 1000), Ok(2));
@@ -343,23 +370,46 @@ mod tests {
         assert!(batch(json!([]), 1000).is_err());
     }
 
-    #[test]
-    fn a_key_is_bound_to_its_path_and_body() {
-        let key = |value: &str, shape, body: &str| {
-            let mut headers = HeaderMap::new();
-            headers.insert("idempotency-key", value.parse().expect("a value"));
-            idempotency_key(&headers, shape, body.as_bytes())
-                .ok()
-                .flatten()
-        };
-        let first = key("k", Shape::Single, "a").expect("a key");
-        assert_eq!(key("k", Shape::Single, "a").as_ref(), Some(&first));
-        for other in [key("k", Shape::Single, "b"), key("k", Shape::Batch, "a")] {
-            let other = other.expect("a key");
+    async fn key(value: &str, shape: Shape, body: &'static str) -> Option<IdempotencyKey> {
+        let mut headers = HeaderMap::new();
+        headers.insert("idempotency-key", value.parse().expect("a value"));
+        let read = read(&RequestMemory::default(), shape, body.into(), 100).await;
+        idempotency_key(&headers, read.expect("a body").1).ok()?
+    }
+
+    #[tokio::test]
+    async fn a_key_is_bound_to_its_path_and_body() {
+        let first = key("k", Shape::Single, "a").await.expect("a key");
+        assert_eq!(key("k", Shape::Single, "a").await.as_ref(), Some(&first));
+        for (shape, body) in [(Shape::Single, "b"), (STRICT, "a")] {
+            let other = key("k", shape, body).await.expect("a key");
             assert_eq!(other.hash, first.hash);
             assert_ne!(other.fingerprint, first.fingerprint);
         }
-        assert_eq!(key("", Shape::Single, "a"), None);
-        assert_eq!(key(&"k".repeat(257), Shape::Single, "a"), None);
+        assert_eq!(key("", Shape::Single, "a").await, None);
+        assert_eq!(key(&"k".repeat(257), Shape::Single, "a").await, None);
+    }
+
+    /// A process of an older release must find the same one.
+    #[tokio::test]
+    async fn the_fingerprint_is_that_of_the_body_as_it_was_sent() {
+        let key = key("k", Shape::Single, r#"{"content":[1]}"#)
+            .await
+            .expect("a key");
+        let expected = blake3::hash(br#"emails{"content":[1]}"#);
+        assert_eq!(key.fingerprint, expected.as_bytes()[..KEY_HASH]);
+    }
+
+    #[tokio::test]
+    async fn only_arrays_of_bytes_may_exceed_the_limit() {
+        let status = async |content: String| {
+            let body = format!(r#"{{"content": {content}}}"#).into();
+            let read = read(&RequestMemory::default(), Shape::Single, body, 1000).await;
+            read.err().map(|it| it.status.as_u16())
+        };
+        assert_eq!(status(format!("{:?}", [255; 700])).await, None);
+        assert_eq!(status(format!("{:?}", [1; 800])).await, Some(413));
+        assert_eq!(status(format!("{:?}", "a".repeat(1000))).await, Some(413));
+        assert_eq!(status(format!("[{}1]", " ".repeat(5000))).await, Some(413));
     }
 }

@@ -14,13 +14,15 @@ const AFTER_OUTAGE: u32 = 5;
 const AFTER_RATE: u32 = 60;
 const AFTER_QUOTA: u32 = 600;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) name: &'static str,
     pub(crate) message: String,
     /// Seconds.
     pub(crate) retry_after: Option<u32>,
+    /// Of a batch: the index and queue id of each message that was accepted.
+    pub(crate) accepted: Option<Vec<(usize, String)>>,
 }
 
 impl ApiError {
@@ -30,6 +32,7 @@ impl ApiError {
             name,
             message: message.into(),
             retry_after: None,
+            accepted: None,
         }
     }
 
@@ -137,7 +140,11 @@ impl From<CallError> for ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let code = self.status.as_u16();
-        let body = json!({"statusCode": code, "name": self.name, "message": self.message});
+        let mut body = json!({"statusCode": code, "name": self.name, "message": self.message});
+        if let Some(accepted) = self.accepted {
+            let entry = |(index, id)| json!({"index": index, "id": id});
+            body["accepted"] = accepted.into_iter().map(entry).collect();
+        }
         let mut response = (self.status, Json(body)).into_response();
         let headers = response.headers_mut();
         if let Some(seconds) = self.retry_after {

@@ -6,14 +6,19 @@
 #![doc(hidden)]
 
 mod address;
+mod batch;
+mod body;
 mod busy;
 mod compose;
+mod custom_fields;
 mod emails;
 mod error;
+mod phrase;
 mod request;
 mod routes;
 mod sending;
 mod suppressions;
+mod text_part;
 mod time;
 mod webhooks;
 

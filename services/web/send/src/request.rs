@@ -8,9 +8,12 @@ use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use postino_proto::application::MAX_RECIPIENTS;
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
-use serde::de::{self, DeserializeOwned, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{
+    self, DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor,
+};
 use serde::{Deserialize, Deserializer};
 
+use crate::body::without_lone_surrogates;
 use crate::error::ApiError;
 
 const MAX_HEADERS: usize = 100;
@@ -20,8 +23,9 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
+const MAX_BATCH: usize = 100;
 
-pub(crate) type Batch = List<Email, 100>;
+type Batch = List<Email, MAX_BATCH>;
 pub(crate) type Addresses = List<String, MAX_RECIPIENTS>;
 
 #[derive(Deserialize)]
@@ -60,10 +64,13 @@ pub(crate) struct Email {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
 pub(crate) struct Tag {
-    #[serde(deserialize_with = "named::name")]
-    pub(crate) name: String,
-    #[serde(deserialize_with = "named::value")]
-    pub(crate) value: String,
+    #[serde(default, deserialize_with = "named::name")]
+    pub(crate) name: Option<String>,
+    #[serde(default, deserialize_with = "named::value")]
+    pub(crate) value: Option<String>,
+    /// Symfony sends this instead of a name and a value.
+    #[serde(rename = "X-Tag")]
+    pub(crate) symfony: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -100,11 +107,11 @@ pub(crate) mod named {
     }
 
     fields!(from to cc bcc reply_to subject text html headers tags attachments scheduled_at);
-    fields!(name value content filename content_type content_id id);
+    fields!(name value content filename content_type content_id id email emails);
 }
 
 pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
-    serde_json::from_slice(body).map_err(|error| {
+    serde_json::from_slice(&without_lone_surrogates(body)).map_err(|error| {
         let text = error.to_string();
         let text = &text[..text.floor_char_boundary(MAX_ERROR)];
         let unknown = text.split_once("unknown field `");
@@ -113,6 +120,25 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
             None => ApiError::invalid(format!("The body is not valid: {text}.")),
         }
     })
+}
+
+/// The messages of a batch. An error in a valid JSON array concerns only its item.
+pub(crate) fn parse_batch(body: &[u8]) -> Result<Vec<Result<Email, ApiError>>, ApiError> {
+    let error = match parse::<Batch>(body) {
+        Ok(batch) => return Ok(batch.0.into_iter().map(Ok).collect()),
+        Err(error) => error,
+    };
+    let mut rest = body.trim_ascii_start().strip_prefix(b"[").ok_or(error)?;
+    let mut emails = Vec::new();
+    for _ in parse::<List<IgnoredAny, MAX_BATCH>>(body)?.0 {
+        let mut values = serde_json::Deserializer::from_slice(rest).into_iter::<IgnoredAny>();
+        values.next();
+        let (item, after) = rest.split_at(values.byte_offset());
+        emails.push(parse(item));
+        // A comma, or the end of the array.
+        rest = after.trim_ascii_start().get(1..).unwrap_or_default();
+    }
+    Ok(emails)
 }
 
 /// An array of at most `MAX` items. A string counts as an array with that string.
@@ -163,7 +189,7 @@ struct HeadersVisitor;
 
 impl<'de> Deserialize<'de> for Headers {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(HeadersVisitor)
+        deserializer.deserialize_any(HeadersVisitor)
     }
 }
 
@@ -172,6 +198,14 @@ impl<'de> Visitor<'de> for HeadersVisitor {
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
+    }
+
+    /// PHP writes an empty object as `[]`.
+    fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<Headers, A::Error> {
+        match array.next_element::<IgnoredAny>()? {
+            None => Ok(Headers(Vec::new())),
+            Some(_) => Err(de::Error::invalid_type(de::Unexpected::Seq, &self)),
+        }
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Headers, A::Error> {
@@ -187,13 +221,19 @@ impl<'de> Visitor<'de> for HeadersVisitor {
     }
 }
 
-/// The bytes of an attachment, from Base64 or an array of numbers.
-pub(crate) struct Content(pub(crate) Vec<u8>);
+/// The `content` of an attachment.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// From Base64 or an array of numbers.
+    Bytes(Vec<u8>),
+    /// A string that is not Base64.
+    Text(String),
+}
 
 /// A Node.js `Buffer`, as `JSON.stringify` writes it.
 #[derive(Deserialize)]
 struct NodeBuffer {
-    data: Vec<u8>,
+    data: Content,
 }
 
 struct ContentVisitor;
@@ -216,20 +256,46 @@ impl<'de> Visitor<'de> for ContentVisitor {
             true => BASE64.decode(text.replace(['\r', '\n'], "")),
             false => BASE64.decode(text),
         };
-        let invalid = |_| E::custom("the text is not Base64");
-        decoded.map(Content).map_err(invalid)
+        Ok(decoded.map_or_else(|_| Content::Text(text.to_owned()), Content::Bytes))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<Content, A::Error> {
-        let mut bytes = Vec::new();
+        let mut bytes = array.next_element_seed(FirstBytes)?.unwrap_or_default();
         while let Some(byte) = array.next_element::<u8>()? {
             bytes.push(byte);
         }
-        Ok(Content(bytes))
+        Ok(Content::Bytes(bytes))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, object: A) -> Result<Content, A::Error> {
-        NodeBuffer::deserialize(MapAccessDeserializer::new(object)).map(|it| Content(it.data))
+        NodeBuffer::deserialize(MapAccessDeserializer::new(object)).map(|it| it.data)
+    }
+}
+
+/// The first item of an array of bytes: a number, or the Base64 from [`Packer`](crate::body::Packer).
+struct FirstBytes;
+
+impl<'de> DeserializeSeed<'de> for FirstBytes {
+    type Value = Vec<u8>;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Vec<u8>, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl Visitor<'_> for FirstBytes {
+    type Value = Vec<u8>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a byte")
+    }
+
+    fn visit_u64<E: de::Error>(self, number: u64) -> Result<Vec<u8>, E> {
+        u8::try_from(number).map(|it| vec![it]).map_err(E::custom)
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Vec<u8>, E> {
+        BASE64.decode(text).map_err(E::custom)
     }
 }
 
@@ -252,9 +318,13 @@ mod tests {
             json!([104, 105]),
             json!({"type": "Buffer", "data": [104, 105]}),
         ] {
-            assert_eq!(parsed::<Content>(&body).expect("content").0, b"hi");
+            assert_eq!(parsed::<Content>(&body), Ok(Content::Bytes(b"hi".to_vec())));
         }
-        for body in [json!("a*"), json!([256]), json!({})] {
+        assert_eq!(
+            parsed::<Content>(&json!("a*")),
+            Ok(Content::Text("a*".to_owned()))
+        );
+        for body in [json!([256]), json!({})] {
             assert!(parsed::<Content>(&body).is_err(), "{body}");
         }
     }
@@ -267,6 +337,24 @@ mod tests {
         assert!(error.expect("an error").contains("more than 50"));
         assert!(parsed::<Batch>(&Value::from(vec![json!({}); 100])).is_ok());
         assert!(parsed::<Batch>(&Value::from(vec![json!({}); 101])).is_err());
+    }
+
+    #[test]
+    fn a_bad_item_of_a_batch_spares_the_others() {
+        let body = br#" [ {"to": 5} , {"subject": "],\ud83d"},7,{"react": [1]}, {} ] "#;
+        let emails = parse_batch(body).expect("a batch").into_iter();
+        let subjects = emails.map(|it| it.ok().map(|it| it.subject.unwrap_or_default()));
+        let expected = [
+            None,
+            Some("],\u{fffd}".to_owned()),
+            None,
+            None,
+            Some(String::new()),
+        ];
+        assert_eq!(Vec::from_iter(subjects), expected);
+        for body in ["{}", "[{}, {]", "[7] 7"] {
+            assert!(parse_batch(body.as_bytes()).is_err(), "{body}");
+        }
     }
 
     #[test]
@@ -284,6 +372,7 @@ mod tests {
     fn a_value_of_the_wrong_type_names_its_field() {
         for (body, expected) in [
             (json!({"to": 5}), "`to`: invalid type"),
+            (json!({"headers": ["X-A: 1"]}), "`headers`: invalid type"),
             (json!({"subject": []}), "`subject`: invalid type"),
             (json!({"headers": {"X-A": 5}}), "`headers`: invalid type"),
             (

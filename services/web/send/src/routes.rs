@@ -27,7 +27,7 @@ pub(crate) type Answer = Result<Json<Value>, ApiError>;
 pub(crate) struct Api {
     logins: Logins,
     ingress: IngressClient,
-    /// The largest request body and message, in bytes.
+    /// The largest message, in bytes.
     pub(crate) message_size: usize,
     pub(crate) busy: Busy,
     recent: Mutex<Option<(Instant, Submitter)>>,
@@ -51,7 +51,14 @@ pub fn router(logins: Logins, ingress: IngressClient, message_size: u64) -> Rout
             get(emails::show).patch(emails::reschedule),
         )
         .route("/api/send/emails/{id}/cancel", post(emails::cancel))
-        .route("/api/send/suppressions", get(suppressions::list))
+        .route(
+            "/api/send/suppressions",
+            get(suppressions::list).post(suppressions::add),
+        )
+        .route(
+            "/api/send/suppressions/batch/add",
+            post(suppressions::add_batch),
+        )
         .route("/api/send/suppressions/{email}", delete(suppressions::lift))
         .route("/api/send/openapi.json", get(openapi))
         .method_not_allowed_fallback(async || wrong_method())

@@ -14,7 +14,7 @@ use futures::stream::FuturesUnordered;
 use postino_client::CallError;
 use postino_proto::application::REFERENCE_FIELD;
 use postino_proto::ingress::v1::submit_request::Step;
-use postino_proto::ingress::v1::{Path, SubmitBegin, SubmitEnd, SubmitRequest};
+use postino_proto::ingress::v1::{Path, Refusal, SubmitBegin, SubmitEnd, SubmitRequest};
 use postino_proto::store::v1::{
     GetSentRequest, IdempotencyKey, OutboxMessageRequest, PrepareSendRequest, PrepareSendResponse,
     SentRecipient, SentState, SuppressedAddress,
@@ -24,6 +24,7 @@ use postino_web_login::SendCaller;
 use prost::Message as _;
 use tokio::time::{Instant, sleep};
 
+use crate::batch::{Progress, Validation};
 use crate::busy::Running;
 use crate::compose::Message;
 use crate::error::ApiError;
@@ -44,6 +45,7 @@ pub(crate) struct Sending<'a> {
     pub(crate) api: &'a Api,
     pub(crate) caller: &'a SendCaller,
     pub(crate) key: Option<IdempotencyKey>,
+    pub(crate) validation: Validation,
     pub(crate) running: Running<'a>,
     pub(crate) traceparent: &'a str,
 }
@@ -59,32 +61,51 @@ enum Failure {
 }
 
 impl Sending<'_> {
-    /// Returns the queue id of each message.
-    pub(crate) async fn run(&self, mut messages: Vec<Message>) -> Result<Vec<String>, ApiError> {
-        let prepared = match self.assume_prepared(&messages) {
+    /// Submits the messages that are valid, and that no earlier request with the key has sent.
+    pub(crate) async fn run(
+        &self,
+        items: Vec<Result<Message, ApiError>>,
+    ) -> Result<Progress, ApiError> {
+        let prepared = match self.assume_prepared(items.len()) {
             Some(prepared) => prepared,
-            None => self.prepare(addresses(&messages)).await?,
+            None => self.prepare(addresses(items.iter().flatten())).await?,
         };
-        let mut ids: Vec<_> = (0..messages.len()).map(|it| used(&prepared, it)).collect();
-        suppress(&mut messages, &prepared.suppressed);
-        let is_batch = messages.len() > 1;
-        let mut waiting: Vec<_> = messages.into_iter().enumerate().collect();
-        waiting.retain(|(index, _)| ids[*index].is_none());
-
-        // Ingress checks each sender too. But a batch should fail before its first message is sent, and
-        // a message without recipients does not reach ingress.
-        let mut checked = HashSet::from([self.caller.address.clone()]);
-        for (_, message) in &waiting {
-            let is_unsent = message.row.recipients.iter().all(is_suppressed);
-            if (is_batch || is_unsent) && checked.insert(message.sender.clone()) {
-                self.check_sender(message.sender.to_string()).await?;
+        let is_batch = items.len() > 1;
+        let accepted = (0..items.len()).map(|it| used(&prepared, it)).collect();
+        let mut progress = Progress::new(self.validation, self.key.is_some(), accepted);
+        let mut waiting = Vec::new();
+        for (index, item) in items.into_iter().enumerate() {
+            match item {
+                Ok(message) if progress.is_open(index) => waiting.push((index, message)),
+                Ok(_) => {}
+                Err(error) => progress.record(index, Err(error)),
             }
         }
+        suppress(waiting.iter_mut().map(|(_, it)| it), &prepared.suppressed);
+
+        // Ingress checks each message too. But a strict batch should fail before its first message is sent, and
+        // a message without recipients does not reach ingress.
+        let is_checked_first = is_batch && self.validation == Validation::Strict;
+        let mut senders = HashMap::from([(self.caller.address.clone(), Ok(()))]);
+        for (index, message) in &waiting {
+            let is_unsent = message.row.recipients.iter().all(is_suppressed);
+            if (is_checked_first || is_unsent) && !progress.is_stopped() {
+                let verdict = match senders.get(&message.sender).cloned() {
+                    Some(verdict) => verdict,
+                    None => self.check_sender(message.sender.to_string()).await,
+                };
+                senders.insert(message.sender.clone(), verdict.clone());
+                verdict.unwrap_or_else(|error| progress.record(*index, Err(error)));
+            }
+        }
+        if is_checked_first && !progress.is_stopped() {
+            self.check_recipients(&waiting, &mut progress).await;
+        }
+        waiting.retain(|(index, _)| progress.is_open(*index));
 
         let (mut waiting, mut running) = (waiting.into_iter(), FuturesUnordered::new());
-        let mut failed: Option<(usize, ApiError)> = None;
         loop {
-            while failed.is_none()
+            while !progress.is_stopped()
                 && running.len() < CONCURRENCY
                 && let Some((index, message)) = waiting.next()
             {
@@ -92,29 +113,66 @@ impl Sending<'_> {
                 running.push(async move { (index, self.send(index, message, shard).await) });
             }
             match running.next().await {
-                Some((index, Ok(id))) => ids[index] = Some(id),
-                Some((index, Err(error))) => {
-                    // An error that invites a retry must not hide one that forbids it.
-                    let lasting = failed.filter(|(_, earlier)| earlier.retry_after.is_none());
-                    failed = lasting.or(Some((index, error)));
-                }
-                None => break,
+                Some((index, result)) => progress.record(index, result),
+                None => return Ok(progress),
             }
         }
-        match failed {
-            None => Ok(ids.into_iter().flatten().collect()),
-            Some((index, error)) if is_batch => {
-                Err(with_accepted(error.of_item(index), &ids, self.key.as_ref()))
+    }
+
+    /// Records an error for the first message of each recipient that ingress would refuse.
+    async fn check_recipients(&self, waiting: &[(usize, Message)], progress: &mut Progress) {
+        let mut seen = HashSet::new();
+        let (mut items, mut recipients) = (Vec::new(), Vec::new());
+        for (index, message) in waiting {
+            for path in paths(message) {
+                if seen.insert(path.address.clone()) {
+                    items.push(*index);
+                    recipients.push(path);
+                }
             }
-            Some((_, error)) => Err(error),
+        }
+        let Some(&first) = items.first() else {
+            return;
+        };
+        let mut refusals = self.refusals(&recipients).await;
+        if refusals.is_err() {
+            // Another ingress process may answer.
+            refusals = self.refusals(&recipients).await;
+        }
+        match refusals {
+            Ok(refusals) => {
+                for refusal in refusals {
+                    let index = items.get(refusal.recipient as usize).unwrap_or(&first);
+                    progress.record(*index, Err(ApiError::of_refusal(&refusal, &recipients)));
+                }
+            }
+            Err(error) => progress.record(first, Err(error.into())),
+        }
+    }
+
+    /// An ingress of an older release refuses a recipient only with its message.
+    async fn refusals(&self, recipients: &[Path]) -> Result<Vec<Refusal>, CallError> {
+        let begin = SubmitBegin {
+            account: self.caller.account.account,
+            address: self.caller.address.to_string(),
+            recipients: recipients.to_vec(),
+            ..SubmitBegin::default()
+        };
+        match self.api.submitter(0).await?.check_recipients(begin).await {
+            Ok(response) => Ok(response.refusals),
+            Err(error) if error.is_unknown_method() => Ok(Vec::new()),
+            Err(error) => {
+                self.api.forget_submitter();
+                Err(error)
+            }
         }
     }
 
     /// The likely answer of `prepare` for a single message with a new key. If it is wrong, the store refuses
     /// the message, and `send` asks.
-    fn assume_prepared(&self, messages: &[Message]) -> Option<PrepareSendResponse> {
+    fn assume_prepared(&self, messages: usize) -> Option<PrepareSendResponse> {
         let key = self.key.as_ref();
-        if key.is_some_and(|key| self.api.busy.is_repeated(key)) || messages.len() > 1 {
+        if key.is_some_and(|key| self.api.busy.is_repeated(key)) || messages > 1 {
             return None;
         }
         Some(PrepareSendResponse {
@@ -169,6 +227,8 @@ impl Sending<'_> {
     ) -> Result<String, ApiError> {
         let item = index as u32;
         message.row.account = self.caller.account.account;
+        message.row.api_key_id = self.caller.key_id;
+        message.row.api_key_name.clone_from(&self.caller.key_name);
         message.row.key = self.key.clone().map(|key| IdempotencyKey { item, ..key });
         let (deadline, mut pause) = (Instant::now() + RETRY_FOR, FIRST_PAUSE);
         let mut submissions = 0;
@@ -296,8 +356,8 @@ impl Sending<'_> {
 }
 
 /// The recipients of all messages, as suppressions name them.
-fn addresses(messages: &[Message]) -> Vec<String> {
-    let recipients = messages.iter().flat_map(|it| &it.row.recipients);
+fn addresses<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<String> {
+    let recipients = messages.flat_map(|it| &it.row.recipients);
     recipients.map(|it| it.address.to_lowercase()).collect()
 }
 
@@ -308,7 +368,10 @@ fn used(prepared: &PrepareSendResponse, index: usize) -> Option<String> {
 }
 
 /// Marks the suppressed recipients. A complaint stops only bulk mail.
-fn suppress(messages: &mut [Message], suppressed: &[SuppressedAddress]) {
+fn suppress<'a>(
+    messages: impl IntoIterator<Item = &'a mut Message>,
+    suppressed: &[SuppressedAddress],
+) {
     if suppressed.is_empty() {
         return;
     }
@@ -369,28 +432,6 @@ fn maybe_accepted(queue_id: &str, key: Option<&IdempotencyKey>) -> ApiError {
     error
 }
 
-/// Adds the accepted messages of a batch to its error. Without a key, a retry would send them again.
-fn with_accepted(
-    mut error: ApiError,
-    ids: &[Option<String>],
-    key: Option<&IdempotencyKey>,
-) -> ApiError {
-    let named =
-        |(index, id): (usize, &Option<String>)| Some(format!("item {index} as {}", id.as_ref()?));
-    let accepted: Vec<_> = ids.iter().enumerate().filter_map(named).collect();
-    if accepted.is_empty() {
-        return error;
-    }
-    error.message = format!("{} Accepted: {}.", error.message, accepted.join(", "));
-    if key.is_none() {
-        error
-            .message
-            .push_str(" Do not repeat this batch: it has no Idempotency-Key.");
-        error.retry_after = None;
-    }
-    error
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -403,7 +444,7 @@ mod tests {
         let email =
             json!({"from": "a@b.test", "to": to, "subject": "S", "text": text, "headers": headers});
         let email = parse(email.to_string().as_bytes()).expect("a request");
-        Message::compose(email, 0).expect("a message")
+        Message::compose(email, 0, usize::MAX).expect("a message")
     }
 
     #[test]
@@ -423,18 +464,6 @@ mod tests {
             paths.map(|it| it.address).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(messages.map(sent), ["angry@d.test ok@d.test", "ok@d.test"]);
-    }
-
-    #[test]
-    fn a_partly_accepted_batch_is_retried_only_with_a_key() {
-        let (key, partly) = (IdempotencyKey::default(), [None, Some("ID".to_owned())]);
-        let error =
-            |ids: &[Option<String>], key| with_accepted(ApiError::temporary("Later."), ids, key);
-        let keyed = error(&partly, Some(&key));
-        assert_eq!(keyed.message, "Later. Accepted: item 1 as ID.");
-        assert!(keyed.retry_after.is_some());
-        assert!(error(&partly, None).retry_after.is_none());
-        assert!(error(&[None, None], None).retry_after.is_some());
     }
 
     #[test]

@@ -41,21 +41,46 @@ fn too_large(limit: usize) -> Problem {
 impl RequestMemory {
     /// Like [`read_body`](crate::read_body). Keeps memory for the body and its parsed form.
     pub async fn read_body(&self, body: Body, limit: usize) -> Result<Bytes, Problem> {
-        if body.size_hint().lower() > limit as u64 {
-            return Err(too_large(limit));
+        self.read_rewritten(body, limit, limit, |frame| frame).await
+    }
+
+    /// The same for a body of up to `sent_limit` bytes, whose frames `rewrite` reduces to `limit` bytes in all.
+    /// Only the result takes memory.
+    pub async fn read_rewritten(
+        &self,
+        body: Body,
+        sent_limit: usize,
+        limit: usize,
+        rewrite: impl FnMut(Bytes) -> Bytes,
+    ) -> Result<Bytes, Problem> {
+        if body.size_hint().lower() > sent_limit as u64 {
+            return Err(too_large(sent_limit));
         }
+        // Not by `sent_limit`, so that a slow client holds the memory no longer than with any other body.
         let time = TIMEOUT + Duration::from_secs((limit / SLOWEST) as u64);
-        let received = timeout(time, self.receive(body, limit)).await;
+        let received = timeout(time, self.receive(body, sent_limit, limit, rewrite)).await;
         let late = "The body did not arrive in time.";
         received.map_err(|_| Problem::new(StatusCode::REQUEST_TIMEOUT, late))?
     }
 
-    async fn receive(&self, body: Body, limit: usize) -> Result<Bytes, Problem> {
-        let declared = body.size_hint().lower() as usize;
+    async fn receive(
+        &self,
+        body: Body,
+        sent_limit: usize,
+        limit: usize,
+        mut rewrite: impl FnMut(Bytes) -> Bytes,
+    ) -> Result<Bytes, Problem> {
+        let declared = (body.size_hint().lower() as usize).min(limit);
         let (mut frames, mut pace) = (body.into_data_stream(), self.pace(GRACE));
-        let (mut whole, mut covered) = (Vec::<u8>::new(), 0);
+        let (mut whole, mut covered, mut sent) = (Vec::<u8>::new(), 0, 0);
         while let Some(frame) = pace.wait(frames.next()).await.ok_or_else(busy)? {
             let frame = frame.map_err(|_| Problem::bad_request("The body is incomplete."))?;
+            sent += frame.len();
+            if sent > sent_limit {
+                return Err(too_large(sent_limit));
+            }
+            pace.moved(frame.len());
+            let frame = rewrite(frame);
             let length = whole.len() + frame.len();
             if length > limit {
                 return Err(too_large(limit));
@@ -71,7 +96,6 @@ impl RequestMemory {
                 covered = expected;
             }
             whole.extend_from_slice(&frame);
-            pace.moved(frame.len());
         }
         self.confirm_login().await?;
         Ok(whole.into())
@@ -217,6 +241,23 @@ mod tests {
         let other = request(&budget, 2);
         assert!(other.take(SIZE as u64, Tenure::Short).await.is_ok());
         assert!(to_bytes(stalled.into_body(), SIZE).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_rewritten_body_may_exceed_the_budget_and_has_both_limits() {
+        let budget = LetterMemory::new(LetterMemory::LEAST, &[]);
+        let memory = request(&budget, 1);
+        let read = |sent_limit, limit| {
+            let frames = stream::repeat(Bytes::from(vec![7_u8; 1 << 20])).take(64);
+            let body = Body::from_stream(frames.map(Ok::<_, io::Error>));
+            memory.read_rewritten(body, sent_limit, limit, |frame| frame.slice(..1024))
+        };
+        assert_eq!(read(64 << 20, 64 << 10).await.unwrap().len(), 64 << 10);
+        assert!(has_room(&budget).await);
+        for (sent_limit, limit) in [(63 << 20, 64 << 10), (64 << 20, 63 << 10)] {
+            let refusal = read(sent_limit, limit).await.unwrap_err();
+            assert_eq!(refusal.status(), StatusCode::PAYLOAD_TOO_LARGE);
+        }
     }
 
     #[tokio::test]
