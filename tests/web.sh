@@ -30,6 +30,7 @@ jmapc=jmapc==0.4.0
 # Decrypts push messages.
 ece=http-ece==1.2.1
 resend=resend==2.61.3
+anymail=(django-anymail==15.3 django==5.2.20 svix==2.9.1)
 scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.4 httpx2==2.18.2)
 dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.10.3 vobject==0.9.13)
 # python_with VARIABLE PACKAGE…: exports the path of a Python that has these packages.
@@ -45,9 +46,10 @@ python_with() {
     fi
     export "$1=$venv/bin/python3"
 }
-# Two environments: caldav replaces urllib3 with a fork, with which jmapc hangs.
+# Separate environments: caldav replaces urllib3 with a fork, with which jmapc hangs.
 python_with POSTINO_JMAPC_PYTHON "$jmapc" "$ece" "$resend" "${scim[@]}"
 python_with POSTINO_DAV_PYTHON "${dav[@]}"
+python_with POSTINO_ANYMAIL_PYTHON "${anymail[@]}"
 export POSTINO_BIN
 
 cd services/web/ui

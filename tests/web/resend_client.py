@@ -38,7 +38,7 @@ def send(sender: str, to: str) -> None:
     batch = resend.Batch.send([{**plain, "subject": f"Batch {n}"} for n in range(2)])["data"]
     assert [resend.Emails.get(item["id"])["subject"] for item in batch] == ["Batch 0", "Batch 1"]
 
-    later = resend.Emails.send({**plain, "scheduled_at": in_hours(1)})["id"]
+    later = resend.Emails.send({**plain, "scheduled_at": "in 1 hour"})["id"]
     assert resend.Emails.get(later)["last_event"] == "scheduled"
     time = in_hours(2)
     assert resend.Emails.update({"id": later, "scheduled_at": time})["id"] == later

@@ -69,18 +69,90 @@ test("the Node SDK sends a signed message with an attachment, and verifies its e
   expect((await other.sdk.emails.get(id)).error).toMatchObject({ statusCode: 404, name: "not_found" });
 });
 
-test("the Python SDK sends, batches, schedules, cancels and verifies an event", async ({ app }) => {
-  const python = process.env.POSTINO_JMAPC_PYTHON;
+/** A function that runs a script of tests/web with the Python that `variable` names. */
+function script(app: Application, variable: string, name: string): (...args: string[]) => Promise<string> {
+  const python = process.env[variable];
   if (!python) throw new Error("Run this through tests/web.sh, which installs the SDK.");
-  const script = fileURLToPath(new URL("../../../../tests/web/resend_client.py", import.meta.url));
+  const path = fileURLToPath(new URL(`../../../../tests/web/${name}`, import.meta.url));
   const env = { RESEND_API_URL: app.url, RESEND_API_KEY: app.key };
-  const run = async (...args: string[]): Promise<string> =>
-    (await promisify(execFile)(python, ["-B", script, ...args], { env, timeout: 100_000 })).stdout.trim();
+  return async (...args) =>
+    (await promisify(execFile)(python, ["-B", path, ...args], { env, timeout: 100_000 })).stdout.trim();
+}
+
+test("the Python SDK sends, batches, schedules, cancels and verifies an event", async ({ app }) => {
+  const run = script(app, "POSTINO_JMAPC_PYTHON", "resend_client.py");
   const id = await run("send", app.account.address, "python@remote.test");
   expect(unwrapped((await app.received(id)).message)).toContain(BYTES.toString("base64"));
   const { data, request } = await app.event(id, "delivered");
   expect(data.tags).toEqual({ sdk: "python" });
   expect(await run("verify", JSON.stringify(request))).toBe("email.delivered");
+});
+
+test("django-anymail sends, and its tracking signal has the metadata and tags", async ({ app }) => {
+  const run = script(app, "POSTINO_ANYMAIL_PYTHON", "anymail_client.py");
+  const [single, good, bad] = ["django@remote.test", "merged@remote.test", "unmerged@remote.test"];
+  server.remote.replies.set(bad, UNKNOWN);
+  const { ids, metadata } = JSON.parse(await run("send", app.account.address, single, good, bad));
+  expect(unwrapped((await app.received(ids[single])).message)).toContain(BYTES.toString("base64"));
+  const events = [app.event(ids[single], "delivered"), app.event(ids[good], "sent"), app.event(ids[bad], "bounced")];
+  const requests = (await Promise.all(events)).map(({ request }) => request);
+  const tags = ["receipt"];
+  expect(JSON.parse(await run("track", JSON.stringify(requests)))).toEqual([
+    { event_type: "delivered", recipient: single, metadata, tags },
+    { event_type: "sent", recipient: good, metadata: { to: good }, tags },
+    { event_type: "bounced", recipient: bad, metadata: { to: bad }, tags },
+  ]);
+});
+
+test("Laravel's invitation, half an emoji and HTML without text are sent", async ({ app }) => {
+  const content = "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nEND:VCALENDAR\r\n";
+  const id = await app.send("php@remote.test", {
+    headers: [],
+    subject: "Sale 😀".slice(0, -1),
+    text: null,
+    html: '<a href="https://shop.test/17">Order</a>',
+    attachments: [{ filename: "invite.ics", contentType: "text/calendar", content }],
+  });
+  const { message } = await app.received(id);
+  expect(message).toContain("\r\n\r\nOrder <https://shop.test/17>");
+  expect(message).toContain('method="REQUEST"');
+  expect((await app.event(id, "sent")).data.subject).toBe("Sale \ufffd");
+});
+
+test("an unknown recipient stops a whole strict batch, and one item of a permissive one", async ({ app }) => {
+  const reader = await server.addAccount("reader");
+  const batch = [reader.address, reader.address, "nobody@example.org", reader.address].map((to) => app.email(to));
+  const { error } = await app.sdk.batch.send(batch, { idempotencyKey: "one" });
+  expect(error).toMatchObject({ statusCode: 422, message: expect.stringMatching(/^Item 2: nobody@/), accepted: [] });
+
+  // The refusal has not used up the key.
+  batch.push(app.email(reader.address, { cc: 5 }), app.email(reader.address, { from: "bob@example.org" }));
+  const send = () => ok(app.sdk.batch.send(batch, { idempotencyKey: "one", batchValidation: "permissive" }));
+  const result = await send();
+  expect(result.errors.map(({ index }) => index)).toEqual([2, 4, 5]);
+  expect(await send()).toEqual(result);
+  for (const { id } of result.data) await app.event(id, "delivered");
+  await untilEmails(reader, 3);
+});
+
+test("a full mailbox delays only its own copy", async ({ app }) => {
+  // The sender's own mailbox is on the message's shard, which otherwise delivers at acceptance.
+  const [full, other] = [app.account, await server.addAccount("other")];
+  await server.command(["account", "quota", full.address, "100"]);
+  await app.event(await app.send(full.address), "delivered");
+  const id = await app.send("customer@remote.test", { bcc: [full.address, other.address] });
+  expect((await app.received(id)).to).toEqual(["customer@remote.test"]);
+  expect((await app.event(id, "delivery_delayed")).data.to).toEqual([full.address]);
+  await untilEmails(other, 1);
+  await untilEmails(full, 1);
+  await server.command(["account", "quota", full.address, "none"]);
+  await until("the copy is delivered", async () => {
+    if ((await app.state(id)) === "delivered") return true;
+    await server.command(["queue", "retry", id]);
+    return undefined;
+  });
+  await untilEmails(full, 2);
+  await untilEmails(other, 1);
 });
 
 test("a repeated request or batch is sent once, and its key refuses another", async ({ app }) => {
@@ -140,6 +212,38 @@ test("a sending limit gives 429 with Retry-After", async ({ app }) => {
   });
   expect(error).toMatchObject({ statusCode: 429, name: "rate_limit_exceeded" });
   expect(Number(headers?.["retry-after"])).toBeGreaterThan(0);
+});
+
+test("a batch that meets a sending limit lists its accepted items, and a retry sends the rest", async ({ app }) => {
+  const limit = (count: string) =>
+    server.command(["account", "limits", app.account.address, "--hourly-recipients", count]);
+  await limit("2");
+  const batch = [1, 2, 3].map((number) => app.email(`part${number}@remote.test`));
+  const send = () => app.sdk.batch.send(batch, { idempotencyKey: "one" });
+  const { error } = await send();
+  expect(error).toMatchObject({ statusCode: 429 });
+  const { accepted } = error as unknown as { accepted: { index: number; id: string }[] };
+  expect(accepted).toHaveLength(2);
+  await limit("100");
+  const { data } = await until("the new limit", async () => (await send()).data);
+  for (const { index, id } of accepted) expect(data[index]).toEqual({ id });
+  for (const { id } of data) await app.event(id, "delivered");
+  expect(server.remote.received.filter(({ to }) => to[0]?.startsWith("part"))).toHaveLength(3);
+});
+
+test("suppressions are imported before they are turned on", async ({ app }) => {
+  const entry = (id: string) => ({ object: "suppression", id });
+  expect(await ok(app.sdk.suppressions.add({ email: "Old@remote.test" }))).toEqual(entry("old@remote.test"));
+  const emails = ["nobody@example.org", "OLD@remote.test", "old@remote.test"];
+  const { data } = await ok(app.sdk.suppressions.batch.add({ emails }));
+  expect(data).toEqual([entry("nobody@example.org"), entry("old@remote.test")]);
+  const refused = await app.sdk.suppressions.batch.add({ emails: ["new@remote.test", "nonsense"] });
+  expect(refused.error).toMatchObject({ statusCode: 422, message: expect.stringContaining("nonsense") });
+  await app.expectSuppressed(["nobody@example.org manual", "old@remote.test manual"]);
+  await app.suppress();
+  // A strict batch does not check a suppressed recipient, which here does not exist.
+  const sent = await ok(app.sdk.batch.send([app.email("nobody@example.org"), app.email("old@remote.test")]));
+  for (const { id } of sent.data) await app.event(id, "suppressed");
 });
 
 test("a key only sends, and securing the account ends it and the webhooks", async ({ app }) => {
@@ -237,4 +341,49 @@ test("a message that a rule changes keeps its id up to its final event", async (
   });
   expect((await app.event(id, "delivered")).data.to).toEqual(["footer@remote.test"]);
   expect((await app.event(id, "bounced")).data.to).toEqual(["nofooter@remote.test"]);
+});
+
+test("only a reply about the recipient suppresses it, and only that is permanent for Resend's handlers", async ({
+  app,
+}) => {
+  const { address } = app.account;
+  await app.suppress();
+  const [{ id: webhook }] = JSON.parse(await server.command(["account", "webhook", "list", address, "--json"]));
+  await server.command(["account", "webhook", "set", address, webhook, "--vocabulary", "resend"]);
+  const { replies, finalReplies, senderReplies } = server.remote;
+  const bounce = async (to: string | string[]): Promise<unknown> =>
+    (await app.event(await app.send(to), "bounced")).data.bounce;
+  for (const [name, reply, type, subType] of [
+    ["microsoft", "550 5.4.1 Recipient address rejected: Access denied", "Permanent", "NoEmail"],
+    ["full", "552 5.2.2 Mailbox full", "Transient", "MailboxFull"],
+    ["blocked", "550 5.7.1 client host blocked", "Transient", "General"],
+  ] as const) {
+    replies.set(`${name}@remote.test`, reply);
+    expect(await bounce(`${name}@remote.test`)).toEqual({ type, subType, message: reply, diagnosticCode: [reply] });
+  }
+  senderReplies.set(address, "550 5.1.1 User unknown");
+  expect(await bounce("innocent@remote.test")).toMatchObject({ type: "Undetermined" });
+  senderReplies.delete(address);
+  finalReplies.set("left@remote.test", "554 delivery error: This user doesn't have an account (left@remote.test)");
+  await bounce(["good@remote.test", "left@remote.test"]);
+
+  replies.set("stuck@remote.test", "451 4.3.0 Try later");
+  const stuck = await app.send("stuck@remote.test");
+  await app.event(stuck, "delivery_delayed");
+  await server.command(["queue", "remove", stuck]);
+  const { data } = await app.event(stuck, "failed");
+  expect(data).toMatchObject({ failed: { reason: "removed_from_queue" } });
+  expect(data.created_at).toMatch(/:\d\d\.\d{3}Z$/);
+  await app.expectSuppressed(["left@remote.test bounce", "microsoft@remote.test bounce"]);
+});
+
+test("refused events show in the list, hold back no later event, and arrive in the end", async ({ app }) => {
+  host.refuses = ({ body }) => JSON.parse(body.toString()).data.subject === "Refused";
+  const emails = Array.from({ length: 5 }, () => app.email("refused@remote.test", { subject: "Refused" }));
+  const { data } = await ok(app.sdk.batch.send(emails));
+  const list = () => server.command(["account", "webhook", "list", app.account.address]);
+  await expect.poll(list).toContain("HTTP status 404");
+  await app.event(await app.send("later@remote.test"), "delivered");
+  host.refuses = () => false;
+  for (const { id } of data) await app.event(id, "delivered");
 });
