@@ -39,6 +39,9 @@ pub(super) fn ended(envelope: &Envelope, recipient: u32, end: &AttemptEnd) -> Op
         (TreatmentKind::Bounce, RecipientStatus::Bounced) if !rule.is_empty() => {
             Some(format!("rejected by the rule {rule}"))
         }
+        (TreatmentKind::Drop, RecipientStatus::Bounced) if rule.is_empty() => {
+            Some(format!("discarded: {}", treatment?.reason))
+        }
         (TreatmentKind::Drop, RecipientStatus::Bounced) => {
             Some(format!("not passed on, by the rule {rule}"))
         }

@@ -1,7 +1,8 @@
-//! Tells the store of late bounces and complaints about mail from applications. The report is delivered
-//! like any other message.
+//! Tells the store of late bounces and complaints about mail from applications. The session decides
+//! whether the report is delivered.
 
 mod parse;
+mod text;
 
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use postino_client::{CallError, StoreClient};
 use postino_proto::store::v1::ReportSentRequest;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tokio::time::timeout;
+
+pub(crate) use parse::may_report;
 
 use super::{Check, Client, Mail, Message, Outcome, Pending, Stages, Verdict, pass};
 
@@ -45,8 +48,8 @@ impl Reader {
 }
 
 impl Stages for Reader {
-    fn header<'a>(&'a mut self, _mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
-        if parse::is_report(header) {
+    fn header<'a>(&'a mut self, mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
+        if parse::is_report(&mail.reverse_path, header) {
             self.keep(header);
             self.keep(b"\r\n");
         }
@@ -81,6 +84,7 @@ impl Stages for Reader {
 /// Defers the report if the store may take it later.
 async fn record(store: &StoreClient, requests: Vec<ReportSentRequest>) -> Outcome {
     let calls = async {
+        let mut discarding = Vec::new();
         for request in requests {
             // The reference may be another cluster's.
             let shard = request
@@ -88,15 +92,21 @@ async fn record(store: &StoreClient, requests: Vec<ReportSentRequest>) -> Outcom
                 .parse::<QueueId>()
                 .map_or(0, |id| id.shard().get());
             if (1..=store.mail_shards().await?).contains(&shard) {
-                store.report_sent(request).await?;
+                let done = store.report_sent(request).await?;
+                discarding.push(done.discard_report.then_some(done.reported_account));
             }
         }
-        Ok::<(), CallError>(())
+        // All requests are about one message. A failure without an event is known only from the report.
+        Ok::<_, CallError>(discarding.into_iter().reduce(Option::and).flatten())
     };
     let late = |_| Err(CallError::Unknown("no answer in time".to_owned()));
     match timeout(TIMEOUT, calls).await.unwrap_or_else(late) {
+        Ok(discarded_for) => Outcome {
+            discarded_for,
+            ..Outcome::default()
+        },
         // A store of an earlier release refuses the call, and would do so again.
-        Ok(()) | Err(CallError::Refused { .. }) => Outcome::default(),
+        Err(CallError::Refused { .. }) => Outcome::default(),
         Err(error) => {
             tracing::info!(%error, "a bounce or complaint cannot be recorded now");
             let text = "The report cannot be recorded, try again later";

@@ -32,6 +32,7 @@ use postino_types::{AccountId, QueueId, ReversePath};
 
 pub(crate) use authentication::{DmarcCounts, is_within};
 pub(crate) use edit::{Edit, NewField, edited};
+pub(crate) use feedback::may_report;
 pub(crate) use filters::protection;
 pub(crate) use findings::Findings;
 pub(crate) use outcome::{DmarcFailure, Outcome, Verdict, combine};

@@ -84,6 +84,8 @@ pub(crate) struct Outcome {
     pub(crate) reported: Option<postino_proto::mail::v1::Reported>,
     /// The value of the `X-Postino-Spam` field; empty if the message gets none.
     pub(crate) explanation: String,
+    /// The message is a report that is recorded as an event of this account, which wants no copy.
+    pub(crate) discarded_for: Option<u64>,
 }
 
 impl Outcome {
@@ -122,6 +124,7 @@ pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
     earlier.is_filtered |= later.is_filtered;
     earlier.reported = earlier.reported.or(later.reported);
     earlier.explanation += &later.explanation;
+    earlier.discarded_for = earlier.discarded_for.or(later.discarded_for);
     earlier
 }
 

@@ -88,6 +88,8 @@ impl Session {
             self.track_discarded(first).await?;
             return Ok(first);
         }
+        let discarded_for = outcome.discarded_for;
+        transaction.check_quota(discarded_for)?;
         if self.is_probe() {
             // A filter may refuse it, but not copy it elsewhere, or send it to Junk or the quarantine.
             outcome = Outcome::default();
@@ -180,6 +182,9 @@ impl Session {
         };
         self.apply_rules(transaction, arrival).await?;
         transaction.bounce(refused);
+        if let Some(account) = discarded_for {
+            transaction.drop_report(account);
+        }
         // If no byte has gone to the store, the header can still lead the chunks.
         let kept = (letter.sent == 0).then(|| {
             let whole = Bytes::from([&std::mem::take(&mut header)[..], &letter.pending].concat());

@@ -43,6 +43,8 @@ pub(super) struct Transaction {
     pub(super) held: BTreeMap<u64, LocalTarget>,
     /// Recipients the client named and that were accepted.
     pub(super) accepted: Vec<String>,
+    /// The first recipient's mailbox is full. It was accepted because the message may be a report.
+    pub(super) quota_deferral: Option<Reply>,
     /// What was refused last.
     pub(super) refusal: Option<Reply>,
 }
@@ -160,6 +162,7 @@ impl Session {
                     )
                     .with_handover(handover),
                     accepted: Vec::new(),
+                    quota_deferral: None,
                     refusal: None,
                 });
             }

@@ -14,7 +14,9 @@ use tracing::Instrument;
 
 use super::mail::Transaction;
 use super::private::not_hosted;
+use super::reports::{self, Full};
 use super::{Session, probe, unavailable};
+use crate::checks::may_report;
 use crate::server::Port;
 
 /// What routing said of a recipient.
@@ -23,6 +25,7 @@ pub(super) struct Resolved {
     recipient: String,
     options: RecipientOptions,
     answer: Result<ResolveResponse, CallError>,
+    full: Option<Box<Full>>,
 }
 
 impl Session {
@@ -37,7 +40,8 @@ impl Session {
         let request = ResolveRequest {
             recipient: recipient.clone(),
             authenticated_account: self.relaying_account(),
-            announced: Some(self.transaction.as_ref().map_or(0, |mail| mail.announced)),
+            announced: (!self.awaits_room())
+                .then(|| self.transaction.as_ref().map_or(0, |mail| mail.announced)),
             handover: self
                 .transaction
                 .as_ref()
@@ -45,15 +49,24 @@ impl Session {
             ..ResolveRequest::default()
         };
         let options = self.machine.recipient_options().clone();
+        let sender = self.transaction.as_ref().map(|it| &it.reverse_path);
+        let may_be_report = self.user.is_none() && sender.is_some_and(may_report);
+        let again = may_be_report.then(|| (self.server.clone(), request.clone()));
         let resolving = async move {
             let began = Instant::now();
             let answer = routing.resolve(request).await;
+            let mut full = None;
+            if let (Some((server, request)), Ok(answer)) = (again, &answer) {
+                let found = Box::pin(reports::full_mailbox(&server.clients, request, answer));
+                full = found.await.map(Box::new);
+            }
             durations.since(began);
             Resolved {
                 ticket,
                 recipient,
                 options,
                 answer,
+                full,
             }
         };
         self.resolving
@@ -66,7 +79,16 @@ impl Session {
             recipient,
             options,
             answer,
+            full,
         } = resolved;
+        let is_first = self
+            .transaction
+            .as_ref()
+            .is_some_and(|it| it.targets.is_empty());
+        let (answer, deferral) = match full.filter(|_| is_first) {
+            Some(full) => (Ok(full.answer), Some(full.deferral)),
+            None => (answer, None),
+        };
         if let Ok(answer) = &answer {
             self.track_dead_targets(&recipient, &answer.dead_targets);
         }
@@ -100,6 +122,9 @@ impl Session {
             }
             Err(reply) => Err(reply),
         };
+        if is_first && refusal.is_ok() {
+            transaction.quota_deferral = deferral;
+        }
         self.answer_recipient(ticket, refusal);
     }
 
@@ -261,6 +286,7 @@ mod tests {
             ruling: Default::default(),
             accepted: Vec::new(),
             options: Box::default(),
+            quota_deferral: None,
             refusal: None,
         }
     }

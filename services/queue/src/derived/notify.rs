@@ -124,6 +124,20 @@ fn plus_form(folded: &str, recipients: &[Recipient]) -> Option<EmailAddress> {
     passed.find(|it| is_plus_form(it, folded))?.parse().ok()
 }
 
+/// A DSN's recipients without the account that discards reports, if its events tell all that the DSN does.
+fn without_discarded(
+    letter: &Letter,
+    reported: &[Reported<'_>],
+    mut recipients: Vec<Recipient>,
+) -> Vec<Recipient> {
+    if letter.discards_reports != 0 && reported.iter().all(|it| it.recipient.is_relayed()) {
+        // A recipient may carry the hidden copies of other accounts.
+        let account = Some(letter.discards_reports);
+        recipients.retain(|it| it.local.map(|it| it.account) != account || !it.held.is_empty());
+    }
+    recipients
+}
+
 impl Notifier {
     /// Whether the sender's address led to an account at `accepted_ms` and now leads only to others. A DSN
     /// returns the message, which a later holder of the address must not read.
@@ -196,6 +210,11 @@ impl Notifier {
         if self.has_changed_hands(&to, &recipients, sent_ms).await? {
             tracing::info!(queue_id = %id, "no DSN is sent: the sender's address has a new holder");
             self.metrics.notified(Notified::Undeliverable);
+            return Ok(None);
+        }
+        let recipients = without_discarded(letter, reported, recipients);
+        if recipients.is_empty() {
+            tracing::info!(queue_id = %id, "no DSN is sent: the account discards reports");
             return Ok(None);
         }
         let author = self.author(&to, &recipients, reported).await?;

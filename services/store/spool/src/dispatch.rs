@@ -49,6 +49,9 @@ impl Dispatch for SpoolService {
                 if moves::derives_queue_ids(snapshot, space).map_err(broken)? {
                     letter.filed_ttl_ms = filed_ttl_ms;
                 }
+                letter.discards_reports =
+                    crate::applications::reports::discarding_account(snapshot, space, &letter)
+                        .map_err(broken)?;
                 let letter = Some(letter);
                 Ok((GetDueResponse { letter, content }, suspend))
             })

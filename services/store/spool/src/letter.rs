@@ -31,6 +31,7 @@ pub(crate) fn read(
         remote_held: false,
         parts: Vec::new(),
         filed_ttl_ms: 0,
+        discards_reports: 0,
     };
     restored::show_hold(rows, space, id, &mut letter)?;
     suspensions::mark(&mut letter, &spool::suspension_list(rows, space)?);

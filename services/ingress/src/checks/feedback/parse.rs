@@ -1,23 +1,72 @@
-//! Reads delivery status notifications (RFC 3464) and abuse reports (RFC 5965).
+//! Reads delivery status notifications (RFC 3464) and abuse reports (RFC 5965), and recognizes
+//! reports in other formats.
+
+use std::collections::HashSet;
 
 use bytes::Bytes;
 use postino_message::decode::TransferDecoder;
 use postino_message::{Limits, ScannedPart, Scanner, fields, first_field};
 use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::ReportSentRequest;
-use postino_types::{EnhancedStatus, QueueId, ReplyClass, hex_escape};
+use postino_types::{EnhancedStatus, QueueId, ReplyClass, ReversePath, hex_escape};
+
+use super::text;
 
 /// Bytes that are read of a field's value.
 const MAX_VALUE: usize = 1000;
 /// Hexadecimal digits of a reference.
 const REFERENCE_DIGITS: usize = 32;
+/// The field in which Exim and Gmail list the addresses that have failed.
+const FAILED_RECIPIENTS: &str = "X-Failed-Recipients";
+/// How the local parts of the envelope senders of bounces and feedback loops start.
+const REPORTERS: &[&str] = &[
+    "mailer-daemon",
+    "postmaster",
+    "abuse",
+    "complaint",
+    "feedback",
+    "fbl",
+    "scomp",
+];
+/// The sender and the start of the subject in Microsoft's Junk Mail Reporting Program.
+const JMRP_SENDER: &str = "staff@hotmail.com";
+const JMRP_SUBJECT: &str = "complaint about message from";
+/// The field in which that program names the recipient, in the returned header.
+const JMRP_RECIPIENT: &str = "X-HmXmrOriginalRecipient";
 
-/// Whether a header announces `multipart/report` (RFC 6522).
-pub(super) fn is_report(header: &[u8]) -> bool {
-    const TYPE: &[u8] = b"multipart/report";
-    let value = first_field(header, "Content-Type").map(|it| it.raw.trim_ascii_start());
-    let start = value.and_then(|value| value.get(..TYPE.len()));
-    start.is_some_and(|start| start.eq_ignore_ascii_case(TYPE))
+/// Whether an envelope sender is usual for a bounce or a complaint.
+pub(crate) fn may_report(sender: &ReversePath) -> bool {
+    sender.address().is_none_or(|address| {
+        let address = address.folded();
+        address == JMRP_SENDER || REPORTERS.iter().any(|it| address.starts_with(it))
+    })
+}
+
+/// Whether a header is that of a `multipart/report` (RFC 6522), or of a bounce or complaint in another format.
+pub(super) fn is_report(sender: &ReversePath, header: &[u8]) -> bool {
+    let is_of_daemon = || {
+        let from = value(header, "From")
+            .unwrap_or_default()
+            .to_ascii_lowercase();
+        from.contains("mailer-daemon")
+            || from.contains("postmaster@")
+            || first_field(header, FAILED_RECIPIENTS).is_some()
+    };
+    starts_with(header, "Content-Type", "multipart/report")
+        || is_jmrp(header)
+        || (may_report(sender) && is_of_daemon())
+}
+
+/// A forward's subject has a prefix.
+fn is_jmrp(header: &[u8]) -> bool {
+    starts_with(header, "Subject", JMRP_SUBJECT)
+        && starts_with(header, "Content-Type", "multipart/")
+}
+
+fn starts_with(header: &[u8], name: &str, start: &str) -> bool {
+    let value = first_field(header, name).map(|it| it.raw.trim_ascii_start());
+    let found = value.and_then(|value| value.get(..start.len()));
+    found.is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))
 }
 
 /// What a report says of each recipient. Empty unless its returned header has a reference. The report
@@ -28,20 +77,69 @@ pub(super) fn requests(report: &[u8]) -> Vec<ReportSentRequest> {
     let structure = scanner.finish();
     let part = |subtypes: &[&str]| {
         let children = structure.root().children.iter();
-        let mut parts = children.filter_map(|index| structure.parts.get(*index));
+        let parts = children.filter_map(|index| structure.parts.get(*index));
+        let mut parts = parts.chain([structure.root()]);
         let found = parts.find(|it| subtypes.contains(&it.fields.content_type.subtype.as_str()));
         found.map(|part| content(report, part))
     };
+    let plain = part(&["plain"]).unwrap_or_default();
+    let plain = String::from_utf8_lossy(&plain);
+    let (notice, quoted) = text::split(&plain);
+    let failures = text::failures(notice);
     // The global types are those of RFC 6533.
-    let returned = part(&["rfc822", "rfc822-headers", "global", "global-headers"]);
-    let Some(about) = returned.and_then(|it| reference(it.trim_ascii_start())) else {
+    let attached = part(&["rfc822", "rfc822-headers", "global", "global-headers"]);
+    let returned = match &attached {
+        Some(attached) => attached.trim_ascii_start(),
+        None if failures.is_empty() => return Vec::new(),
+        None => quoted.as_bytes(),
+    };
+    let Some(about) = reference(returned) else {
         return Vec::new();
     };
     if let Some(status) = part(&["delivery-status", "global-delivery-status"]) {
-        return bounces(&status, &about);
+        let stated = bounces(&status, &about);
+        return match first_field(report, FAILED_RECIPIENTS) {
+            // Exim's text is more exact than its DSN, which has no reason for a local failure.
+            Some(_) if !failures.is_empty() => text_bounces(failures, &stated, &about),
+            Some(_) => without_forwarded(report, stated),
+            None => stated,
+        };
     }
-    let feedback = part(&["feedback-report"]);
-    feedback.map_or_else(Vec::new, |it| complaints(it.trim_ascii_start(), &about))
+    match part(&["feedback-report"]) {
+        Some(feedback) => complaints(feedback.trim_ascii_start(), returned, &about),
+        None if is_jmrp(report) => complaints(b"Feedback-Type: abuse\r\n", returned, &about),
+        None => text_bounces(failures, &[], &about),
+    }
+}
+
+/// `stated` is from a DSN beside the text, which may know the original recipients.
+fn text_bounces(
+    failures: Vec<text::Failure>,
+    stated: &[ReportSentRequest],
+    about: &ReportSentRequest,
+) -> Vec<ReportSentRequest> {
+    let request = |failure: text::Failure| {
+        let same = stated.iter().find(|it| it.recipient == failure.recipient);
+        let diagnostic = text(failure.diagnostic.as_bytes());
+        ReportSentRequest {
+            original_recipient: same.map_or(failure.original, |it| it.original_recipient.clone()),
+            recipient: failure.recipient,
+            reply: reply(failure.status.as_deref(), &diagnostic),
+            ..about.clone()
+        }
+    };
+    failures.into_iter().map(request).collect()
+}
+
+/// Exim reports the failure of a forwarding target under the address that forwards, and lists the target in
+/// the report's header.
+fn without_forwarded(header: &[u8], mut bounces: Vec<ReportSentRequest>) -> Vec<ReportSentRequest> {
+    let lists = fields(header).filter(|field| field.is(FAILED_RECIPIENTS));
+    let lists = Vec::from_iter(lists.map(|field| String::from_utf8_lossy(field.raw)));
+    let listed = lists.iter().flat_map(|it| it.split(','));
+    let listed: HashSet<String> = listed.map(|it| address(it.trim()).to_lowercase()).collect();
+    bounces.retain(|it| listed.contains(&it.recipient.to_lowercase()));
+    bounces
 }
 
 fn content(report: &[u8], part: &ScannedPart) -> Vec<u8> {
@@ -101,11 +199,12 @@ fn bounces(status: &[u8], about: &ReportSentRequest) -> Vec<ReportSentRequest> {
     let groups = status.split("\n\n").map(|it| it.trim_start().as_bytes());
     let failed = groups.filter(|group| word(group, "Action").as_deref() == Some("failed"));
     let request = |group: &[u8]| {
-        // Not the original recipient: the failure of a forwarding target says nothing about it.
-        let recipient = value(group, "Final-Recipient")?;
+        let recipient = address(&value(group, "Final-Recipient")?);
+        let original = value(group, "Original-Recipient").map(|it| address(&it));
         let diagnostic = value(group, "Diagnostic-Code").unwrap_or_default();
         Some(ReportSentRequest {
-            recipient: address(&recipient),
+            original_recipient: original.filter(|it| *it != recipient).unwrap_or_default(),
+            recipient,
             reply: reply(word(group, "Status").as_deref(), untyped(&diagnostic)),
             ..about.clone()
         })
@@ -142,7 +241,11 @@ fn take_word(text: &str, fits: impl Fn(&str) -> bool) -> (Option<&str>, &str) {
     }
 }
 
-fn complaints(feedback: &[u8], about: &ReportSentRequest) -> Vec<ReportSentRequest> {
+fn complaints(
+    feedback: &[u8],
+    returned: &[u8],
+    about: &ReportSentRequest,
+) -> Vec<ReportSentRequest> {
     // RFC 6430 and RFC 6591 add types that are not complaints.
     let kind = word(feedback, "Feedback-Type");
     if matches!(kind.as_deref(), None | Some("not-spam" | "auth-failure")) {
@@ -157,7 +260,8 @@ fn complaints(feedback: &[u8], about: &ReportSentRequest) -> Vec<ReportSentReque
     let named = named.take(MAX_RECIPIENTS);
     let mut found = Vec::from_iter(named.map(|field| request(address(&text(field.raw)))));
     if found.is_empty() {
-        found.push(request(String::new()));
+        let named = value(returned, JMRP_RECIPIENT).unwrap_or_default();
+        found.push(request(address(&named)));
     }
     found
 }

@@ -1,86 +1,165 @@
 //! Late bounces and complaints. Anyone can send one, so it counts only with the message's reference.
 
+mod sole;
+
 use postino_client::Tracker;
-use postino_proto::mail::v1::Envelope;
+use postino_proto::mail::v1::{Envelope, TraceContext};
 use postino_proto::store::v1::application_command::Change;
 use postino_proto::store::v1::{
-    AppendEventsRequest, ApplicationDone, ReportSentRequest, SentMessage, SentRecipient, SentState,
-    SentUpdate, TrackingEvent, TrackingKind,
+    ApiUse, AppendEventsRequest, ApplicationDone, GetApiUseRequest, Letter, LoginTokenKind,
+    ReportSentRequest, SentFailure, SentMessage, SentRecipient, SentState, SentUpdate,
+    TrackingEvent, TrackingKind,
 };
 use postino_store_cluster::shards::broken;
-use postino_store_db::{DbError, Space};
+use postino_store_db::{DbError, Family, Space};
+use postino_store_request::accounts;
 use postino_store_state::model::{Rows, applications};
 use postino_types::{EmailAddress, QueueId};
-use tonic::Response;
+use tonic::{Response, Status};
 
-use super::states::{has_had, is_bad_mailbox, spelled};
-use super::{Applications, Done};
+use super::states::{has_had, spelled};
+use super::{Applications, Done, failures};
 use crate::{letter, trace};
 
-/// What a report changes.
-struct Reported {
-    update: SentUpdate,
-    event: TrackingEvent,
+/// The message that a report is about.
+struct Original {
+    message: SentMessage,
+    /// `None` once the history has expired.
+    envelope: Option<Envelope>,
+    context: Option<TraceContext>,
+    discards_reports: bool,
 }
 
 impl Applications {
+    pub(super) async fn api_use(&self, request: GetApiUseRequest) -> Result<ApiUse, Status> {
+        let credential = accounts::credential(&self.spool.shards, request.account).await?;
+        let mut tokens = credential.web.iter().flat_map(|it| &it.tokens);
+        let has_key = tokens.any(|it| it.kind() == LoginTokenKind::Send);
+        Ok(ApiUse { has_key })
+    }
+
     pub(super) async fn report(&self, report: ReportSentRequest) -> Done {
         let (id, group) = self.locate(&report.queue_id)?;
-        let reported = self.spool.shards.read(&group, move |rows, space| {
-            read(rows, space, &id, &report).map_err(broken)
+        let reference = report.reference.clone();
+        let original = self.spool.shards.read(&group, move |rows, space| {
+            read(rows, space, &id, &reference).map_err(broken)
         });
-        let Some(Reported { update, event }) = reported.await? else {
-            return Ok(Response::new(ApplicationDone {}));
+        let ignored = || Ok(Response::new(ApplicationDone::default()));
+        let Some(original) = original.await? else {
+            return ignored();
         };
-        // The event comes first, since a report that is repeated after the update changes nothing.
-        let request = AppendEventsRequest {
-            events: vec![event.clone()],
-            ..AppendEventsRequest::default()
+        let (message, envelope) = (&original.message, original.envelope.as_ref());
+        let sole = sole::recipient(&self.spool, message, envelope).await?;
+        let Some(mut update) = judge(message, sole, &report) else {
+            return ignored();
         };
-        self.spool.history.append(group.clone(), request).await?;
-        Tracker::log(&event);
-        self.commit(&group, Change::Update(update)).await
+        let recipient = &message.recipients[update.recipient as usize];
+        if !is_remote(recipient, envelope) {
+            return ignored();
+        }
+        if !has_had(recipient, &[update.state()]) {
+            let event = event(&original, recipient, &report);
+            update.reply.clone_from(&event.reason);
+            // The event comes first, since a report that is repeated after the update changes nothing.
+            let request = AppendEventsRequest {
+                events: vec![event.clone()],
+                ..AppendEventsRequest::default()
+            };
+            self.spool.history.append(group.clone(), request).await?;
+            Tracker::log(&event);
+            self.commit(&group, Change::Update(update)).await?;
+        }
+        Ok(Response::new(ApplicationDone {
+            reported_account: message.account,
+            discard_report: original.discards_reports,
+        }))
     }
 }
 
+/// The account that has sent a queued message by HTTP, if it discards reports. Otherwise 0.
+pub(crate) fn discarding_account(
+    rows: &impl Rows,
+    space: Space,
+    letter: &Letter,
+) -> Result<u64, DbError> {
+    let Some(envelope) = &letter.envelope else {
+        return Ok(0);
+    };
+    let origin = envelope.origin.as_ref();
+    let account = origin.map_or(0, |it| it.authenticated_account);
+    if account == 0 || !applications::settings(rows, space, account)?.discard_reports {
+        return Ok(0);
+    }
+    // The members of a group and the targets of a redirect have no events.
+    if !envelope.expanded_from.is_empty() || envelope.script.is_some() {
+        return Ok(0);
+    }
+    for text in [
+        &letter.queue_id,
+        &envelope.child_of,
+        &envelope.first_queue_id,
+    ] {
+        if let Ok(id) = text.parse::<QueueId>()
+            && rows
+                .get(Family::Spool, applications::message(space, &id))?
+                .is_some()
+        {
+            return Ok(account);
+        }
+    }
+    Ok(0)
+}
+
+/// `None` unless the reference is the message's.
 fn read(
     rows: &impl Rows,
     space: Space,
     id: &QueueId,
-    report: &ReportSentRequest,
-) -> Result<Option<Reported>, DbError> {
-    let Some(message) = applications::find_message(rows, space, id)? else {
-        return Ok(None);
+    reference: &[u8],
+) -> Result<Option<Original>, DbError> {
+    // Hashes compare in constant time.
+    let is_authentic = |it: &SentMessage| {
+        blake3::hash(&it.reference) == blake3::hash(reference) && !reference.is_empty()
     };
-    let Some(mut update) = judge(&message, report) else {
+    let Some(message) = applications::find_message(rows, space, id)?.filter(is_authentic) else {
         return Ok(None);
     };
     let (envelope, context) = match letter::read(rows, space, id)? {
         Some(letter) => (letter.envelope, letter.trace),
         None => trace::story(rows, space, id).map(|it| (it.envelope, it.trace))?,
     };
-    let recipient = &message.recipients[update.recipient as usize];
-    if !is_remote(recipient, envelope.as_ref()) {
-        return Ok(None);
-    }
+    Ok(Some(Original {
+        discards_reports: applications::settings(rows, space, message.account)?.discard_reports,
+        message,
+        envelope,
+        context,
+    }))
+}
+
+fn event(
+    original: &Original,
+    recipient: &SentRecipient,
+    report: &ReportSentRequest,
+) -> TrackingEvent {
     let (kind, reason) = match report.complaint {
         true => (TrackingKind::Complained, "reported as spam"),
         false => (TrackingKind::Bounced, report.reply.as_str()),
     };
-    let about = envelope.map(|it| TrackingEvent::about(&message.queue_id, &it));
+    let (message, envelope) = (&original.message, original.envelope.as_ref());
+    let about = envelope.map(|it| TrackingEvent::about(&message.queue_id, it));
+    let context = original.context.clone().unwrap_or_default();
     let mut event = TrackingEvent {
         kind: kind.into(),
-        trace_id: context.unwrap_or_default().trace_id().to_owned(),
+        trace_id: context.trace_id().to_owned(),
         recipients: vec![recipient.address.clone()],
         reason: reason.to_owned(),
-        queue_id: message.queue_id,
-        message_id: message.message_id,
+        queue_id: message.queue_id.clone(),
+        message_id: message.message_id.clone(),
         ..about.unwrap_or_default()
     };
     // This bounds the reply, and takes out its control characters.
     Tracker::prepare(&mut event);
-    update.reply.clone_from(&event.reason);
-    Ok(Some(Reported { update, event }))
+    event
 }
 
 /// Whether the message goes straight to another server. A report about a hosted address comes from a
@@ -95,35 +174,71 @@ fn is_remote(recipient: &SentRecipient, envelope: Option<&Envelope>) -> bool {
     targets.any(|to| to.local.is_none() && to.address == named && !envelope.is_journal(to))
 }
 
-/// The update without its reply. `None` if the report is forged, repeated, or about another address.
-fn judge(message: &SentMessage, report: &ReportSentRequest) -> Option<SentUpdate> {
+/// Whether a server has probably only rewritten an address: the local part stays, apart from its tag, and one
+/// domain is within the other.
+fn is_same_mailbox(one: &EmailAddress, other: &EmailAddress) -> bool {
+    let is_within = |inner: &EmailAddress, outer: &EmailAddress| {
+        let labels = inner
+            .domain()
+            .as_str()
+            .strip_suffix(outer.domain().as_str());
+        labels.is_some_and(|it| it.is_empty() || it.ends_with('.'))
+    };
+    let local = |it: &EmailAddress| it.local().split_tag().0.to_lowercase();
+    local(one) == local(other) && (is_within(one, other) || is_within(other, one))
+}
+
+/// The index of the recipient that a report names. Any other address may be a forwarding target.
+fn named(message: &SentMessage, sole: Option<usize>, report: &ReportSentRequest) -> Option<usize> {
+    let parsed = |text: &str| text.parse::<EmailAddress>().ok();
+    let last = parsed(&report.recipient);
+    if report.complaint
+        && let Some(sole) = sole
+    {
+        // A complaint may omit the address, or redact its local part (RFC 6590).
+        let own = parsed(&message.recipients[sole].address)?;
+        return last
+            .is_none_or(|it| it.domain() == own.domain())
+            .then_some(sole);
+    }
+    let position = |wanted: &EmailAddress| {
+        let mut own = message.recipients.iter().map(|it| parsed(&it.address));
+        own.position(|it| it.is_some_and(|it| it.folded() == wanted.folded()))
+    };
+    let last = last?;
+    let first = parsed(&report.original_recipient).filter(|it| is_same_mailbox(it, &last));
+    position(&last).or_else(|| position(&first?))
+}
+
+/// Whether a reply names mailboxes, but not the recipient's. Some servers report the failure of a forwarding
+/// target under the address that forwards.
+fn is_about_another(reply: &str, recipient: &SentRecipient) -> bool {
+    let is_contact = |it: &EmailAddress| matches!(&*it.local().folded(), "postmaster" | "abuse");
+    let named = failures::addresses(reply).filter_map(|it| it.parse::<EmailAddress>().ok());
+    let named = Vec::from_iter(named.filter(|it| !is_contact(it)));
+    let own = recipient.address.parse::<EmailAddress>();
+    !named.is_empty() && !own.is_ok_and(|own| named.iter().any(|it| is_same_mailbox(it, &own)))
+}
+
+/// The update without its reply. `None` if the report is about another address, or one that never got the message.
+fn judge(
+    message: &SentMessage,
+    sole: Option<usize>,
+    report: &ReportSentRequest,
+) -> Option<SentUpdate> {
     use SentState::{Bounced, BouncedLate, Canceled, Complained, Suppressed};
-    // Hashes compare in constant time.
-    let is_authentic = blake3::hash(&message.reference) == blake3::hash(&report.reference);
-    if !is_authentic || message.reference.is_empty() {
+    let index = named(message, sole, report)?;
+    let recipient = &message.recipients[index];
+    if has_had(recipient, &[Bounced, Canceled, Suppressed]) {
         return None;
     }
-    let is_alone = message.recipients.len() == 1;
-    // A complaint may omit the address, or redact its local part (RFC 6590). Any other address may be a
-    // forwarding target.
-    let may_be_redacted = is_alone && report.complaint;
-    let named = report.recipient.parse::<EmailAddress>().ok();
-    let is_named =
-        |recipient: &SentRecipient| match (&named, recipient.address.parse::<EmailAddress>()) {
-            (Some(named), Ok(own)) if may_be_redacted => named.domain() == own.domain(),
-            (Some(named), Ok(own)) => named.folded() == own.folded(),
-            _ => may_be_redacted,
-        };
-    let index = message.recipients.iter().position(is_named)?;
-    let state = if report.complaint {
-        Complained
-    } else {
-        BouncedLate
+    let (state, failure) = match report.complaint {
+        true => (Complained, SentFailure::Unspecified),
+        false => (BouncedLate, failures::of_report(message, &report.reply)),
     };
-    if has_had(
-        &message.recipients[index],
-        &[state, Bounced, Canceled, Suppressed],
-    ) {
+    if matches!(failure, SentFailure::BadMailbox | SentFailure::FullMailbox)
+        && is_about_another(&report.reply, recipient)
+    {
         return None;
     }
     Some(SentUpdate {
@@ -132,142 +247,10 @@ fn judge(message: &SentMessage, report: &ReportSentRequest) -> Option<SentUpdate
         state: state.into(),
         reply: String::new(),
         // Each recipient knows the reference, and could have the others suppressed.
-        suppress: is_alone && (report.complaint || is_bad_mailbox(message, &report.reply)),
+        suppress: sole == Some(index) && (report.complaint || failure == SentFailure::BadMailbox),
+        failure: failure.into(),
     })
 }
 
 #[cfg(test)]
-mod tests {
-    use SentState::{Bounced, BouncedLate, Complained, Delivered};
-    use bytes::Bytes;
-    use postino_store_db::{Db, DbSettings, Family};
-    use postino_store_state::model::encode;
-    use postino_types::ShardId;
-
-    use super::*;
-    use crate::applications::states::tests::recipient;
-
-    const REFERENCE: &[u8] = b"0123456789abcdef";
-    const UNKNOWN: &str = "550 5.1.1 No such user";
-
-    fn message(addresses: &[&str], had: &[SentState]) -> SentMessage {
-        SentMessage {
-            reference: Bytes::from_static(REFERENCE),
-            recipients: addresses.iter().map(|it| recipient(it, had)).collect(),
-            ..SentMessage::default()
-        }
-    }
-
-    /// A complaint if `reply` is empty.
-    fn report(recipient: &str, reply: &str) -> ReportSentRequest {
-        ReportSentRequest {
-            queue_id: String::new(),
-            reference: Bytes::from_static(REFERENCE),
-            recipient: recipient.to_owned(),
-            complaint: reply.is_empty(),
-            reply: reply.to_owned(),
-        }
-    }
-
-    #[test]
-    fn a_report_concerns_a_written_address_and_suppresses_only_a_sole_recipient() {
-        let one = message(&["A@far.test"], &[Delivered]);
-        let two = message(&["a@far.test", "b@far.test"], &[Delivered]);
-        for (message, named, reply, expected) in [
-            (&one, "a@FAR.test", UNKNOWN, Some((0, BouncedLate, true))),
-            (&one, "", UNKNOWN, None),
-            (
-                &one,
-                "a@far.test",
-                "550 5.7.1 No",
-                Some((0, BouncedLate, false)),
-            ),
-            (&one, "target@other.test", UNKNOWN, None),
-            (&one, "redacted@far.test", "", Some((0, Complained, true))),
-            (&one, "", "", Some((0, Complained, true))),
-            (&one, "target@other.test", "", None),
-            (&two, "b@far.test", UNKNOWN, Some((1, BouncedLate, false))),
-            (&two, "b@far.test", "", Some((1, Complained, false))),
-            (&two, "", "", None),
-            (&two, "c@far.test", "", None),
-        ] {
-            let update = judge(message, &report(named, reply));
-            let found = update.map(|it| (it.recipient, it.state(), it.suppress));
-            assert_eq!(found, expected, "{named} {reply}");
-        }
-    }
-
-    #[test]
-    fn a_hosted_address_is_not_remote_even_if_it_forwards() {
-        use postino_proto::mail::v1::{LocalTarget, Recipient};
-        let target = |original: &str, address: &str| Recipient {
-            original: original.to_owned(),
-            address: address.to_owned(),
-            local: address.ends_with("@here.test").then(LocalTarget::default),
-            ..Recipient::default()
-        };
-        let envelope = Envelope {
-            recipients: vec![
-                target("a@far.test", "a@far.test"),
-                target("team@here.test", "team@here.test"),
-                target("forwards@here.test", "private@far.test"),
-            ],
-            ..Envelope::default()
-        };
-        for (address, expected) in [
-            ("a@FAR.test", true),
-            ("team@here.test", false),
-            ("forwards@here.test", false),
-        ] {
-            let mut recipient = recipient(address, &[Delivered]);
-            assert_eq!(
-                is_remote(&recipient, Some(&envelope)),
-                expected,
-                "{address}"
-            );
-            assert!(!is_remote(&recipient, None));
-            recipient.reply = "250 2.0.0 Queued".to_owned();
-            assert!(is_remote(&recipient, None));
-        }
-    }
-
-    #[test]
-    fn a_bounce_and_a_complaint_each_give_a_tracking_event() {
-        let directory = tempfile::tempdir().unwrap();
-        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
-        let space = db.space(ShardId::new(1)).unwrap();
-        let id = QueueId::mint(space.shard(), 1_000, 1).unwrap();
-        let mut row = message(&["a@far.test"], &[Delivered]);
-        row.queue_id = id.to_string();
-        row.recipients[0].reply = "250 2.0.0 Queued".to_owned();
-        let (mut batch, key) = (db.batch(), applications::message(space, &id));
-        batch.put(Family::Spool, key, encode(&row));
-        db.write(batch).unwrap();
-        for (reply, kind) in [
-            (UNKNOWN, TrackingKind::Bounced),
-            ("", TrackingKind::Complained),
-        ] {
-            let found = read(&db, space, &id, &report("a@far.test", reply));
-            let event = found.unwrap().unwrap().event;
-            assert_eq!((event.kind(), &event.queue_id), (kind, &row.queue_id));
-            assert_eq!(event.recipients, ["a@far.test"]);
-        }
-    }
-
-    #[test]
-    fn a_forged_or_repeated_report_changes_nothing() {
-        let (bounce, complaint) = (report("a@far.test", UNKNOWN), report("a@far.test", ""));
-        let after = |had: &[SentState]| message(&["a@far.test"], had);
-        for reference in ["0123456789abcdeF", "0123", ""] {
-            let forged = ReportSentRequest {
-                reference: Bytes::from_static(reference.as_bytes()),
-                ..bounce.clone()
-            };
-            assert_eq!(judge(&after(&[Delivered]), &forged), None, "{reference}");
-        }
-        assert_eq!(judge(&after(&[Bounced]), &bounce), None);
-        assert_eq!(judge(&after(&[Delivered, BouncedLate]), &bounce), None);
-        assert_eq!(judge(&after(&[Delivered, Complained]), &complaint), None);
-        assert!(judge(&after(&[Delivered, Complained]), &bounce).is_some());
-    }
-}
+mod tests;

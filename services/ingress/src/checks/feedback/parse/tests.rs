@@ -50,10 +50,14 @@ fn dsn(recipients: &str) -> Vec<u8> {
     report("delivery-status", &fields, "text/rfc822-headers", RETURNED)
 }
 
-/// Each request as `recipient|reply`, where a complaint has the reply `complaint`.
+/// Each request as `recipient|reply`, where a complaint has the reply `complaint`. A different original
+/// recipient comes first, with `>`.
 fn read(report: &[u8]) -> Vec<String> {
-    assert!(is_report(report));
-    let line = |request: ReportSentRequest| {
+    assert!(is_report(&ReversePath::Null, report));
+    let line = |mut request: ReportSentRequest| {
+        if !request.original_recipient.is_empty() {
+            request.recipient = format!("{}>{}", request.original_recipient, request.recipient);
+        }
         assert_eq!(request.queue_id, ID);
         assert_eq!(request.reference, Vec::from_iter(0..16_u8));
         match request.complaint {
@@ -93,7 +97,7 @@ Status: 2.0.0
 Action: failed
 Status: 5.1.1
 ";
-    let unknown = "a@far.test|550 5.1.1 <a@far.test>: Recipient address rejected: \
+    let unknown = "alias@far.test>a@far.test|550 5.1.1 <a@far.test>: Recipient address rejected: \
                    User unknown in virtual mailbox table";
     assert_eq!(read(&dsn(recipients)), [unknown, "b@far.test|550 5.2.2"]);
     let many = format!("{UNKNOWN}\n").repeat(MAX_RECIPIENTS + 1);
@@ -204,12 +208,180 @@ fn other_mail_is_not_kept_and_any_truncation_is_read() {
     for header in [
         "Content-Type: multipart/mixed; boundary=b\r\n",
         "Content-Type:\r\n",
+        "From: a@far.test\r\nAuto-Submitted: auto-replied\r\n",
+        "Subject: Fwd: complaint about message from 192.0.2.1\r\nContent-Type: multipart/mixed\r\n",
         "",
     ] {
-        assert!(!is_report(header.as_bytes()), "{header}");
+        assert!(
+            !is_report(&ReversePath::Null, header.as_bytes()),
+            "{header}"
+        );
     }
     let report = dsn(UNKNOWN);
     for length in 0..report.len() {
         assert!(requests(&report[..length]).len() <= 1);
     }
+}
+
+fn crlf(text: &str) -> Vec<u8> {
+    text.replace('\n', "\r\n").into_bytes()
+}
+
+fn qmail(entries: &str) -> String {
+    format!(
+        "\
+From: MAILER-DAEMON@far.test
+Subject: failure notice
+
+Hi. This is the qmail-send program at far.test.
+I'm afraid I wasn't able to deliver your message to the following addresses.
+This is a permanent error; I've given up. Sorry it didn't work out.
+
+{entries}
+
+--- Below this line is a copy of the message.
+
+Return-Path: <shop@example.org>
+{RETURNED}
+<b@far.test>:
+A line of the body.
+"
+    )
+}
+
+const EXIM: &str = "\
+This message was created automatically by mail delivery software.
+
+A message that you sent could not be delivered to one or more of its
+recipients. This is a permanent error. The following address(es) failed:
+";
+
+fn exim(entries: &str) -> String {
+    format!(
+        "\
+X-Failed-Recipients: a@far.test
+Auto-Submitted: auto-replied
+From: Mail Delivery System <Mailer-Daemon@far.test>
+
+{EXIM}
+{entries}
+
+------ This is a copy of the message, including all the headers. ------
+------ The body of the message is 200000 characters long; only the first
+------ 106496 or so are included here.
+
+{RETURNED}"
+    )
+}
+
+#[test]
+fn a_text_bounce_gives_its_failed_recipients() {
+    for (bounce, expected) in [
+        (
+            qmail("<a@far.test>:\nSorry, no mailbox here by that name. (#5.1.1)"),
+            &["a@far.test|550 5.1.1 Sorry, no mailbox here by that name. (#5.1.1)"][..],
+        ),
+        (
+            qmail(
+                "<a@far.test>:\n192.0.2.1 does not like recipient.\n\
+                 Remote host said: 550-5.1.1 No\n550 5.1.1 user\n\n\
+                 <c@far.test>:\nNo such user\nthis message has been in the queue too long.",
+            ),
+            &[
+                "a@far.test|550 5.1.1 No 550 5.1.1 user",
+                "c@far.test|450 4.4.7 No such user this message has been in the queue too long.",
+            ],
+        ),
+        (
+            exim(
+                "  a@far.test\n    host mx.far.test [192.0.2.1]\n    \
+                 SMTP error from remote mail server after RCPT TO:<a@far.test>:\n    \
+                 550 5.1.1 No such user\n  \
+                 private@other.test\n    (ultimately generated from c@far.test)\n    Unrouteable address",
+            ),
+            &[
+                "a@far.test|550 5.1.1 No such user",
+                "c@far.test>private@other.test|550 5.0.0 Unrouteable address",
+            ],
+        ),
+    ] {
+        assert_eq!(read(&crlf(&bounce)), expected);
+        for length in 0..bounce.len() {
+            assert!(requests(&bounce.as_bytes()[..length]).len() <= expected.len());
+        }
+    }
+}
+
+#[test]
+fn a_refused_sender_in_a_text_bounce_is_no_bad_mailbox() {
+    for bounce in [
+        qmail(
+            "<a@far.test>:\nConnected to 192.0.2.1 but sender was rejected.\nRemote host said: 550 5.1.1 User unknown",
+        ),
+        exim(
+            "  a@far.test\n    SMTP error from remote mail server after MAIL FROM:<x@y.test>:\n    550 5.1.1 User unknown",
+        ),
+    ] {
+        let found = requests(&crlf(&bounce));
+        assert_ne!(
+            ReplyClass::of_recipient(&found[0].reply),
+            ReplyClass::BadMailbox
+        );
+    }
+}
+
+/// The fields are those of Exim 4.96.
+#[test]
+fn exim_names_a_forwarding_target_only_outside_its_dsn() {
+    let fields = "Action: failed\nFinal-Recipient: rfc822;a@far.test\nStatus: 5.0.0\n";
+    let plain = String::from_utf8(dsn(fields)).unwrap();
+    let listing = |failed: &str| format!("X-Failed-Recipients: {failed}\r\n{plain}");
+    assert!(read(listing("private@other.test").as_bytes()).is_empty());
+    let listed = read(listing("c@far.test,\r\n  A@far.test").as_bytes());
+    assert_eq!(listed, ["a@far.test|550 5.0.0"]);
+
+    let entry = "  private@other.test\n    (generated from a@far.test)\n    No such user here\n";
+    let alternative = "multipart/alternative; boundary=inner\r\n";
+    let told = listing("private@other.test")
+        .replace(alternative, &format!("text/plain\r\n\r\n{EXIM}\n{entry}"));
+    let expected = "a@far.test>private@other.test|550 5.0.0 No such user here";
+    assert_eq!(read(told.as_bytes()), [expected]);
+}
+
+#[test]
+fn delay_warnings_replies_and_forwards_give_nothing() {
+    let (qmail, exim) = (
+        qmail("<a@far.test>:\nNo such user"),
+        exim("  a@far.test\n    No"),
+    );
+    let delayed =
+        "has not yet been delivered to one or more of its recipients after more than 24 hours:\n";
+    for other in [
+        exim.replace(EXIM, delayed),
+        exim.replace(EXIM, "I am away. In urgent cases, write to:\n"),
+        qmail.replace(
+            "This is a permanent error",
+            "A warning, not a permanent error",
+        ),
+        qmail.replace("\nX-Postino", "\n> X-Postino"),
+    ] {
+        assert!(read(&crlf(&other)).is_empty(), "{other}");
+    }
+    let person = ReversePath::Address("a@far.test".parse().unwrap());
+    assert!(!is_report(&person, &crlf(&qmail)));
+}
+
+#[test]
+fn microsofts_complaint_only_attaches_the_message() {
+    let attaching = |head: &str, field: &str| {
+        read(&crlf(&format!(
+            "{head}\nContent-Type: multipart/mixed; boundary=b\n\n\
+             --b\nContent-Type: message/rfc822\n\n{field}{RETURNED}\nText\n--b--\n"
+        )))
+    };
+    let head = "From: staff@hotmail.com\nSubject:  complaint about message from 192.0.2.1";
+    let named = "X-HmXmrOriginalRecipient: <a@far.test>\n";
+    assert_eq!(attaching(head, named), ["a@far.test|complaint"]);
+    assert_eq!(attaching(head, ""), ["|complaint"]);
+    assert!(attaching("From: postmaster@far.test\nSubject: Fwd: Your order", named).is_empty());
 }
