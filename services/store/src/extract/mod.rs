@@ -17,7 +17,10 @@ mod targets;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use postino_proto::store::v1::{AccountProfile, Credential, Forward, MessageRow, ScriptSet};
+use postino_proto::store::v1::{
+    AccountProfile, ApplicationSettings, Credential, Forward, MessageRow, ScriptSet,
+    SuppressedAddress,
+};
 use postino_store_cluster::backup::{BackupError, Source};
 use postino_store_state::apply::mend::NO_PASSWORD;
 use postino_types::{EmailAddress, MailboxName, SpecialUse};
@@ -64,6 +67,12 @@ pub struct SavedAccount {
     /// The size and the date in Unix milliseconds of each recoverable or held message of the selection.
     #[doc(hidden)]
     pub kept: Vec<(u64, i64)>,
+    /// Its webhooks and its switches for mail from applications.
+    #[doc(hidden)]
+    pub application: ApplicationSettings,
+    /// The addresses to which it sends no such mail.
+    #[doc(hidden)]
+    pub suppressed: Vec<SuppressedAddress>,
     layout: contents::Layout,
 }
 

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use postino_proto::application::SETTINGS;
 use postino_proto::mail::v1::EmailContent;
-use postino_proto::store::v1::{AccountProfile, AccountState, Pack, SpecialUse};
+use postino_proto::store::v1::{
+    AccountProfile, AccountState, ApplicationSettings, Document, DocumentKind, Pack, SpecialUse,
+};
 use postino_store_cluster::backup::{BackupError, Source};
-use postino_store_db::{BodyId, DbError, Family, Space};
+use postino_store_db::{BodyId, DbError, Family, Key, Space};
 use postino_store_request::body::{Octets, delivered};
 use postino_store_state::model::directory::{self, AddressRow};
 use postino_store_state::model::email::{self, EmailRow};
@@ -14,7 +17,9 @@ use postino_store_state::model::mailbox::{INBOX, MailboxRow};
 use postino_store_state::model::message::MessageRow;
 use postino_store_state::model::recovery::{KeptRow, KeptState};
 use postino_store_state::model::uidl::Uidl;
-use postino_store_state::model::{RowType, account, decode, last_u32, last_u64, names, packs};
+use postino_store_state::model::{
+    RowType, account, applications, decode, documents, last_u32, last_u64, names, packs,
+};
 use postino_types::{EmailAddress, MailboxName, ShardId};
 use prost::Message as _;
 
@@ -154,12 +159,23 @@ struct Scan<'a> {
     packs: BTreeSet<u64>,
     layout: Layout,
     collections: Collector,
+    /// The key of the account's `ApplicationSettings`, and the prefix of its suppressions.
+    application: Vec<u8>,
+    suppressions: Vec<u8>,
 }
 
 impl<'a> Scan<'a> {
     fn new(id: u64, top: Option<&'a MailboxName>) -> Self {
         let mut scan = Self::default();
         (scan.saved.id, scan.top) = (id, top);
+        let saved = |key: Key| key.as_slice()[SPACE.key().as_slice().len()..].to_vec();
+        scan.application = saved(documents::document(
+            SPACE,
+            id,
+            DocumentKind::Application,
+            SETTINGS,
+        ));
+        scan.suppressions = saved(applications::suppressed(SPACE, id, ""));
         scan
     }
 
@@ -225,6 +241,14 @@ impl<'a> Scan<'a> {
             (Some(RowType::Sieve), [2, id @ ..]) => {
                 let source = Bytes::copy_from_slice(value.get(1..).unwrap_or_default());
                 self.saved.sources.insert(last_u64(id)?, source);
+            }
+            (Some(RowType::Application), _) if key.starts_with(&self.suppressions) => {
+                self.saved.suppressed.push(parsed(value)?);
+            }
+            (Some(RowType::Document), _) if key == self.application => {
+                // As in the running cluster, a document that cannot be decoded counts as none.
+                let settings = ApplicationSettings::decode(parsed::<Document>(value)?.value);
+                self.saved.application = settings.unwrap_or_default();
             }
             (Some(kind), _) if self.top.is_none() => self.collections.row(kind, key, value)?,
             _ => {}

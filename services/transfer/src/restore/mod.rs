@@ -1,6 +1,7 @@
 //! `postino restore`: a new cluster from a backup or a log archive, or one account into the running cluster.
 
 mod account;
+mod application;
 mod collections;
 mod groups;
 mod kept;

@@ -117,6 +117,7 @@ pub(super) async fn create(
         Ok(_) => {}
     }
     warnings.extend(scripts(&admin, saved).await?);
+    warnings.extend(super::application::restore(&admin, saved).await?);
     Ok(warnings)
 }
 

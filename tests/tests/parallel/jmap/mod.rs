@@ -6,6 +6,7 @@ mod client;
 mod console;
 mod emails;
 mod everyday;
+mod late_reports;
 mod logins;
 mod mailboxes;
 mod pages;
