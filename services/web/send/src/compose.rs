@@ -8,7 +8,7 @@ use data_encoding::HEXLOWER;
 use postino_jmap::{Object, SetError};
 use postino_jmap_email::{Defaults, Draft};
 use postino_message::{ContentType, fields, first_field, media_type_of, replace_controls};
-use postino_proto::application::MAX_RECIPIENTS;
+use postino_proto::application::{MAX_RECIPIENTS, REFERENCE_FIELD};
 use postino_proto::store::v1::sent_recipient::Field;
 use postino_proto::store::v1::{SentMessage, SentRecipient, SentTag};
 use postino_types::EmailAddress;
@@ -33,8 +33,10 @@ pub(crate) struct Message {
     /// Without the queue id, the account and its keys.
     pub(crate) row: SentMessage,
     pub(crate) sender: EmailAddress,
-    /// Without the reference field.
+    /// Without the fields that name the queue id.
     pub(crate) content: Bytes,
+    /// What follows the queue id in the Message-ID, unless the request has set that.
+    id_suffix: Option<String>,
     pub(crate) is_bulk: bool,
     pub(crate) needs_smtputf8: bool,
 }
@@ -99,6 +101,9 @@ impl Message {
             return Err(ApiError::refused(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
 
+        let id_suffix = format!("{unique}@{}", defaults.domain);
+        let id_suffix =
+            remove(&mut content, &format!("Message-ID: <{id_suffix}>\r\n")).then_some(id_suffix);
         let message_id = first_field(&content, "Message-ID");
         let message_id = message_id.map(|it| String::from_utf8_lossy(&it.unfolded()).into_owned());
         let row = SentMessage {
@@ -121,10 +126,41 @@ impl Message {
             row,
             sender: from.address,
             content: content.into(),
+            id_suffix,
             is_bulk,
             needs_smtputf8,
         })
     }
+
+    /// Gives the message the queue id of an attempt.
+    pub(crate) fn set_queue_id(&mut self, queue_id: String) {
+        if let Some(suffix) = &self.id_suffix {
+            self.row.message_id = format!("<{queue_id}.{suffix}>");
+        }
+        self.row.queue_id = queue_id;
+    }
+
+    /// The header fields that precede `content`. A report that returns one of them leads to the message.
+    pub(crate) fn id_fields(&self) -> String {
+        let (row, reference) = (&self.row, HEXLOWER.encode(&self.row.reference));
+        let field = format!("{REFERENCE_FIELD}: {}.{reference}\r\n", row.queue_id);
+        match self.id_suffix {
+            Some(_) => format!("{field}Message-ID: {}\r\n", row.message_id),
+            None => field,
+        }
+    }
+}
+
+/// Removes a line from a message's header. False if it is not there.
+fn remove(content: &mut Vec<u8>, line: &str) -> bool {
+    let lines = content.split_inclusive(|byte| *byte == b'\n');
+    let before = lines.take_while(|it| *it != b"\r\n" && *it != line.as_bytes());
+    let start: usize = before.map(<[u8]>::len).sum();
+    let is_there = content[start..].starts_with(line.as_bytes());
+    if is_there {
+        content.drain(start..start + line.len());
+    }
+    is_there
 }
 
 /// Forms send an empty string for a field that is absent.
@@ -428,10 +464,7 @@ mod tests {
         ];
         assert_eq!(found, expected);
         assert!(!String::from_utf8_lossy(&message.content).contains("blind"));
-        assert_eq!(
-            field(&message, "Message-ID"),
-            Some(message.row.message_id.clone())
-        );
+        assert_eq!(field(&message, "Message-ID"), None);
         assert!(!message.is_bulk && !message.needs_smtputf8);
     }
 

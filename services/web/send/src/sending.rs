@@ -8,11 +8,9 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use postino_client::CallError;
-use postino_proto::application::REFERENCE_FIELD;
 use postino_proto::ingress::v1::submit_request::Step;
 use postino_proto::ingress::v1::{Path, Refusal, SubmitBegin, SubmitEnd, SubmitRequest};
 use postino_proto::store::v1::{
@@ -274,7 +272,7 @@ impl Sending<'_> {
         if queue_id.shard().get() != shard {
             return Err(Failure::Transient(format!("shard {shard} has no leader")));
         }
-        message.row.queue_id = queue_id.to_string();
+        message.set_queue_id(queue_id.to_string());
         let recipients = paths(message);
         if recipients.is_empty() {
             return match store.record_unsent(message.row.clone()).await {
@@ -404,13 +402,11 @@ fn paths(message: &Message) -> Vec<Path> {
     .collect()
 }
 
-/// The submission. Its first chunk starts with the reference field, which names the attempt's queue id.
+/// The submission. Its first chunk starts with the fields that name the attempt's queue id.
 fn steps(begin: SubmitBegin, message: &Message) -> Vec<SubmitRequest> {
-    let (row, content) = (&message.row, &message.content);
-    let reference = HEXLOWER.encode(&row.reference);
-    let field = format!("{REFERENCE_FIELD}: {}.{reference}\r\n", row.queue_id);
+    let content = &message.content;
     let (first, rest) = content.split_at(content.len().min(CHUNK));
-    let first = Bytes::from([field.as_bytes(), first].concat());
+    let first = Bytes::from([message.id_fields().as_bytes(), first].concat());
     let mut steps = vec![Step::Begin(begin), Step::Chunk(first)];
     steps.extend(
         rest.chunks(CHUNK)
@@ -474,10 +470,11 @@ mod tests {
     }
 
     #[test]
-    fn the_chunks_are_the_reference_and_the_whole_message() {
-        for lines in [1, CHUNK / 4] {
-            let mut message = message(Value::Null, &"a line\n".repeat(lines));
-            message.row.queue_id = "ID".to_owned();
+    fn the_chunks_are_the_reference_one_message_id_and_the_whole_message() {
+        for (lines, own_id) in [(1, None), (CHUNK / 4, None), (1, Some("<own@b.test>"))] {
+            let mut message = message(json!({"Message-ID": own_id}), &"a line\n".repeat(lines));
+            message.set_queue_id("EARLIER".to_owned());
+            message.set_queue_id("ID".to_owned());
             message.row.reference = Bytes::from_static(&[1, 171]);
             let mut sent = Vec::new();
             for request in steps(SubmitBegin::default(), &message) {
@@ -485,8 +482,12 @@ mod tests {
                     sent.extend_from_slice(&chunk);
                 }
             }
-            let rest = sent.strip_prefix(b"X-Postino-Reference: ID.01ab\r\n");
-            assert!(rest.is_some_and(|rest| rest == &message.content[..]));
+            assert!(sent.starts_with(b"X-Postino-Reference: ID.01ab\r\n"));
+            assert!(sent.ends_with(&message.content));
+            let ids = postino_message::fields(&sent).filter(|it| it.is("Message-ID"));
+            let ids = Vec::from_iter(ids.map(|it| it.raw.trim_ascii()));
+            assert_eq!(ids, [message.row.message_id.as_bytes()]);
+            assert!(message.row.message_id.starts_with(own_id.unwrap_or("<ID.")));
         }
     }
 }

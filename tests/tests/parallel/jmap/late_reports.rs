@@ -33,6 +33,19 @@ impl Sent {
         )
     }
 
+    /// It returns no header.
+    fn answering_dsn(&self, recipient: &str) -> String {
+        let mut lines = self.header.lines();
+        let id = lines.find_map(|it| it.strip_prefix("Message-ID: "));
+        format!(
+            "From: postmaster@far.test\r\nIn-Reply-To: {}\r\n\
+             Content-Type: multipart/report; report-type=delivery-status; boundary=b\r\n\r\n\
+             --b\r\nContent-Type: message/delivery-status\r\n\r\nReporting-MTA: dns; far.test\r\n\r\n\
+             Final-Recipient: rfc822; {recipient}\r\nAction: failed\r\nStatus: 5.1.1\r\n--b--\r\n",
+            id.unwrap_or_default()
+        )
+    }
+
     fn complaint(&self) -> String {
         format!(
             "From: staff@hotmail.com\r\nSubject: complaint about message from 192.0.2.1\r\n\
@@ -133,10 +146,15 @@ async fn a_colleagues_copy_does_not_count_unless_it_is_passed_on(shop: &mut Shop
         250
     );
     assert_eq!(shop.state(&passed).await?, "bounced");
+    let answered = shop.send("answered@far.test", &[]).await?;
+    let dsn = answered.answering_dsn("answered@far.test");
+    assert_eq!(shop.receive("", &dsn).await?, 250);
+    assert_eq!(shop.state(&answered).await?, "bounced");
     assert_eq!(shop.receive("", &copied.complaint()).await?, 250);
     assert_eq!(shop.state(&copied).await?, "complained");
     let list = shop.until_suppressed("copied@far.test").await?;
     assert!(!list.contains("passed@"), "{list}");
+    assert!(!list.contains("answered@"), "{list}");
     Ok(())
 }
 

@@ -69,8 +69,8 @@ fn starts_with(header: &[u8], name: &str, start: &str) -> bool {
     found.is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))
 }
 
-/// What a report says of each recipient. Empty unless its returned header has a reference. The report
-/// may be truncated.
+/// What a report says of each recipient. Empty unless its returned header has a reference, or it is a DSN
+/// in reply to one of our Message-IDs. The report may be truncated.
 pub(super) fn requests(report: &[u8]) -> Vec<ReportSentRequest> {
     let mut scanner = Scanner::new(Limits::default());
     scanner.feed(report);
@@ -88,15 +88,17 @@ pub(super) fn requests(report: &[u8]) -> Vec<ReportSentRequest> {
     let failures = text::failures(notice);
     // The global types are those of RFC 6533.
     let attached = part(&["rfc822", "rfc822-headers", "global", "global-headers"]);
+    let status = part(&["delivery-status", "global-delivery-status"]);
     let returned = match &attached {
         Some(attached) => attached.trim_ascii_start(),
-        None if failures.is_empty() => return Vec::new(),
+        None if failures.is_empty() => &[],
         None => quoted.as_bytes(),
     };
-    let Some(about) = reference(returned) else {
+    let quoted = value(returned, REFERENCE_FIELD).and_then(|it| reference(&it));
+    let Some(about) = quoted.or_else(|| status.as_ref().and_then(|_| answered(report))) else {
         return Vec::new();
     };
-    if let Some(status) = part(&["delivery-status", "global-delivery-status"]) {
+    if let Some(status) = status {
         let stated = bounces(&status, &about);
         return match first_field(report, FAILED_RECIPIENTS) {
             // Exim's text is more exact than its DSN, which has no reason for a local failure.
@@ -179,9 +181,14 @@ fn address(value: &str) -> String {
     untyped(value).trim_matches(['<', '>']).to_owned()
 }
 
-/// A request with only the queue id and the reference that a returned header has.
-fn reference(header: &[u8]) -> Option<ReportSentRequest> {
-    let value = value(header, REFERENCE_FIELD)?;
+/// The local part of a Message-ID of the send API has the form of a reference.
+fn answered(header: &[u8]) -> Option<ReportSentRequest> {
+    let id = value(header, "In-Reply-To")?;
+    reference(id.strip_prefix('<')?.split_once('@')?.0)
+}
+
+/// A request with only the queue id and the secret of a reference.
+fn reference(value: &str) -> Option<ReportSentRequest> {
     let (id, digits) = value.split_once('.')?;
     if digits.len() != REFERENCE_DIGITS {
         return None;

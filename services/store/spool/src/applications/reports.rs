@@ -1,7 +1,10 @@
 //! Late bounces and complaints. Anyone can send one, so it counts only with the message's reference.
+//!
+//! A bounce may have the random part of the Message-ID instead. Every reply quotes that, so it suppresses nobody.
 
 mod sole;
 
+use data_encoding::HEXLOWER;
 use postino_client::Tracker;
 use postino_proto::mail::v1::{Envelope, TraceContext};
 use postino_proto::store::v1::application_command::Change;
@@ -28,6 +31,8 @@ struct Original {
     envelope: Option<Envelope>,
     context: Option<TraceContext>,
     discards_reports: bool,
+    /// Otherwise the report knows only the Message-ID.
+    is_referenced: bool,
 }
 
 impl Applications {
@@ -45,11 +50,15 @@ impl Applications {
             read(rows, space, &id, &reference).map_err(broken)
         });
         let ignored = || Ok(Response::new(ApplicationDone::default()));
-        let Some(original) = original.await? else {
+        let Some(original) = original
+            .await?
+            .filter(|it| it.is_referenced || !report.complaint)
+        else {
             return ignored();
         };
         let (message, envelope) = (&original.message, original.envelope.as_ref());
         let sole = sole::recipient(&self.spool, message, envelope).await?;
+        let sole = sole.filter(|_| original.is_referenced);
         let Some(mut update) = judge(message, sole, &report) else {
             return ignored();
         };
@@ -110,7 +119,7 @@ pub(crate) fn discarding_account(
     Ok(0)
 }
 
-/// `None` unless the reference is the message's.
+/// `None` unless `reference` is the message's, or the random part of its Message-ID.
 fn read(
     rows: &impl Rows,
     space: Space,
@@ -118,8 +127,13 @@ fn read(
     reference: &[u8],
 ) -> Result<Option<Original>, DbError> {
     // Hashes compare in constant time.
+    let is_same = |one: &[u8], other: &[u8]| blake3::hash(one) == blake3::hash(other);
+    let id_start = format!("<{id}.{}", HEXLOWER.encode(reference));
     let is_authentic = |it: &SentMessage| {
-        blake3::hash(&it.reference) == blake3::hash(reference) && !reference.is_empty()
+        let own_start = it.message_id.split('@').next().unwrap_or_default();
+        !reference.is_empty()
+            && (is_same(&it.reference, reference)
+                || is_same(own_start.as_bytes(), id_start.as_bytes()))
     };
     let Some(message) = applications::find_message(rows, space, id)?.filter(is_authentic) else {
         return Ok(None);
@@ -130,6 +144,7 @@ fn read(
     };
     Ok(Some(Original {
         discards_reports: applications::settings(rows, space, message.account)?.discard_reports,
+        is_referenced: is_same(&message.reference, reference),
         message,
         envelope,
         context,

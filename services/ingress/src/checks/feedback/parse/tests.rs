@@ -385,3 +385,20 @@ fn microsofts_complaint_only_attaches_the_message() {
     assert_eq!(attaching(head, ""), ["|complaint"]);
     assert!(attaching("From: postmaster@far.test\nSubject: Fwd: Your order", named).is_empty());
 }
+
+#[test]
+fn only_a_dsn_of_a_failure_counts_by_its_in_reply_to() {
+    let field = format!("In-Reply-To: <{ID}.000102030405060708090a0b0c0d0e0f@example.org>\r\n");
+    let answer = |kind: &str, fields: &str| {
+        let report = report(kind, fields, "text/html", "Nothing is returned.");
+        read(&[field.as_bytes(), &report].concat())
+    };
+    let status = |action: &str| {
+        format!("Final-Recipient: rfc822; a@far.test\nAction: {action}\nStatus: 5.1.1\n")
+    };
+    let failed = answer("delivery-status", &status("failed"));
+    assert_eq!(failed, ["a@far.test|550 5.1.1"]);
+    assert!(answer("delivery-status", &status("delayed")).is_empty());
+    assert!(answer("disposition-notification", &status("failed")).is_empty());
+    assert!(answer("feedback-report", "Feedback-Type: abuse\n").is_empty());
+}

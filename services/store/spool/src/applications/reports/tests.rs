@@ -143,14 +143,17 @@ fn only_a_report_with_the_reference_gives_a_tracking_event() {
     let id = QueueId::mint(space.shard(), 1_000, 1).unwrap();
     let mut row = message(&["a@far.test"], &[Delivered]);
     row.queue_id = id.to_string();
+    row.message_id = format!("<{id}.6162@here.test>");
     let (mut batch, key) = (db.batch(), applications::message(space, &id));
     batch.put(Family::Spool, key, encode(&row));
     db.write(batch).unwrap();
-    for forged in ["0123456789abcdeF", "0123", ""] {
+    for forged in ["0123456789abcdeF", "0123", "a", ""] {
         let found = read(&db, space, &id, forged.as_bytes()).unwrap();
         assert!(found.is_none(), "{forged}");
     }
+    let answered = read(&db, space, &id, b"ab").unwrap().unwrap();
     let original = read(&db, space, &id, REFERENCE).unwrap().unwrap();
+    assert!(original.is_referenced && !answered.is_referenced);
     for (reply, kind) in [
         (UNKNOWN, TrackingKind::Bounced),
         ("", TrackingKind::Complained),
