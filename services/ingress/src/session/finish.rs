@@ -114,7 +114,7 @@ impl Finish<'_> {
             eight_bit,
             accepted_ms,
             release_ms: self.session.release_ms(),
-            awaits_room: self.session.awaits_room(),
+            awaits_room: self.session.awaits_room() || self.transaction.quota_deferral.is_some(),
             spam: self.spam,
             assessment: Some(self.assessment.clone()),
             screening: Some(self.screening),

@@ -58,12 +58,15 @@ fn is_copy_for(target: &Target, account: u64) -> bool {
 }
 
 impl Transaction {
-    /// The deferral that was due at `RCPT`, unless the copy is discarded. Beside other recipients, a full
-    /// mailbox gets its copy, as it does through an alias: SMTP has one reply for all.
+    /// The deferral that was due at `RCPT`, unless the copy is discarded. SMTP has one reply for all
+    /// recipients, so beside others the queue defers that copy.
     pub(super) fn check_quota(&mut self, discarded_for: Option<u64>) -> Result<(), Reply> {
-        match (self.quota_deferral.take(), &self.targets[..]) {
-            (Some(_), [only]) if discarded_for.is_some_and(|it| is_copy_for(only, it)) => Ok(()),
-            (Some(deferral), [_]) => Err(deferral),
+        match (&self.quota_deferral, &self.targets[..]) {
+            (Some(_), [full, ..]) if discarded_for.is_some_and(|it| is_copy_for(full, it)) => {
+                self.quota_deferral = None;
+                Ok(())
+            }
+            (Some(deferral), [_]) => Err(deferral.clone()),
             _ => Ok(()),
         }
     }

@@ -178,6 +178,23 @@ async fn a_full_mailbox_defers_a_report_after_it_is_recorded(shop: &mut Shop) ->
     );
     assert_eq!(shop.state(&sent).await?, "bounced");
     shop.until_suppressed("gone@far.test").await?;
+    // A second recipient does not get a message past the quota.
+    shop.run(&format!("account quota {BOB} none")).await?;
+    let has_room = async || (shop.rcpt_code("", BOB).await.ok()? == 250).then_some(());
+    until("the other account has room", seconds(30), has_room).await?;
+    let away = b"Subject: Away\r\n\r\nText\r\n";
+    let id = smtp::send(shop.postino.smtp(), "", &[ALICE, BOB], away).await?;
+    let is_settled = async || {
+        let trace = shop.run(&format!("trace {id}")).await.ok()?;
+        (trace.contains("452 4.2.2") && trace.contains("delivered")).then_some(())
+    };
+    until(
+        "only the full mailbox's copy waits",
+        seconds(30),
+        is_settled,
+    )
+    .await?;
+    shop.run(&format!("queue remove {id}")).await?;
     assert_eq!(shop.count(ALICE).await?, before);
     Ok(sent)
 }

@@ -16,8 +16,9 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::accounts;
+use postino_store_state::levels;
 use postino_store_state::model::{Rows, applications};
-use postino_types::{EmailAddress, QueueId};
+use postino_types::{EmailAddress, QueueId, ShardId};
 use tonic::{Response, Status};
 
 use super::states::{has_had, spelled};
@@ -39,7 +40,9 @@ impl Applications {
     pub(super) async fn api_use(&self, request: GetApiUseRequest) -> Result<ApiUse, Status> {
         let credential = accounts::credential(&self.spool.shards, request.account).await?;
         let mut tokens = credential.web.iter().flat_map(|it| &it.tokens);
-        let has_key = tokens.any(|it| it.kind() == LoginTokenKind::Send);
+        // Below this level, the queue could not defer the copy of a full mailbox.
+        let has_key = tokens.any(|it| it.kind() == LoginTokenKind::Send)
+            && self.spool.shards.level(ShardId::CONTROL) >= levels::APPLICATION_EVENTS;
         Ok(ApiUse { has_key })
     }
 
