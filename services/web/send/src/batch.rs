@@ -77,6 +77,14 @@ impl Progress {
         accepted.map(|(index, id)| (index, id.clone())).collect()
     }
 
+    /// The messages that may have been accepted.
+    fn unknown(&self) -> Vec<(usize, String)> {
+        let results = self.results.iter().enumerate();
+        let errors = results.filter_map(|(index, it)| Some((index, it.as_ref()?.as_ref().err()?)));
+        let unknown = errors.filter_map(|(index, it)| Some((index, it.unknown.first()?.1.clone())));
+        unknown.collect()
+    }
+
     /// The response to a single message.
     pub(crate) fn into_single(mut self) -> Result<Value, ApiError> {
         let id = self
@@ -89,13 +97,18 @@ impl Progress {
 
     /// The response to a batch.
     pub(crate) fn into_batch(mut self) -> Result<Value, ApiError> {
-        let accepted = self.accepted();
+        let (accepted, unknown) = (self.accepted(), self.unknown());
         // Clients repeat a request that has failed. Without a key, that would send the accepted messages again.
         let is_final =
             self.validation == Validation::Permissive && !self.has_key && !accepted.is_empty();
         if let Some(index) = self.stopped_at().filter(|_| !is_final)
-            && let Some(Err(error)) = self.results[index].take()
+            && let Some(Err(mut error)) = self.results[index].take()
         {
+            for (item, id) in unknown.iter().filter(|(item, _)| *item != index) {
+                let text = format!(" Item {item} may have been accepted as {id}.");
+                error.message.push_str(&text);
+            }
+            error.unknown = unknown;
             return Err(with_accepted(error.of_item(index), accepted, self.has_key));
         }
         let data: Vec<_> = accepted.iter().map(|(_, id)| json!({"id": id})).collect();
@@ -164,6 +177,7 @@ mod tests {
                 't' => Err(ApiError::temporary("Later.")),
                 'u' => Err(ApiError {
                     retry_after: None,
+                    unknown: vec![(0, format!("ID{index}"))],
                     ..ApiError::temporary("Maybe.")
                 }),
                 _ => continue,
@@ -189,6 +203,14 @@ mod tests {
         assert!(error(Strict, false, "t-").retry_after.is_some());
         assert_eq!(error(Strict, true, "ti").message, "Item 1: Bad.");
         assert!(error(Permissive, false, "itu").retry_after.is_none());
+    }
+
+    #[test]
+    fn another_error_does_not_hide_an_unknown_outcome() {
+        let error = error(Strict, false, "iu");
+        let expected = "Item 0: Bad. Item 1 may have been accepted as ID1.";
+        assert_eq!(error.message, expected);
+        assert_eq!(error.unknown, [(1, "ID1".to_owned())]);
     }
 
     #[test]

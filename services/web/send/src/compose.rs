@@ -67,7 +67,8 @@ impl Message {
         let (attachments, blobs) = attach(items(email.attachments), html)?;
         let derived =
             (email.text.is_none() && html.len() <= MAX_DERIVED).then(|| text_part::derive(html));
-        let derived = derived.filter(|it| !it.is_empty());
+        // Encoded links could make the text far larger than the memory that the request has for it.
+        let derived = derived.filter(|it| (1..=html.len() + LATER_FIELDS).contains(&it.len()));
         let is_derived = derived.is_some();
         let mut object = bodies(email.text.or(derived), email.html)?;
         object.insert("attachments".into(), attachments);

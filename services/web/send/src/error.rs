@@ -23,6 +23,8 @@ pub(crate) struct ApiError {
     pub(crate) retry_after: Option<u32>,
     /// Of a batch: the index and queue id of each message that was accepted.
     pub(crate) accepted: Option<Vec<(usize, String)>>,
+    /// The same for the messages that may have been accepted.
+    pub(crate) unknown: Vec<(usize, String)>,
 }
 
 impl ApiError {
@@ -33,6 +35,7 @@ impl ApiError {
             message: message.into(),
             retry_after: None,
             accepted: None,
+            unknown: Vec::new(),
         }
     }
 
@@ -141,9 +144,12 @@ impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let code = self.status.as_u16();
         let mut body = json!({"statusCode": code, "name": self.name, "message": self.message});
+        let entry = |(index, id): (usize, String)| json!({"index": index, "id": id});
         if let Some(accepted) = self.accepted {
-            let entry = |(index, id)| json!({"index": index, "id": id});
             body["accepted"] = accepted.into_iter().map(entry).collect();
+        }
+        if !self.unknown.is_empty() {
+            body["unknown"] = self.unknown.into_iter().map(entry).collect();
         }
         let mut response = (self.status, Json(body)).into_response();
         let headers = response.headers_mut();

@@ -250,7 +250,12 @@ impl Sending<'_> {
             };
             if self.key.is_some() || error.is_none() {
                 // A concurrent request with the same key may have won, or the account may have moved.
-                let prepared = self.prepare(Vec::new()).await?;
+                let prepared = match self.prepare(Vec::new()).await {
+                    Ok(prepared) => prepared,
+                    Err(failed) => {
+                        return Err(error.filter(|it| !it.unknown.is_empty()).unwrap_or(failed));
+                    }
+                };
                 if let Some(id) = used(&prepared, index) {
                     return Ok(id);
                 }
@@ -425,6 +430,7 @@ fn maybe_accepted(queue_id: &str, key: Option<&IdempotencyKey>) -> ApiError {
     if key.is_none() {
         error.retry_after = None;
     }
+    error.unknown = vec![(0, queue_id.to_owned())];
     error
 }
 
