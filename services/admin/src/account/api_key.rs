@@ -2,7 +2,9 @@
 
 use clap::Subcommand;
 use postino_client::AdminClient;
-use postino_proto::admin::v1::{ApiKeyRequest, CancelScheduledRequest, SetPasswordRequest};
+use postino_proto::admin::v1::{
+    ApiKeyEntry, ApiKeyRequest, CancelScheduledRequest, SetPasswordRequest,
+};
 use serde_json::json;
 
 use super::application::{brief, print_secret, require_options};
@@ -204,7 +206,7 @@ pub(crate) async fn set_password(
     admin: &AdminClient,
     request: SetPasswordRequest,
 ) -> Result<Option<Vec<String>>, AdminError> {
-    let address = request.address.clone();
+    let (address, is_revoking) = (request.address.clone(), request.revoke_app_passwords);
     // A failure here must not keep the password from being set.
     let before = brief(admin, &address).await;
     admin.set_password(request).await?;
@@ -218,8 +220,18 @@ pub(crate) async fn set_password(
             return Ok(None);
         }
     };
-    let ended = keys.into_iter().filter(|key| !key.outlives_password);
-    let names = Vec::from_iter(ended.map(|key| key.name));
+    let (lasting, ended): (Vec<_>, Vec<_>) =
+        keys.into_iter().partition(|key| key.outlives_password);
+    let stays = |key: &ApiKeyEntry| {
+        format!(
+            "the API key {:?} outlives passwords and stays; postino account secure ends it",
+            key.name
+        )
+    };
+    if is_revoking {
+        output::warnings(&Vec::from_iter(lasting.iter().map(stays)));
+    }
+    let names = Vec::from_iter(ended.into_iter().map(|key| key.name));
     if !names.is_empty() {
         let quoted = Vec::from_iter(names.iter().map(|name| format!("{name:?}"))).join(", ");
         output::warnings(&[format!(

@@ -11,32 +11,43 @@ use tonic::Status;
 
 use crate::PeopleAdmin;
 
-/// How long a call lists messages, and how long it then cancels them.
+/// How long a call counts messages, waits for a page of them, or cancels them.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Messages that are cancelled concurrently.
 const AT_ONCE: usize = 64;
+/// Messages that one call cancels at most. It lists only a few more, so that many calls cost no more than one.
+const PER_CALL: usize = 2_048;
 
 impl PeopleAdmin {
-    /// The queue ids on each shard, or why the shard has not listed them.
-    async fn scheduled(&self, account: u64, key: u64) -> Vec<Result<Vec<String>, Status>> {
+    /// The queue ids on each shard, or why the shard has not listed them. A list ends soon after `limit`.
+    async fn scheduled(
+        &self,
+        account: u64,
+        key: u64,
+        limit: usize,
+    ) -> Vec<Result<Vec<String>, Status>> {
         let count = match self.shards.mail_shards() {
             Ok(count) => count,
             Err(status) => return vec![Err(status)],
         };
         let mut lists = Vec::new();
         for shard in 1..=count {
-            lists.push(self.scheduled_on(ScheduledByKeyRequest {
-                shard,
-                account,
-                api_key_id: key,
-                ..ScheduledByKeyRequest::default()
-            }));
+            lists.push(self.scheduled_on(
+                limit,
+                ScheduledByKeyRequest {
+                    shard,
+                    account,
+                    api_key_id: key,
+                    ..ScheduledByKeyRequest::default()
+                },
+            ));
         }
         join_all(lists).await
     }
 
     async fn scheduled_on(
         &self,
+        limit: usize,
         mut request: ScheduledByKeyRequest,
     ) -> Result<Vec<String>, Status> {
         let (mut ids, shard) = (Vec::new(), request.shard);
@@ -45,7 +56,7 @@ impl PeopleAdmin {
             let page = self.everywhere.list_scheduled_by_key(request.clone());
             let page = timeout(TIMEOUT, page).await.map_err(silent)??;
             ids.extend(page.queue_ids);
-            if page.next.is_empty() {
+            if page.next.is_empty() || ids.len() > limit {
                 return Ok(ids);
             }
             request.after = page.next;
@@ -54,19 +65,21 @@ impl PeopleAdmin {
 
     /// `None` unless all shards answer in time.
     pub(super) async fn count_scheduled(&self, account: u64, key: u64) -> Option<u64> {
-        let lists = timeout(TIMEOUT, self.scheduled(account, key)).await.ok()?;
+        let lists = timeout(TIMEOUT, self.scheduled(account, key, usize::MAX))
+            .await
+            .ok()?;
         let counts = lists.into_iter().map(|ids| Some(ids.ok()?.len() as u64));
         counts.sum()
     }
 
-    /// Cancels for a limited time, and counts the rest. Fails for a silent shard once the others are done.
+    /// Cancels for a limited time, and counts at least one of the rest. Fails for a silent shard once the others are done.
     pub(super) async fn cancel_some(
         &self,
         account: u64,
         key: u64,
     ) -> Result<ApplicationChanged, Status> {
         let (mut ids, mut failure) = (Vec::new(), None);
-        for list in self.scheduled(account, key).await {
+        for list in self.scheduled(account, key, PER_CALL).await {
             match list {
                 Ok(list) => ids.extend(list),
                 Err(status) => failure = Some(status),
@@ -74,7 +87,7 @@ impl PeopleAdmin {
         }
         let (mut cancelled, mut left) = (0, ids.len());
         let deadline = Instant::now() + TIMEOUT;
-        for batch in ids.chunks(AT_ONCE) {
+        for batch in ids.chunks(AT_ONCE).take(PER_CALL / AT_ONCE) {
             let mut cancels = Vec::new();
             for id in batch {
                 cancels.push(cancel(&self.queue, id.clone()));
