@@ -281,7 +281,8 @@ def backlog(lab: Lab, options: argparse.Namespace) -> None:
         return seconds
 
     delays = [delay() for _ in range(10 * options.rounds)]
-    print(f"backlog  new events arrive after {statistics.median(delays):.2f} s, at most {max(delays):.2f} s", flush=True)
+    median = statistics.median(delays)
+    print(f"backlog  new events arrive after {median:.2f} s, at most {max(delays):.2f} s", flush=True)
     receiver.refused.clear()
     start = time.monotonic()
     until("all old events have arrived", lambda: all(len(receiver.accepted[it]) == 2 for it in old), 1800)

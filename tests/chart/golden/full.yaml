@@ -6164,6 +6164,14 @@ spec:
             summary: 'the webhook is more than 15 minutes behind'
             description: 'Its endpoint fails or is too slow. Mail is not affected. The log of the queue pods has the cause.'
             runbook_url: 'deploy/runbooks/PostinoWebhookBehind.md'
+        - alert: PostinoAccountWebhookBehind
+          expr: max by (namespace) (max_over_time(postino_store_webhook_lag_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m])) > 900
+          for: 15m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'events for the webhook of an account have waited for more than 15 minutes'
+            description: 'Its endpoint fails, refuses some events or is too slow. Mail is not affected. The log of the access pods names the account.'
+            runbook_url: 'deploy/runbooks/PostinoAccountWebhookBehind.md'
         - alert: PostinoTlsPolicyFails
           expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 5
           for: 30m

@@ -231,13 +231,19 @@ pub(crate) async fn set_password(
     if is_revoking {
         output::warnings(&Vec::from_iter(lasting.iter().map(stays)));
     }
-    let names = Vec::from_iter(ended.into_iter().map(|key| key.name));
-    if !names.is_empty() {
-        let quoted = Vec::from_iter(names.iter().map(|name| format!("{name:?}"))).join(", ");
-        output::warnings(&[format!(
-            "the new password has ended these API keys of {address}: {quoted}; a key from postino \
+    if !ended.is_empty() {
+        let named = |key: &ApiKeyEntry| format!("{:?} {}", key.name, key.id).trim_end().to_owned();
+        let quoted = Vec::from_iter(ended.iter().map(named)).join(", ");
+        output::warnings(&[
+            format!(
+                "the new password has ended these API keys of {address}: {quoted}; a key from postino \
              account api-key add --outlives-password would stay"
-        )]);
+            ),
+            format!(
+                "their scheduled mail still leaves; to cancel it: postino account api-key cancel-scheduled \
+             {address} ID"
+            ),
+        ]);
     }
-    Ok(Some(names))
+    Ok(Some(ended.into_iter().map(|key| key.name).collect()))
 }

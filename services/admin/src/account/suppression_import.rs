@@ -64,8 +64,9 @@ pub(super) async fn run(admin: &AdminClient, args: AddArgs, json: bool) -> Resul
         .unwrap_or_default();
     for recipient in args.recipients {
         let parsed = recipient.trim().parse::<EmailAddress>();
-        let parsed =
-            parsed.map_err(|error| AdminError::Input(format!("{recipient:?}: {error}")))?;
+        let parsed = parsed.map_err(|error| {
+            AdminError::Input(format!("{recipient:?}: {error}; nothing is added"))
+        })?;
         entries.insert(parsed.to_string().to_lowercase(), SuppressionReason::Manual);
     }
     let count = entries.len();
@@ -86,7 +87,7 @@ pub(super) async fn run(admin: &AdminClient, args: AddArgs, json: bool) -> Resul
         added.map_err(|error| match number * BATCH {
             0 => AdminError::from(error),
             done => AdminError::Input(format!(
-                "only {done} of {count} recipients are on the list: {error}; the command can be repeated"
+                "only {done} of {count} recipients are added: {error}; repeating the command adds none twice"
             )),
         })?;
     }
@@ -96,8 +97,8 @@ pub(super) async fn run(admin: &AdminClient, args: AddArgs, json: bool) -> Resul
              suppression on {address}"
         )]);
     }
-    let recipients = output::counted(count as u64, "recipient is", "recipients are");
-    let sentence = format!("{recipients} on the suppression list of {address}");
+    let recipients = output::counted(count as u64, "recipient", "recipients");
+    let sentence = format!("added {recipients} to the suppression list of {address}");
     if skipped > 0 {
         let rows = output::counted(skipped, "row was", "rows were");
         return Err(AdminError::Input(format!(

@@ -26,7 +26,7 @@ const COLUMNS: [&str; 9] = [
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Vocabulary {
-    /// Every bounce is Permanent, and times have whole seconds.
+    /// Every bounce after a 5xx reply is Permanent, and times have whole seconds.
     Postino,
     /// Resend's bounce types, email.failed, and times with milliseconds.
     Resend,
@@ -149,9 +149,18 @@ pub(super) async fn run(
             output::done(json, &sentence, &result);
         }
         WebhookAction::List { address } => {
-            let webhooks = page(admin, &address, String::new()).await?.webhooks;
+            let application = page(admin, &address, String::new()).await?;
+            let webhooks = &application.webhooks;
             let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
-            let rows = Vec::from_iter(webhooks.iter().map(|it| row(it, now_ms, json)));
+            let mut rows = Vec::from_iter(webhooks.iter().map(|it| row(it, now_ms, json)));
+            if !application.has_options && !rows.is_empty() {
+                for row in &mut rows {
+                    row["refused"] = json!((!json).then_some("unknown"));
+                }
+                let text =
+                    "refusals are stored from feature level 12; until then, see the log of access";
+                output::warnings(&[text.to_owned()]);
+            }
             output::rows(json, &COLUMNS, &rows);
         }
         WebhookAction::Remove { address, id } => {

@@ -17,7 +17,8 @@ pub(crate) fn release_ms(scheduled_at: &str, now_ms: u64) -> Result<Option<u64>,
     let time = date::parse(scheduled_at).map(|it| it.max(0).cast_unsigned());
     let Some(time) = time.or_else(|| phrase::parse(scheduled_at, now_ms)) else {
         let text = "`scheduled_at` must be a delay or a time with its zone, such as \
-            'in 2 hours', 'tomorrow at 9am UTC' or '2030-01-31T09:00:00Z'.";
+            'in 2 hours', 'tomorrow at 9am UTC' or '2030-01-31T09:00:00Z'. \
+            After a time of day, the zone is UTC, ET, CT, MT, PT or a name such as Europe/Rome.";
         return Err(ApiError::invalid(text));
     };
     if time > now_ms + MAX_DELAY_DAYS * 86_400_000 {
