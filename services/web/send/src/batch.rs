@@ -61,12 +61,16 @@ impl Progress {
         self.stopped_at().is_some()
     }
 
+    /// The messages that have failed, by their index.
+    fn errors(&self) -> impl Iterator<Item = (usize, &ApiError)> {
+        let results = self.results.iter().enumerate();
+        results.filter_map(|(index, it)| Some((index, it.as_ref()?.as_ref().err()?)))
+    }
+
     /// The message whose error ends the request. An error that invites a retry must not hide one that forbids it.
     fn stopped_at(&self) -> Option<usize> {
-        let errors = self.results.iter().enumerate();
-        let errors = errors.filter_map(|(index, it)| Some((index, it.as_ref()?.as_ref().err()?)));
         let stops = |it: &ApiError| self.validation == Validation::Strict || !is_invalid(it);
-        let errors = errors.filter(|(_, error)| stops(error));
+        let errors = self.errors().filter(|(_, error)| stops(error));
         let (index, _) = errors.min_by_key(|(_, error)| error.retry_after.is_some())?;
         Some(index)
     }
@@ -79,8 +83,7 @@ impl Progress {
 
     /// The messages that may have been accepted.
     fn unknown(&self) -> Vec<(usize, String)> {
-        let results = self.results.iter().enumerate();
-        let errors = results.filter_map(|(index, it)| Some((index, it.as_ref()?.as_ref().err()?)));
+        let errors = self.errors();
         let unknown = errors.filter_map(|(index, it)| Some((index, it.unknown.first()?.1.clone())));
         unknown.collect()
     }
