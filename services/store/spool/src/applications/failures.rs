@@ -15,12 +15,12 @@ pub(super) struct Concerned<'a> {
 
 /// The class of a reply, given where in the session it came.
 pub(crate) fn class(record: &OutcomeRecord, reply: &str, recipients: &[String]) -> ReplyClass {
+    if record.stage() == SmtpStage::Rcpt && record.scope() == RefusalScope::Recipient {
+        return ReplyClass::of_recipient(reply);
+    }
     let is_of_other =
         || addresses(reply).next().is_some() && !recipients.iter().any(|it| names(reply, it));
     match (record.stage(), ReplyClass::of(reply)) {
-        (SmtpStage::Rcpt, _) if record.scope() == RefusalScope::Recipient => {
-            ReplyClass::of_recipient(reply)
-        }
         (SmtpStage::Unspecified, class) => class,
         (SmtpStage::EndOfData, class) if !is_of_other() => class,
         (_, ReplyClass::BadMailbox) => ReplyClass::Other,
