@@ -46,10 +46,11 @@ from typing import Any
 import neighbours_loads
 import neighbours_quiet
 import servers
+from chart_limits import Pod, pods_of
 from lab import TOP, Lab, resolve_builds, run
 from neighbours_loads import LOADS, Outcome, Run, download, remote_domain, remote_host
 from neighbours_mail import Fixtures
-from neighbours_pods import Pod, Pods, pods_of, start
+from neighbours_pods import Pods, start
 from neighbours_quiet import Times
 from neighbours_wire import Site, address
 from office_report import say, spread

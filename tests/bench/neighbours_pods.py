@@ -1,65 +1,22 @@
 """A cluster whose processes have the chart's memory limits, and the settings that the chart derives from them."""
 
 import contextlib
-import json
 import os
 import re
 import shlex
 import time
-import tomllib
 from collections import Counter
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import servers
-import yaml  # type: ignore[import-untyped]
 from caps import MemoryCaps
+from chart_limits import Pod
 from deployment import Deployment
-from lab import TOP, Lab, run
+from lab import Lab
 from neighbours_wire import Site
 from office_sides import proc_field
 
 NODES = ("store-1", "store-2", "store-3", "routing-1", "ingress-1", "access-1")
-ROLES = ("store", "routing", "queue", "ingress", "access")
-UNITS = {"Mi": 1 << 20, "Gi": 1 << 30}
-
-
-def flatten(table: dict[str, Any], prefix: str = "") -> dict[str, Any]:
-    flat: dict[str, Any] = {}
-    for key, value in table.items():
-        flat |= flatten(value, f"{prefix}{key}.") if isinstance(value, dict) else {prefix + key: value}
-    return flat
-
-
-def render(chart: Path, *values: str) -> dict[str, dict[str, Any]]:
-    """The settings of each role, with web mail."""
-    tools = Path(os.environ.get("POSTINO_CHART_TOOLS", Path.home() / ".cache/postino-chart"))
-    flags = ["-f", str(TOP / "tests/chart/values/minimal.yaml")]
-    flags += [f"--set={value}" for value in ("services.web.enabled=true", *values)]
-    text = run("env", "KUBECONFIG=/dev/null", tools / "helm", "template", "bench", chart, *flags)
-    (files,) = (each["data"] for each in yaml.safe_load_all(text) if each and "store.toml" in each.get("data", {}))
-    return {role: flatten(tomllib.loads(files[f"{role}.toml"])) for role in ROLES}
-
-
-@dataclass(frozen=True)
-class Pod:
-    limit: int
-    settings: list[str]
-
-
-def pods_of(chart: Path) -> dict[str, Pod]:
-    """By role. A setting follows from the limit if it changes without one."""
-    values = yaml.safe_load((chart / "values.yaml").read_text())
-    limited, free = render(chart), render(chart, *(f"{role}.resources.limits.memory=null" for role in ROLES))
-    pods = {}
-    for role in ROLES:
-        limit = values[role]["resources"]["limits"]["memory"]
-        # The chart sets auth.concurrency without a limit too.
-        keys = [key for key in limited[role] if free[role].get(key) != limited[role][key] or key == "auth.concurrency"]
-        settings = [f"{key}={json.dumps(limited[role][key])}" for key in keys]
-        pods[role] = Pod(int(limit[:-2]) * UNITS[limit[-2:]], settings)
-    return pods
 
 
 def confine(lab: Lab, pods: dict[str, Pod], names: list[str], settings: list[str]) -> Path:

@@ -31,9 +31,9 @@ import mail
 import neighbours_pods
 import rounds
 import servers
+from chart_limits import Pod, pods_of
 from cluster import cores_at_rest, is_accepted, itemised, say
 from lab import TOP, Lab, resolve_builds, run
-from neighbours_pods import Pod
 from providers_mocks import LIMITED, Mock, Policy
 from providers_sides import BULK_SENDER, OTHER_SENDER, QUEUES, Postfix, Postino, Side, kill_at_end, message, within
 from servers import Server, Sink
@@ -268,7 +268,7 @@ class Bench:
 
     def run(self, shared: Lab) -> None:
         options, load = self.options, self.options.programs / "load"
-        chart, sender = neighbours_pods.pods_of(TOP / "charts/postino"), servers.Sender(shared)
+        chart, sender = pods_of(TOP / "charts/postino"), servers.Sender(shared)
         with Lab(options.programs) as peer_lab:
             has_peer = not options.no_peer and {"relay", "limits", "fair"} & set(options.rows)
             peer = Postfix(peer_lab, sender, options.rate) if has_peer else None

@@ -13,9 +13,10 @@ from pathlib import Path
 import mail
 import providers_mocks
 import servers
+from chart_limits import Pod
 from deployment import Deployment, Process
 from lab import Lab, run, until
-from neighbours_pods import Pod, Pods
+from neighbours_pods import Pods
 from providers_mocks import LIMITED, Mock, Policy
 from servers import Server
 

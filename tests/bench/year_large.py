@@ -10,8 +10,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from chart_limits import pods_of
 from lab import TOP, Lab
-from neighbours_pods import confine, pods_of
+from neighbours_pods import confine
 from office_sides import proc_field
 from year_mail import Message, Mix, Source
 from year_report import KIB, MIB, Report, latencies, mib

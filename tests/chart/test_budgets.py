@@ -2,6 +2,8 @@
 
 import copy
 import re
+import subprocess
+import sys
 import tempfile
 import tomllib
 import unittest
@@ -166,6 +168,11 @@ class Memory(unittest.TestCase):
                 with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
                     Path(file.name).write_text(text)
                     binary.run("config", "check", "--config", file.name)
+
+    def test_the_benchmarks_read_the_limits_and_budgets(self) -> None:
+        code = "from chart_limits import *; print(pods_of(TOP / 'charts/postino')['routing'])"
+        pod = subprocess.check_output([sys.executable, "-Bc", code], cwd=Path(chart.TOP, "tests/bench"), text=True)
+        self.assertEqual(pod, f"Pod(limit={512 * MIB}, settings=['routing.cached_domains=100000'])\n")
 
 
 def per_shard(objects: Objects) -> int:
