@@ -51,8 +51,8 @@ if [ -z "${BIN:-}" ]; then
 fi
 bin=${BIN:-$CARGO_TARGET_DIR/release}
 deploy/refuse-quick.sh "$bin/postino"
-# The verdict is shared with chart.sh --pods.
-[ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
+# The chart's tests have the reader of its settings, and the verdict on scaling.
+export PYTHONPATH=$PWD/tests/chart
 if [[ ${1:-} =~ ^(office|year|neighbours|providers|worlds|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|pop3|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
+from chart import ROLES, objects, settings
 from lab import TOP, run
 
-ROLES = ("store", "routing", "queue", "ingress", "access")
 UNITS = {"Mi": 1 << 20, "Gi": 1 << 30}
 
 
@@ -27,14 +27,8 @@ def render(chart: Path, *values: str) -> dict[str, dict[str, Any]]:
     flags = ["-f", str(TOP / "tests/chart/values/minimal.yaml")]
     flags += [f"--set={value}" for value in ("services.web.enabled=true", *values)]
     text = run("env", "KUBECONFIG=/dev/null", tools / "helm", "template", "bench", chart, *flags)
-    objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(text) if each}
-    settings = {}
-    for role in ROLES:
-        workload = objects["StatefulSet" if role == "store" else "Deployment", f"bench-postino-{role}"]
-        volumes = workload["spec"]["template"]["spec"]["volumes"]
-        (name,) = (each["configMap"]["name"] for each in volumes if each["name"] == "config")
-        settings[role] = flatten(tomllib.loads(objects["ConfigMap", name]["data"][f"{role}.toml"]))
-    return settings
+    found = objects(text)
+    return {role: flatten(tomllib.loads(settings(found, role))) for role in ROLES}
 
 
 @dataclass(frozen=True)
@@ -52,6 +46,6 @@ def pods_of(chart: Path) -> dict[str, Pod]:
         limit = values[role]["resources"]["limits"]["memory"]
         # The chart sets auth.concurrency without a limit too.
         keys = [key for key in limited[role] if free[role].get(key) != limited[role][key] or key == "auth.concurrency"]
-        settings = [f"{key}={json.dumps(limited[role][key])}" for key in keys]
-        pods[role] = Pod(int(limit[:-2]) * UNITS[limit[-2:]], settings)
+        derived = [f"{key}={json.dumps(limited[role][key])}" for key in keys]
+        pods[role] = Pod(int(limit[:-2]) * UNITS[limit[-2:]], derived)
     return pods
