@@ -16,7 +16,7 @@ use super::{
 pub struct BodyId {
     /// The log entry that brought it.
     pub index: u64,
-    /// The command of that entry, counted from zero.
+    /// The command of that entry, counted from zero. Further bodies of a command have numbers from 2^31 on.
     pub number: u32,
 }
 

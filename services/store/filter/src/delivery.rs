@@ -309,6 +309,7 @@ impl FilterService {
             global: None,
             library: Arc::clone(&self.sieve),
             is_spoofed,
+            has_separate_replies: false,
             questions: Questions::default(),
             hourly_limit: self.config.sieve_hourly_limit,
             mailbox_limit: self.config.mailbox_limit,
@@ -331,6 +332,7 @@ impl FilterService {
         delivery.global = global.map_err(|status| Status::unavailable(status.message()))?;
         let forms = PlusForms::read(&self.everywhere, &delivery.envelope, &delivery.jobs).await;
         delivery.plus_forms = forms.map_err(|error| Status::unavailable(error.to_string()))?;
+        delivery.has_separate_replies = self.shards.level(shard) >= levels::SEPARATE_BODIES;
         let delivery = Arc::new(delivery);
         let span = |job: &Job| {
             tracing::info_span!(

@@ -66,6 +66,8 @@ pub(super) struct Delivery {
     pub(super) library: Arc<Library>,
     /// The message fails DMARC, and would pass it when sent on from here.
     pub(super) is_spoofed: bool,
+    /// Whether the shard stores each reply and notification as a body of its own.
+    pub(super) has_separate_replies: bool,
     pub(super) questions: Questions,
     pub(super) hourly_limit: u32,
     pub(super) mailbox_limit: u32,
@@ -361,6 +363,7 @@ mod tests {
             global: None,
             library: Arc::default(),
             is_spoofed: false,
+            has_separate_replies: true,
             questions: Questions::default(),
             hourly_limit: 0,
             mailbox_limit: 0,

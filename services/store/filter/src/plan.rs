@@ -291,7 +291,8 @@ impl Planner<'_, '_> {
         Ok(())
     }
 
-    /// A message from the account with a null sender. Its text is appended to `replies`.
+    /// A message from the account with a null sender. Its text is a separate body, or is appended to
+    /// `replies`.
     fn own_message(
         &self,
         id: String,
@@ -307,13 +308,15 @@ impl Planner<'_, '_> {
             script: Some(self.origin()),
             ..Envelope::default()
         };
-        let offset = (self.delivery.content.inline.len() + replies.len()) as u64;
-        replies.extend_from_slice(text);
-        PlannedMessage {
-            offset,
-            length: text.len() as u64,
-            ..planned(id, &envelope)
+        let mut message = planned(id, &envelope);
+        message.length = text.len() as u64;
+        if self.delivery.has_separate_replies {
+            message.separate = Bytes::copy_from_slice(text);
+        } else {
+            message.offset = (self.delivery.content.inline.len() + replies.len()) as u64;
+            replies.extend_from_slice(text);
         }
+        message
     }
 
     /// The queue signs a message with this origin as mail of the account.

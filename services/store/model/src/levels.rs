@@ -211,6 +211,12 @@ pub const JUMPS: u32 = 13;
 /// The level that brings the directory's index by subject.
 #[doc(hidden)]
 pub const BY_SUBJECT: u32 = 13;
+/// The level at which the messages that one command brings have a body each.
+#[doc(hidden)]
+pub const SEPARATE_BODIES: u32 = 13;
+/// The level at which purging an account deletes the records of its applications' messages.
+#[doc(hidden)]
+pub const SENT_BY_ACCOUNT: u32 = 13;
 /// The level at which failed LDAP binds are stored.
 #[doc(hidden)]
 pub const FAILED_BINDS: u32 = 12;
@@ -354,12 +360,16 @@ impl Levels {
 /// Apply refuses by this level too. So the result must never change for a command that a release
 /// can propose, or old and new replicas would differ.
 pub fn needed(kind: &Kind) -> u32 {
+    let level = |kind: &Kind| {
+        let has_separate = !crate::separate::of(kind).is_empty();
+        highest(own_level(kind), &[(has_separate, SEPARATE_BODIES)])
+    };
     let inner = std::iter::successors(wrapped(kind), wrapped);
-    inner.fold(own_level(kind), |level, it| level.max(own_level(&it)))
+    inner.fold(level(kind), |outer, it| outer.max(level(&it)))
 }
 
 /// The command within another. `None` also if it cannot be decoded, at which apply halts.
-fn wrapped(kind: &Kind) -> Option<Kind> {
+pub(crate) fn wrapped(kind: &Kind) -> Option<Kind> {
     let bytes = match kind {
         Kind::Delegated(it) => &it.command,
         Kind::Sequenced(it) => &it.command,

@@ -9,3 +9,5 @@ pub mod levels;
     reason = "the table at the top of each module documents its rows and keys"
 )]
 pub mod model;
+#[doc(hidden)]
+pub mod separate;

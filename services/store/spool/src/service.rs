@@ -429,7 +429,7 @@ impl SpoolService {
         }
     }
 
-    /// One letter's outcomes as a command; the notifications' octets join `bodies`.
+    /// One letter's outcomes as a command; the first notification's octets go to `bodies`.
     async fn settled(
         &self,
         shard: ShardId,
@@ -452,11 +452,15 @@ impl SpoolService {
             }
             let mut octets = notification.message.len() as u64;
             let mut source = BodySource {
-                offset: bodies.len() as u64,
                 length: octets,
                 ..BodySource::default()
             };
-            bodies.extend_from_slice(&notification.message);
+            if !bodies.is_empty() && self.shards.level(shard) >= levels::SEPARATE_BODIES {
+                source.separate = notification.message.clone();
+            } else {
+                source.offset = bodies.len() as u64;
+                bodies.extend_from_slice(&notification.message);
+            }
             if notification.shared_octets > 0 {
                 octets = match notification.splices.is_empty() {
                     true => notification.shared_octets,

@@ -8,4 +8,6 @@ pub mod notify;
 #[doc(hidden)]
 pub mod row_changes;
 
+#[doc(hidden)]
+pub use postino_store_model::separate;
 pub use postino_store_model::{command, levels, model};

@@ -12,6 +12,7 @@ use postino_store_db::{Bodies, BodyId, DbError};
 use postino_store_raft::{Machine as _, position, set_position};
 use postino_store_state::apply::mend::Shard;
 use postino_store_state::model::layout;
+use postino_store_state::separate;
 use postino_types::ShardId;
 use prost::Message as _;
 
@@ -239,11 +240,16 @@ fn read_again(
                     continue;
                 };
                 for (number, command) in (0..).zip(commands.commands) {
-                    let id = BodyId::new(entry.index, number);
-                    if let Some(Body::Inline(body)) = command.body
-                        && ids.contains(&(shard, id))
-                    {
-                        bodies.put(&mut batch, id, &body);
+                    let all = separate::bodies(command.command, number);
+                    let mut all = all.map_err(|error| BackupError::Refused(error.to_string()))?;
+                    if let Some(Body::Inline(body)) = command.body {
+                        all.push((number, body));
+                    }
+                    for (number, body) in all {
+                        let id = BodyId::new(entry.index, number);
+                        if ids.contains(&(shard, id)) {
+                            bodies.put(&mut batch, id, &body);
+                        }
                     }
                 }
             }

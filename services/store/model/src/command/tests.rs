@@ -31,6 +31,7 @@ fn body() -> proto::BodySource {
         upload_octets: 5,
         spooled_queue_id: "s".into(),
         splices: Vec::new(),
+        separate: Bytes::new(),
     }
 }
 
@@ -1136,6 +1137,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                                 offset: 4,
                                 length: 5,
                                 edit: 0,
+                                separate: Bytes::new(),
                             }],
                             checks: vec![proto::RecordCheck {
                                 key: bytes("k"),

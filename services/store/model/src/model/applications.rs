@@ -13,6 +13,8 @@
 //! | Spool 151, 2, expires ms, queue id              | nothing             |
 //! | Spool 151, 3, account, webhook, number          | `SentEvent`         |
 //! | Spool 151, 4, account, webhook                  | [`QueueRow`]        |
+//! | Spool 151, 5, account, queue id                 | nothing; level 13   |
+//! | Spool 151, 5, account                           | the last of these keys that a purge has deleted |
 
 mod event_queue;
 
@@ -91,6 +93,11 @@ pub fn suppressed_count(space: Space, account: u64) -> Key {
 /// The key of a message.
 pub fn message(space: Space, id: &QueueId) -> Key {
     of_shard(space, 1).bytes(id.to_string().as_bytes())
+}
+
+/// The prefix of an account's messages, and the key of their purge's progress.
+pub fn messages_of(space: Space, account: u64) -> Key {
+    of_shard(space, 5).u64(account)
 }
 
 /// The prefix of the messages by their expiry.

@@ -88,6 +88,7 @@ impl Machine for Applier {
             for command in entry.commands {
                 commit.take_body(command.body.index, command.body.number, command.body_len);
                 let bytes = command.command.len() as u64 + command.body_len;
+                commit.separate.command = command.command.clone();
                 let kind = command::decode(command.command).map_err(ApplyHalt::new)?;
                 commit.count_backlog(&kind, bytes);
                 let allowed = batch::level::check(&commit, self.levels, &kind);

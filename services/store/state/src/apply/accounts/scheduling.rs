@@ -43,6 +43,7 @@ pub(super) fn apply(commit: &mut Commit<'_>, account: u64, plan: SchedulingPlan)
         let body = commit.take_source(Some(BodySource {
             offset: message.offset,
             length: message.length,
+            separate: message.separate,
             ..BodySource::default()
         }))?;
         let command = AcceptCommand {

@@ -10,6 +10,7 @@ use postino_store_raft::{ApplyHalt, CommittedEntry};
 use postino_types::ShardId;
 
 use super::overlay::Overlay;
+use crate::apply::bodies::separate::SeparateBodies;
 use crate::apply::mailboxes::catalog::Pending;
 use crate::levels;
 use crate::model::account::{self, AccountRow, Standing};
@@ -70,6 +71,7 @@ pub(crate) struct Commit<'a> {
     /// Place of the command in its entry.
     pub(in crate::apply) number: u32,
     pub(in crate::apply) body: CommandBody,
+    pub(in crate::apply) separate: SeparateBodies,
     news: News,
     /// Bodies that nothing refers to any more, or that have moved to a pack.
     pub(in crate::apply) gone: Vec<(u64, u32)>,
@@ -116,6 +118,7 @@ impl<'a> Commit<'a> {
             stamp_ms: 0,
             number: 0,
             body: CommandBody::default(),
+            separate: SeparateBodies::default(),
             news: News::default(),
             gone: Vec::new(),
             deleted: 0,
@@ -165,6 +168,7 @@ impl<'a> Commit<'a> {
             self.delete_body(BodyId::new(index, number));
         }
         self.rows.keep();
+        self.separate.keep();
         self.number += 1;
         let touched = self.touched.iter().map(|it| (it.0, Change::Any, 0));
         for (account, change, mod_seq) in touched.chain(self.changes.drain(..)) {
@@ -181,6 +185,7 @@ impl<'a> Commit<'a> {
     pub(in crate::apply) fn roll_back(&mut self) -> Result<(), DbError> {
         self.rows.roll_back();
         self.body.used.clear();
+        self.separate.roll_back();
         self.freed.clear();
         self.catalog = Pending::default();
         self.touched.clear();
@@ -199,6 +204,7 @@ impl<'a> Commit<'a> {
             self.rows.put(Family::Spool, shard, row);
         }
         self.rows.write_into(batch);
+        self.separate.write_into(Bodies::of(space), batch);
         for (index, number) in self.gone {
             Bodies::of(space).delete(batch, BodyId::new(index, number));
         }

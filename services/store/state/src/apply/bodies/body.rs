@@ -39,6 +39,9 @@ impl Commit<'_> {
         source: Option<BodySource>,
     ) -> Outcome<Vec<BodyPart>> {
         let source = source.unwrap_or_default();
+        if !source.separate.is_empty() {
+            return self.take_separate(source);
+        }
         if !source.splices.is_empty() {
             return self.take_spliced(&source);
         }

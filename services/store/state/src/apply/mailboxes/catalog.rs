@@ -483,8 +483,10 @@ pub(in crate::apply) fn backfill(
 /// Leaves the catalog and metadata of an account that is gone to the reaper.
 pub(in crate::apply) fn doom(commit: &mut Commit<'_>, account: u64) -> Result<(), DbError> {
     let space = commit.space();
-    for (kind, range) in RowType::of_catalog(space, account) {
-        if commit.rows.head(kind.family(), &range)?.is_some() {
+    let kinds = RowType::of_catalog(space, account).map(|(kind, range)| (kind.family(), range));
+    let sent = crate::model::Range::prefix(crate::model::applications::messages_of(space, account));
+    for (family, range) in kinds.chain([(Family::Spool, sent)]) {
+        if commit.rows.head(family, &range)?.is_some() {
             let key = spool::doomed(space, account, WHOLE_ACCOUNT);
             commit.put(Family::Spool, key, &spool::DoomedRow::default());
             commit.shard.doomed_floor = account.min(commit.shard.doomed_floor);

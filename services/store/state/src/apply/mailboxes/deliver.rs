@@ -323,6 +323,7 @@ impl<'a> Filing<'a> {
                 let source = BodySource {
                     offset: message.offset,
                     length,
+                    separate: message.separate.clone(),
                     ..BodySource::default()
                 };
                 (commit.take_source(Some(source))?, Bytes::new())

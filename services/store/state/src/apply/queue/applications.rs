@@ -23,8 +23,9 @@ use super::spool::{abandoned, mark_of, queue_id};
 use crate::apply::backup::undo_leave;
 use crate::apply::batch::commit::{Commit, Outcome, refuse};
 use crate::levels;
+use crate::model::account::{Standing, standing};
 use crate::model::applications::{self, MESSAGE_MS};
-use crate::model::{Rows, fixed, spool};
+use crate::model::{Range, Rows, fixed, spool};
 
 /// The fields of an envelope that name the messages that it derives from. An older queue drops the second.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -86,6 +87,10 @@ fn record(commit: &mut Commit<'_>, id: &QueueId, mut message: SentMessage) -> Ou
     message.webhooks = settings.webhooks.iter().map(|it| it.id).collect();
     states::start(commit, &mut message)?;
     put(commit, id, &message);
+    if commit.shard.level() >= levels::SENT_BY_ACCOUNT {
+        let key = by_account(space, account, id);
+        commit.rows.put(Family::Spool, key, fixed(&[]));
+    }
     commit.extension.has_sent_mail = true;
     Ok(())
 }
@@ -107,6 +112,45 @@ fn expiry(space: Space, id: &QueueId, message: &SentMessage) -> Key {
     let from_ms = id.unix_millis().max(message.release_ms);
     let key = applications::message_expiries(space).u64(from_ms.saturating_add(MESSAGE_MS));
     key.bytes(id.to_string().as_bytes())
+}
+
+fn by_account(space: Space, account: u64, id: &QueueId) -> Key {
+    applications::messages_of(space, account).bytes(id.to_string().as_bytes())
+}
+
+/// Deletes up to `limit` messages of an account if it is purged, since they have its subjects. Their expiry rows
+/// stay. True if there may be more.
+pub(in crate::apply) fn purge(
+    commit: &mut Commit<'_>,
+    account: u64,
+    limit: usize,
+) -> Result<bool, DbError> {
+    let space = commit.space();
+    if !commit.extension.has_sent_mail
+        || commit.shard.level() < levels::SENT_BY_ACCOUNT
+        || !matches!(standing(&commit.rows, space, account)?, Standing::Absent)
+    {
+        return Ok(false);
+    }
+    let prefix = applications::messages_of(space, account);
+    let mut last = prefix.clone();
+    if let Some(progress) = commit.rows.get(Family::Spool, prefix.clone())? {
+        last = by_account(space, account, &spool::parse_id(&progress)?);
+        commit.rows.delete(Family::Spool, prefix.clone());
+    }
+    let rest = Range::prefix(prefix.clone()).after(last);
+    let page = commit.rows.page(Family::Spool, &rest, limit)?;
+    let more = page.len() == limit;
+    if let Some((key, _)) = page.last().filter(|_| more) {
+        let id = spool::parse_id(key)?.to_string();
+        commit.rows.put(Family::Spool, prefix, fixed(&[id.as_bytes()]));
+    }
+    for (key, _) in page {
+        let message = applications::message(space, &spool::parse_id(&key)?);
+        commit.rows.delete(Family::Spool, message);
+        commit.rows.delete_raw(Family::Spool, key);
+    }
+    Ok(more)
 }
 
 /// Reads nothing on a shard that never had an application's message.
@@ -149,7 +193,14 @@ pub(in crate::apply) fn reap(commit: &mut Commit<'_>, limit: usize) -> Result<bo
     let expired = commit.rows.page(Family::Spool, &expired, limit)?;
     let more = expired.len() == limit;
     for (key, _) in expired {
-        let message = applications::message(space, &spool::parse_id(&key)?);
+        let id = spool::parse_id(&key)?;
+        if commit.shard.level() >= levels::SENT_BY_ACCOUNT
+            && let Some(message) = applications::find_message(&commit.rows, space, &id)?
+        {
+            let indexed = by_account(space, message.account, &id);
+            commit.rows.delete(Family::Spool, indexed);
+        }
+        let message = applications::message(space, &id);
         commit.rows.delete(Family::Spool, message);
         commit.rows.delete_raw(Family::Spool, key);
     }

@@ -1,6 +1,7 @@
 //! Tests of `apply::bodies`.
 
 mod packs;
+mod separate;
 mod splices;
 
 use super::*;

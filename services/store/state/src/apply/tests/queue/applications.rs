@@ -499,6 +499,31 @@ fn requested_suppressions_are_added_all_or_none_also_while_suppression_is_off() 
 }
 
 #[test]
+fn a_purge_deletes_only_that_accounts_messages_and_nothing_outlasts_the_expiry() {
+    let mut bench = Bench::new();
+    bench.done(raise(crate::levels::SENT_BY_ACCOUNT));
+    for number in 1..=6 {
+        let account = if number == 3 { 2 } else { 1 };
+        let message = SentMessage {
+            account,
+            ..sent(number)
+        };
+        assert_eq!(send(&mut bench, &message), None);
+    }
+    let of_account = applications::messages_of(bench.space, 1);
+    assert_eq!(of_account.as_slice()[8..], [151, 5, 0, 0, 0, 0, 0, 0, 0, 1]);
+    assert_eq!(bench.count(Family::Spool, of_account.clone()), 5);
+    bench.done(Kind::DropAccount(DropAccountCommand { account: 1 }));
+    reap_all(&mut bench);
+    assert!((1..=6).all(|number| find(&bench, number).is_some() == (number == 3)));
+    assert_eq!(bench.count(Family::Spool, of_account), 0);
+    bench.now_ms = START_MS + MESSAGE_MS + 1;
+    reap_all(&mut bench);
+    let all = bench.space.key().u8(applications::OF_SHARD);
+    assert_eq!(bench.count(Family::Spool, all), 0);
+}
+
+#[test]
 fn events_and_messages_expire() {
     let mut bench = bench();
     for number in 1..=3 {
