@@ -398,10 +398,11 @@ fn erasure(context: &Jobs, to: &mut Exposition) {
 
 /// The stored bodies and their upkeep. `now` is in Unix seconds.
 fn bodies(status: BodyStatus, now: u64, to: &mut Exposition) {
-    let garbage_age = match status.oldest_garbage {
+    let age = |since| match since {
         0 => 0,
         since => now.saturating_sub(since),
     };
+    let garbage_age = age(status.oldest_garbage).max(age(status.oldest_row));
     gauges(
         to,
         &[
@@ -417,7 +418,7 @@ fn bodies(status: BodyStatus, now: u64, to: &mut Exposition) {
             ),
             (
                 "postino_store_body_oldest_garbage_seconds",
-                "Time since the oldest garbage was purged; 0 if there is none",
+                "Age of the oldest purged body, deleted row or log entry on the disk; 0 if there is none",
                 garbage_age,
             ),
             (
@@ -474,6 +475,17 @@ fn disk(context: &Jobs, db: &Db, to: &mut Exposition) {
                     needed,
                 ),
             ],
+        );
+    }
+    let mut tables = to.gauge(
+        "postino_store_database_table_files_bytes",
+        "Size of the files of each table of the database",
+    );
+    for family in Family::ALL {
+        let size = db.property(family, "rocksdb.total-sst-files-size");
+        tables.put(
+            &[("table", family.name())],
+            size.ok().flatten().unwrap_or(0),
         );
     }
     let sum = |property: &str| -> u64 {

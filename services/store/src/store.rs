@@ -26,6 +26,7 @@ use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_cluster::{
     self as cluster, Cluster, ClusterError, ClusterParts, JoinList, NodeIds, damage, disk,
+    log_expiry,
 };
 use postino_store_db::{Db, DbError, Family, RoomWatch};
 use postino_store_identity::{account, rehash};
@@ -239,6 +240,9 @@ impl Store {
         postino_task::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
         let upkeep = options.bodies.upkeep(&config.database);
         postino_task::spawn(disk::maintain(db.clone(), upkeep, stop.clone()));
+        let within = upkeep.erase_within;
+        let expiry = log_expiry::run(db.clone(), cluster.nodes(), within, stop.clone());
+        postino_task::spawn(expiry);
         postino_task::spawn(end_with_damage(db.damage(), db.path().to_owned()));
         postino_task::spawn(end_with_failure(db.failure()));
         let clearing = damage::clear(
@@ -257,7 +261,7 @@ impl Store {
         });
         let reserve = config.database.reserve.get();
         postino_task::spawn(services.jobs.archiver.clone().run(stop.clone()));
-        services.search.start_sweeping();
+        services.search.start_sweeping_within(within);
         let expiring = services.admin.retention.clone().expire();
         postino_task::spawn(stop.clone().run_until_cancelled_owned(expiring));
         let syncing = services.admin.clone().sync_directories();

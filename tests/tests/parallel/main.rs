@@ -11,6 +11,7 @@ mod directory;
 mod discovery;
 mod dkim;
 mod draining;
+mod erasure;
 mod extensions;
 mod forwarding;
 mod groups;

@@ -70,18 +70,19 @@ pub async fn maintain(db: Db, settings: UpkeepSettings, stop: CancellationToken)
             let mut upkeep = upkeep.lock().unwrap_or_else(PoisonError::into_inner);
             upkeep.step(SystemTime::now())
         };
-        let pause = match run_job(step, &stop).await {
+        let pause = match with_status(&db, settings, run_job(step, &stop)).await {
             None => RECLAIM,
             Some(Work::Idle) => LOOK,
-            Some(Work::Converted) => Duration::ZERO,
+            Some(Work::Converted | Work::Erased) => Duration::ZERO,
             Some(Work::Reclaimed(bytes)) => {
                 *freed.get_or_insert(0) += bytes;
                 Duration::ZERO
             }
         };
         if Instant::now() >= rows_due && !stop.is_cancelled() {
-            let db = db.clone();
-            let rows = run_job(move || db.merge_deleted_rows(settings.least), &stop).await;
+            let merging = db.clone();
+            let job = run_job(move || merging.merge_deleted_rows(settings.least), &stop);
+            let rows = with_status(&db, settings, job).await;
             let both = freed.take().into_iter().chain(rows.flatten());
             if let Some(back) = both.reduce(u64::saturating_add) {
                 tracing::info!(
@@ -92,6 +93,20 @@ pub async fn maintain(db: Db, settings: UpkeepSettings, stop: CancellationToken)
             rows_due = Instant::now() + RECLAIM;
         }
         stop.run_until_cancelled(tokio::time::sleep(pause)).await;
+    }
+}
+
+/// Awaits a job, and keeps the status of the bodies current meanwhile.
+async fn with_status<T>(db: &Db, settings: UpkeepSettings, job: impl Future<Output = T>) -> T {
+    let mut job = std::pin::pin!(job);
+    loop {
+        if let Ok(done) = tokio::time::timeout(LOOK, &mut job).await {
+            return done;
+        }
+        let db = db.clone();
+        let refresh = move || db.refresh_body_status(settings.erase_within, SystemTime::now());
+        // The next step meets the same error, and logs it.
+        let _ = postino_task::blocking(refresh).await;
     }
 }
 

@@ -29,6 +29,8 @@ mod form;
 mod join_list;
 #[doc(hidden)]
 pub mod jump;
+#[doc(hidden)]
+pub mod log_expiry;
 mod newcomer;
 mod peers;
 mod removal;

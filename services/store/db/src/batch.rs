@@ -32,6 +32,8 @@ pub struct WriteBatch {
     touched: Option<Touched>,
     /// The number of single rows that it deletes, indexed by family.
     pub(super) deleted: [u64; Family::ALL.len()],
+    /// Whether it deletes a range, indexed by family.
+    pub(super) cleared: [bool; Family::ALL.len()],
     /// The number of single rows of shard state that it sets or deletes.
     pub(super) state_rows: u64,
 }
@@ -52,6 +54,7 @@ impl WriteBatch {
             deleted_bodies: 0,
             is_synced: false,
             deleted: [0; Family::ALL.len()],
+            cleared: [false; Family::ALL.len()],
             state_rows: 0,
         }
     }
@@ -168,6 +171,7 @@ impl WriteBatch {
         if family == Family::Bodies {
             return self.bodies.push(BodyChange::DeleteRange(range.clone()));
         }
+        self.cleared[family as usize] = true;
         let (column, end) = (self.db.column(family.name()), range.cut_end());
         self.rocks.delete_range_cf(&column, &range.start, &end);
     }

@@ -7,20 +7,23 @@
 //! disk has little room left, less is enough, so that there is always room for merging.
 
 mod erasure;
+mod passes;
 mod rota;
 mod rows;
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rocksdb::CompactOptions;
+use rocksdb::{CompactOptions, LiveFile};
 
 use super::arrival::{Deadline, Reclaimer, Rules};
 use super::family::BODIES;
 use super::upkeep::Outcome;
 use super::{Db, DbError, Family, Key, Read};
 pub(super) use erasure::{dirty_key, since_key};
+pub(super) use passes::Eraser;
 
 /// Octets that are written while files are merged, besides mail.
 pub(super) const MEANWHILE: u64 = 64 << 20;
@@ -42,6 +45,7 @@ pub(super) struct Deleted {
     /// Set when the process ends.
     is_stopping: AtomicBool,
     rows: rows::DeletedRows,
+    debts: passes::Debts,
     rota: parking_lot::Mutex<rota::Rota>,
 }
 
@@ -119,7 +123,7 @@ impl Db {
         for (column, merged) in BODIES.iter().zip(&known.merged) {
             merged.store(self.octets_at(merged_key(column))?, Ordering::Relaxed);
         }
-        Ok(())
+        self.load_debts()
     }
 
     fn octets_at(&self, key: Key) -> Result<u64, DbError> {
@@ -200,10 +204,12 @@ impl Db {
         // A view keeps what was deleted since it began, so the next deadline runs from now.
         let is_viewed = self.has_view_before(inner.rocks.latest_sequence_number())?;
         let since = deadline.now * u64::from(is_viewed);
+        let inputs = self.files_of(column)?;
         if !self.merge_column(column, CompactOptions::default()) {
             // It was broken off.
             return Ok(Outcome::Idle);
         }
+        self.check_rewritten(column, &inputs)?;
         inner.deleted.merged[at].store(all, Ordering::Relaxed);
         self.save_deleted()?;
         let mut batch = self.batch();
@@ -221,6 +227,12 @@ impl Db {
     /// Whether [`Db::break_off_merge`] was called.
     pub(super) fn is_stopping(&self) -> bool {
         self.inner.deleted.is_stopping.load(Ordering::Relaxed)
+    }
+
+    /// Whether [`Db::merge_range`] runs.
+    #[cfg(test)]
+    pub(super) fn is_merging(&self) -> bool {
+        self.inner.deleted.merging.load(Ordering::Relaxed)
     }
 
     /// Waits until no other merge runs. None starts while the result is held.
@@ -248,6 +260,24 @@ impl Db {
         merging.store(true, Ordering::Relaxed);
         rocks.compact_range_cf_opt(&self.column(column), start, end, &options);
         merging.swap(false, Ordering::Relaxed)
+    }
+
+    /// The table files of a column family.
+    pub(super) fn files_of(&self, column: &str) -> Result<Vec<LiveFile>, DbError> {
+        let mut files = self.inner.rocks.live_files()?;
+        files.retain(|file| file.column_family_name == column);
+        Ok(files)
+    }
+
+    /// Fails if any of these files is left. RocksDB does not return the outcome of a compaction.
+    fn check_rewritten(&self, column: &str, inputs: &[LiveFile]) -> Result<(), DbError> {
+        let left = self.files_of(column)?;
+        let left: HashSet<&str> = left.iter().map(|file| file.name.as_str()).collect();
+        if inputs.iter().any(|file| left.contains(file.name.as_str())) {
+            let why = format!("the compaction of {column} did not finish");
+            return Err(std::io::Error::other(why).into());
+        }
+        Ok(())
     }
 
     /// Breaks a merge off, if there is one: for the end of the process. Nothing may be written any

@@ -20,6 +20,8 @@ pub(super) use survey::Survey;
 
 /// RocksDB's name for the number of merges that run.
 pub(super) const MERGES: &str = "rocksdb.num-running-compactions";
+/// And for the bytes of the files that wait for their deletion.
+const OBSOLETE: &str = "rocksdb.obsolete-sst-files-size";
 /// A stall is logged once so many looks in a row have found it.
 const STALLED_LOOKS: u64 = 3;
 
@@ -270,8 +272,9 @@ impl Db {
     }
 
     /// Octets of sorted files that no column family has yet.
-    fn unfinished(&self) -> Result<u64, DbError> {
-        let mut known = 0;
+    pub(crate) fn unfinished(&self) -> Result<u64, DbError> {
+        // A long compaction keeps the files that others have replaced meanwhile.
+        let mut known = self.column_property(Family::Meta.name(), OBSOLETE)?;
         for family in Family::ALL {
             let files = self.property(family, "rocksdb.total-sst-files-size")?;
             known += files.unwrap_or(0);

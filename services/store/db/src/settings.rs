@@ -45,6 +45,8 @@ impl DbSettings {
         options.set_max_total_wal_size(4 * self.write_buffer as u64);
         // The disk should not be left to write a whole file at once.
         options.set_bytes_per_sync(1 << 20);
+        // The manifest names every file that there ever was, until it is replaced.
+        options.set_max_manifest_file_size(4 << 20);
         options.set_log_level(LogLevel::Warn);
         options.set_keep_log_file_num(4);
         options.set_max_log_file_size(4 << 20);

@@ -1,8 +1,10 @@
-//! The background work on bodies, one job at a time: reclaiming deleted mail, and converting the old layout.
+//! The background work, one job at a time: reclaiming deleted mail, erasing deleted rows, and converting the old
+//! layout of bodies.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::arrival::{Converter, Deadline, Reclaimer, Rules};
+use crate::deleted::Eraser;
 use crate::{Db, DbError, Room};
 
 /// When and how fast bodies are rewritten.
@@ -14,7 +16,7 @@ pub struct UpkeepSettings {
     pub reserve: u64,
     /// Bytes per second; 0 is unlimited. A full disk ignores it, and so does a conversion at the deadline.
     pub rate: u64,
-    /// The time in which deleted bodies leave the disk; zero is no deadline.
+    /// The time in which deleted bodies and rows leave the disk; zero is no deadline.
     pub erase_within: Duration,
 }
 
@@ -25,11 +27,13 @@ pub enum Work {
     Idle,
     /// It converted a part of the old layout.
     Converted,
+    /// It rewrote rows for the deadline.
+    Erased,
     /// It freed this many bytes.
     Reclaimed(u64),
 }
 
-/// A node's bodies, as of the last [`Upkeep::step`].
+/// A node's bodies, as of the last [`Upkeep::step`] or [`Db::refresh_body_status`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BodyStatus {
     /// Whether the new layout is in force, and a part of the old one is left.
@@ -46,6 +50,8 @@ pub struct BodyStatus {
     pub garbage: u64,
     /// When the oldest of them was deleted, in Unix seconds; 0 if there is none.
     pub oldest_garbage: u64,
+    /// The same for deleted rows, and for the logs' entries, whose deadline runs from their arrival.
+    pub oldest_row: u64,
     /// The jobs that have reclaimed space since the start.
     pub jobs: u64,
     /// The bytes that those have freed.
@@ -69,7 +75,7 @@ pub struct Upkeep {
     salt: u64,
     converter: Converter,
     reclaimer: Reclaimer,
-    status: BodyStatus,
+    eraser: Eraser,
     /// When the write-ahead log was last replaced, in Unix seconds.
     flushed: Option<u64>,
 }
@@ -87,7 +93,7 @@ impl Upkeep {
             salt: u64::from_be_bytes(postino_seal::random()),
             converter: Converter::default(),
             reclaimer: Reclaimer::default(),
-            status: BodyStatus::default(),
+            eraser: Eraser::default(),
             flushed: None,
         }
     }
@@ -98,6 +104,7 @@ impl Upkeep {
         if self.db.is_stopping() {
             return Ok(Work::Idle);
         }
+        let began = Instant::now();
         let deadline = Deadline {
             within: self.settings.erase_within.as_secs(),
             salt: self.salt,
@@ -105,20 +112,25 @@ impl Upkeep {
         };
         self.db.note_deleted(deadline)?;
         // Also before the job, which may be slow or fail.
-        let since = self.publish()?;
-        let outcomes = self.run(deadline, since)?;
-        if outcomes != [Outcome::Idle; 2] || self.status.lacking > 0 {
+        let since = self.db.publish(deadline)?;
+        let [reclaimed, converted] = self.run(deadline, since)?;
+        let erased = self.eraser.step(&self.db, deadline, self.settings.rate)?;
+        let outcomes = [reclaimed, converted, erased];
+        if outcomes != [Outcome::Idle; 3] || self.db.body_status().lacking > 0 {
             self.count(outcomes);
-            self.publish()?;
+            // The job may have taken long.
+            let now = unix_seconds(now + began.elapsed());
+            self.db.publish(Deadline { now, ..deadline })?;
         }
         Ok(match outcomes {
-            [Outcome::Done(freed), _] => Work::Reclaimed(freed),
-            [_, Outcome::Done(_)] => Work::Converted,
+            [Outcome::Done(freed), ..] => Work::Reclaimed(freed),
+            [_, Outcome::Done(_), _] => Work::Converted,
+            [.., Outcome::Done(_)] => Work::Erased,
             _ => Work::Idle,
         })
     }
 
-    /// Returns the outcomes of reclaiming and of converting. `since` is the result of [`Self::publish`].
+    /// Returns the outcomes of reclaiming and of converting. `since` is the result of [`Db::publish`].
     fn run(&mut self, deadline: Deadline, since: u64) -> Result<[Outcome; 2], DbError> {
         let (db, UpkeepSettings { least, rate, .. }) = (&self.db, self.settings);
         // A quiet store would keep its write-ahead log, and the deleted bodies in it, indefinitely.
@@ -143,7 +155,10 @@ impl Upkeep {
         };
         let rate = if is_full { 0 } else { rate };
         let reclaimed = match db.try_merge_turn() {
-            Some(turn) => self.reclaimer.step(db, &turn, rules, rate)?,
+            Some(turn) => {
+                db.correct_garbage_times(deadline)?;
+                self.reclaimer.step(db, &turn, rules, rate)?
+            }
             None => Outcome::Idle,
         };
         // Only the conversion erases deleted mail in the eighths now.
@@ -155,38 +170,62 @@ impl Upkeep {
     fn is_nearly_full(&self) -> bool {
         self.db.last_disk().is_some_and(|disk| {
             let needed = disk.needed(Room::Low, self.settings.reserve);
-            disk.free.saturating_sub(needed) < self.status.garbage / 4
+            disk.free.saturating_sub(needed) < self.db.body_status().garbage / 4
         })
     }
 
-    fn count(&mut self, outcomes: [Outcome; 2]) {
+    fn count(&self, outcomes: [Outcome; 3]) {
+        let mut status = self.db.inner.body_status.lock();
         if let Outcome::Done(freed) = outcomes[0] {
-            self.status.jobs += 1;
-            self.status.reclaimed += freed;
+            status.jobs += 1;
+            status.reclaimed += freed;
         }
         let (lacking, job) = match outcomes {
-            [_, Outcome::Lacks(bytes)] => (bytes, "convert the bodies"),
-            [Outcome::Lacks(bytes), _] => (bytes, "reclaim deleted mail"),
+            [_, Outcome::Lacks(bytes), _] => (bytes, "convert the bodies"),
+            [Outcome::Lacks(bytes), ..] => (bytes, "reclaim deleted mail"),
+            [.., Outcome::Lacks(bytes)] => (bytes, "erase deleted rows"),
             _ => (0, ""),
         };
-        if lacking > 0 && self.status.lacking == 0 {
+        let before = std::mem::replace(&mut status.lacking, lacking);
+        drop(status);
+        if lacking > 0 && before == 0 {
             let lacking_mib = lacking.div_ceil(1 << 20);
             tracing::warn!(
                 lacking_mib,
                 "not enough free space to {job}: enlarge the disk"
             );
         }
-        self.status.lacking = lacking;
+    }
+}
+
+impl Db {
+    /// Keeps the status current while an [`Upkeep::step`] takes long. Blocks.
+    #[doc(hidden)]
+    pub fn refresh_body_status(
+        &self,
+        erase_within: Duration,
+        now: SystemTime,
+    ) -> Result<(), DbError> {
+        let deadline = Deadline {
+            within: erase_within.as_secs(),
+            salt: 0,
+            now: unix_seconds(now),
+        };
+        match self.is_stopping() {
+            true => Ok(()),
+            false => self.publish(deadline).map(drop),
+        }
     }
 
     /// Returns when the oldest garbage in the eighths was deleted; `u64::MAX` if there is none.
-    fn publish(&mut self) -> Result<u64, DbError> {
-        let (db, status) = (&self.db, &mut self.status);
-        let is_adopted = db.has_arrival_order();
-        let (old, percent) = db.conversion_progress()?;
-        let mut total = db.body_turn()?.total();
-        let (garbage, since) = db.deleted_in_eighths()?;
+    fn publish(&self, deadline: Deadline) -> Result<u64, DbError> {
+        let oldest_row = self.note_deleted_rows(deadline)?;
+        let is_adopted = self.has_arrival_order();
+        let (old, percent) = self.conversion_progress()?;
+        let mut total = self.body_turn()?.total();
+        let (garbage, since) = self.deleted_in_eighths()?;
         total.add_garbage(garbage, since);
+        let mut status = self.inner.body_status.lock();
         status.is_converting = is_adopted && percent < 100;
         (status.unconverted, status.converted_percent) = match is_adopted {
             true => (old, percent),
@@ -194,12 +233,14 @@ impl Upkeep {
         };
         status.stored = total.stored + old;
         (status.garbage, status.oldest_garbage) = (total.garbage, total.oldest);
-        *db.inner.body_status.lock() = *status;
+        status.oldest_row = if oldest_row == u64::MAX {
+            0
+        } else {
+            oldest_row
+        };
         Ok(since)
     }
-}
 
-impl Db {
     /// Does no I/O, so a hung disk cannot block it.
     #[doc(hidden)]
     pub fn body_status(&self) -> BodyStatus {

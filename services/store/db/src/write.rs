@@ -81,6 +81,11 @@ impl Db {
             outcome => outcome,
         })?;
         self.count_deleted(batch.deleted_bodies);
+        for family in Family::ALL {
+            if batch.deleted[family as usize] > 0 || batch.cleared[family as usize] {
+                self.rows_were_deleted(family);
+            }
+        }
         Ok(())
     }
 

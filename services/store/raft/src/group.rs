@@ -604,6 +604,13 @@ impl Group {
         most.saturating_sub(self.inner.budget.available_permits())
     }
 
+    /// Purges this replica's log up to `upto`, as far as it is applied and neither the machine nor a snapshot
+    /// keeps it. Followers are not waited for. [`GroupStatus::purged_index`] shows the result.
+    #[doc(hidden)]
+    pub fn expire_log(&self, upto: u64) {
+        self.inner.retention.expire(upto);
+    }
+
     /// This node's view of the shard.
     pub fn status(&self) -> GroupStatus {
         let metrics = self.inner.raft.metrics();

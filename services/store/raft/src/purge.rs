@@ -1,4 +1,4 @@
-//! Purging a shard's log once it is over its limits.
+//! Purging a shard's log once it is over its limits, or its entries have expired.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,7 +72,10 @@ impl Purger {
             let matched = replication.values();
             matched.map(|id| id.map_or(0, |id| id.index)).min()
         });
-        self.retention.purge_upto(applied, followers, has_room)
+        let purged = now.purged.map_or(0, |id| id.index);
+        let expired = self.retention.take_expired(applied);
+        let too_many = self.retention.purge_upto(applied, followers, has_room);
+        too_many.max(expired.filter(|upto| *upto > purged))
     }
 
     /// openraft purges only what a snapshot includes, and ours is the state itself: it has to be

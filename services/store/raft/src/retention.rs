@@ -4,6 +4,8 @@
 //! it, but never more than [`PATIENCE`] times the limits, since the disk has an end: who is further
 //! behind than that gets a snapshot. What follows a snapshot stays while that is being sent, unless
 //! the disk has too little room.
+//!
+//! Entries also expire, since they hold parts of messages. Then only a snapshot that is being sent keeps them.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -179,6 +181,8 @@ struct State {
     next_hold: u64,
     /// Up to where the log is to go, or is gone.
     purging: u64,
+    /// Up to where the next purge goes, whatever the log's size.
+    expired: Option<u64>,
 }
 
 impl Retention {
@@ -190,6 +194,7 @@ impl Retention {
                 holds: HashMap::new(),
                 next_hold: 0,
                 purging: 0,
+                expired: None,
             }),
             over: Notify::new(),
         }
@@ -254,11 +259,25 @@ impl Retention {
         }
     }
 
-    /// Waits until the log is over its limits.
+    /// Asks once for a purge of the entries up to `upto`.
+    pub(crate) fn expire(&self, upto: u64) {
+        self.lock().expired = Some(upto);
+        self.over.notify_one();
+    }
+
+    /// Waits until the log is over its limits, or has expired entries.
     pub(crate) async fn over(&self) {
-        while !self.lock().measure.is_over() {
+        let is_due = |state: &State| state.measure.is_over() || state.expired.is_some();
+        while !is_due(&self.lock()) {
             self.over.notified().await;
         }
+    }
+
+    /// Up to where expired entries can be purged now. Each request gets one answer.
+    pub(crate) fn take_expired(&self, applied: u64) -> Option<u64> {
+        let mut state = self.lock();
+        let upto = state.expired.take()?.min(applied);
+        Some(state.holds.values().copied().fold(upto, u64::min))
     }
 
     /// Up to where to purge; see [`Measure::purge_upto`]. Nothing is held while the disk has too
@@ -376,6 +395,19 @@ mod tests {
         retention.purging(40);
         assert!(retention.leaves_behind(43));
         assert!(!retention.leaves_behind(44));
+    }
+
+    #[test]
+    fn expired_entries_go_from_a_small_log_unless_unapplied_or_held() {
+        let retention = Arc::new(Retention::new(LIMITS));
+        let expire = |applied| {
+            retention.expire(5);
+            retention.take_expired(applied)
+        };
+        assert_eq!([9, 5, 3].map(expire), [Some(5), Some(5), Some(3)]);
+        assert_eq!(retention.take_expired(9), None);
+        let _hold = retention.hold(2);
+        assert_eq!(expire(9), Some(2));
     }
 
     #[test]

@@ -74,8 +74,14 @@ impl SearchService {
 
     /// Starts the task that deletes the index of removed mail. It ends at [`Self::shutdown`].
     pub fn start_sweeping(&self) {
+        self.start_sweeping_within(Duration::ZERO);
+    }
+
+    /// The same, often enough for this erasure deadline. Zero is no deadline.
+    #[doc(hidden)]
+    pub fn start_sweeping_within(&self, erase_within: Duration) {
         let nodes = self.shards.cluster().nodes();
-        postino_task::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
+        postino_task::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes, erase_within));
     }
 
     /// On a node with a key, deletes the index that it wrote without one. Searches build it again.

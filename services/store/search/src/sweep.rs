@@ -23,11 +23,19 @@ const INTERVAL: Duration = Duration::from_secs(3600);
 const MIN_AGE: Duration = Duration::from_secs(23 * 3600);
 
 impl Indexer {
-    /// Sweeps once the node is in a cluster, and then every hour until it stops.
+    /// Sweeps once the node is in a cluster, and then regularly until it stops.
     pub(super) async fn keep_sweeping(
         self: Arc<Self>,
         mut nodes: watch::Receiver<Option<RaftNode>>,
+        erase_within: Duration,
     ) {
+        let (interval, min_age) = match erase_within.is_zero() {
+            true => (INTERVAL, MIN_AGE),
+            false => (
+                INTERVAL.min(erase_within / 4),
+                MIN_AGE.min(erase_within / 2),
+            ),
+        };
         let joined = async {
             let cluster = nodes
                 .wait_for(Option::is_some)
@@ -43,8 +51,8 @@ impl Indexer {
             return;
         };
         while !self.stop.is_cancelled() {
-            let next = tokio::time::sleep(INTERVAL);
-            if let Err(error) = self.sweep(cluster, MIN_AGE).await {
+            let next = tokio::time::sleep(interval);
+            if let Err(error) = self.sweep(cluster, min_age).await {
                 tracing::warn!(%error, "cannot sweep the search index");
             }
             self.stop.run_until_cancelled(next).await;

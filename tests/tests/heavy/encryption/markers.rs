@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -16,6 +15,9 @@ use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, DOMAIN, PASSWORD, search, smtp};
 
+pub(super) use super::volume::files;
+use super::volume::readable;
+
 const SUBJECT: &str = "QZJXSUBJWKVQ7193";
 const BODY: &str = "XQKZBODYJWVK4826";
 const ATTACHMENT: &str = "VJQXFILEKZWQ5037";
@@ -25,9 +27,6 @@ const SCRIPT: &str = "KWZQRULEXJVZ6148";
 const HASH: &str = "bYZdFW7pp86awPJxQeaoJqEOrwIUTZBZxrccEHJh58";
 /// Enough for a search index.
 const MESSAGES: usize = 70;
-
-const ZSTD: &[u8] = b"\x28\xb5\x2f\xfd";
-const GZIP: &[u8] = b"\x1f\x8b";
 
 /// Each secret by its name, in the forms that it may be stored in.
 pub(super) struct Markers(BTreeMap<&'static str, Vec<Vec<u8>>>);
@@ -96,14 +95,8 @@ impl Markers {
             }
         };
         for (path, file) in files(directory)? {
-            look(&file);
-            // RocksDB's zstd blocks, including old versions of rows. LZ4 leaves a first occurrence as it is.
-            for start in memmem::find_iter(&file, ZSTD) {
-                let frame = zstd::Decoder::with_buffer(&file[start..])?.single_frame();
-                look(&decompressed(frame));
-            }
-            if file.starts_with(GZIP) {
-                look(&decompressed(flate2::read::GzDecoder::new(&file[..])));
+            for content in readable(file)? {
+                look(&content);
             }
             if let Some(database) = path.parent().filter(|_| path.ends_with("CURRENT")) {
                 let mut rows = Vec::new();
@@ -114,26 +107,6 @@ impl Markers {
         }
         Ok(found.into_keys().collect())
     }
-}
-
-/// As much as can be decompressed: in ciphertext, a magic number occurs by chance.
-fn decompressed(mut reader: impl Read) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let _ = reader.read_to_end(&mut bytes);
-    bytes
-}
-
-/// All files below a directory, with their content.
-pub(super) fn files(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
-    let mut all = BTreeMap::new();
-    for entry in fs::read_dir(directory)? {
-        let path = entry?.path();
-        match path.is_dir() {
-            true => all.extend(files(&path)?),
-            false => drop(all.insert(path.clone(), fs::read(path)?)),
-        }
-    }
-    Ok(all)
 }
 
 /// The attachment is large enough to be stored in chunks.

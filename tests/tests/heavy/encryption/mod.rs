@@ -1,6 +1,7 @@
 //! Encryption at rest on three stores: conversion, snapshots, rotation, and unusable keys.
 
 mod markers;
+mod volume;
 
 use std::fs;
 use std::path::{Path, PathBuf};

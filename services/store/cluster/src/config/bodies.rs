@@ -11,7 +11,7 @@ use super::DatabaseConfig;
 #[non_exhaustive]
 #[serde(default, deny_unknown_fields)]
 pub struct BodiesConfig {
-    /// Purged bodies leave the disk within this time, if `rewrite_rate` and the free space allow. A
+    /// Purged mail leaves the disk within this time, if `rewrite_rate` and the free space allow. A
     /// shorter time causes more writes. 0s: no deadline.
     pub erase_within: Duration,
     /// Bytes per second for reclaiming space and for converting an older volume; "0 B": no limit.

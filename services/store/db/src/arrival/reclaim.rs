@@ -12,7 +12,7 @@ use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use super::CONTENTS;
 use super::format::{Garbage, Number, Slice};
-use super::schedule::{self, Reason, Rules};
+use super::schedule::{self, Deadline, Reason, Rules};
 use crate::family::{FULL_TABLES, Merging};
 use crate::read::{bounded, once};
 use crate::upkeep::{Outcome, unix_seconds};
@@ -61,6 +61,7 @@ impl Reclaimer {
             let slice = db.body_turn()?.get(id);
             let least = match reason {
                 Reason::Deadline => 0,
+                Reason::Empty => slice.garbage,
                 Reason::Space if rules.is_short => slice.stored * schedule::LEAST_SHARE / 1000,
                 Reason::Space => slice.garbage / 2,
             };
@@ -122,20 +123,25 @@ impl Db {
     pub(crate) fn reclaim(&self, job: &Job, rate: u64) -> Result<Outcome, DbError> {
         let (range, freed) = (Number::range(job.slice), job.sizes.iter().sum());
         let (start, end) = (&range.start, &range.cut_end());
-        let stored = self.body_turn()?.get(job.slice).stored;
-        let files = self.size_between(&self.column(CONTENTS), start, end);
-        let needed = files.min(stored.saturating_sub(freed)) + self.slice_size() / 4;
-        if let lacking @ 1.. = needed.saturating_sub(self.free_space()?) {
+        let lacking = || Ok::<_, DbError>(self.space_for(job)?.saturating_sub(self.free_space()?));
+        if let lacking @ 1.. = lacking()? {
             return Ok(Outcome::Lacks(lacking));
         }
         self.close_slice(&mut self.body_turn()?, job.slice)?;
         self.sync_wal()?;
         self.await_last_level()?;
+        // The flush may have added a file that spans slices.
+        if let lacking @ 1.. = lacking()? {
+            return Ok(Outcome::Lacks(lacking));
+        }
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         let compact = || self.merge_range(CONTENTS, Some(start), Some(end), options);
         let filter = &self.inner.options.filter;
-        if !self.step(Step::Drop, |_| filter.dropping(&job.dead, rate, compact)) {
+        self.move_files_down(false);
+        let is_done = self.step(Step::Drop, |_| filter.dropping(&job.dead, rate, compact));
+        self.move_files_down(true);
+        if !is_done {
             return Ok(Outcome::Idle);
         }
         // RocksDB does not return the outcome of a compaction.
@@ -152,7 +158,26 @@ impl Db {
         Ok(Outcome::Done(freed))
     }
 
-    /// While a job reads level 0, new files cannot move down, and RocksDB merges them again and again.
+    /// The free bytes that a job needs. It also rewrites what other slices have in the same files.
+    pub(super) fn space_for(&self, job: &Job) -> Result<u64, DbError> {
+        let range = Number::range(job.slice);
+        let own = self.size_between(&self.column(CONTENTS), &range.start, &range.cut_end());
+        let others = self.files_around(job.slice)?.saturating_sub(own);
+        let stored = self.body_turn()?.get(job.slice).stored;
+        let live = stored.saturating_sub(job.sizes.iter().sum());
+        Ok(own.min(live) + others + self.slice_size() / 4)
+    }
+
+    /// Switches RocksDB's own compactions of the contents. While a job reads level 0, new files cannot move
+    /// down, and RocksDB would merge them again and again, on the thread of the other families.
+    fn move_files_down(&self, is_on: bool) {
+        if self.inner.options.merging == Merging::Automatic && !self.is_stopping() {
+            // The option also holds if RocksDB cannot write its file of options.
+            let _ = self.disable_compactions(CONTENTS, if is_on { "false" } else { "true" });
+        }
+    }
+
+    /// A job that reads level 0 takes its other files along.
     fn await_last_level(&self) -> Result<(), DbError> {
         let deadline = Instant::now() + SETTLING;
         while self.inner.options.merging == Merging::Automatic
@@ -160,6 +185,30 @@ impl Db {
             && Instant::now() < deadline
         {
             std::thread::sleep(SETTLING / 100);
+        }
+        Ok(())
+    }
+
+    /// Sets the times that lie in the future to now. The caller holds the turn to merge.
+    pub(crate) fn correct_garbage_times(&self, deadline: Deadline) -> Result<(), DbError> {
+        let turn = self.body_turn()?;
+        let ahead = turn.all.iter().filter(|it| deadline.is_future(it.1.oldest));
+        let ahead: Vec<u32> = ahead.map(|(id, _)| *id).collect();
+        drop(turn);
+        for id in ahead {
+            let mut batch = self.batch();
+            let mut rows = self.scan(Family::Meta, Garbage::range(id));
+            while let Some((key, value)) = rows.advance()? {
+                let mut garbage = Garbage::decode(value)?;
+                garbage.time = garbage.time.min(deadline.now);
+                batch.put(Family::Meta, key, garbage.encode());
+            }
+            let mut turn = self.body_turn()?;
+            let mut slice = turn.get(id);
+            slice.oldest = slice.oldest.min(deadline.now);
+            batch.put(Family::Meta, Slice::key(id), slice.encode());
+            self.commit(batch, &[])?;
+            turn.all.insert(id, slice);
         }
         Ok(())
     }

@@ -34,6 +34,11 @@ impl Deadline {
         self.within > 0 && self.now.saturating_sub(since) >= self.within - self.within / 20
     }
 
+    /// Whether a stored time is from a clock that was ahead.
+    pub(crate) fn is_future(self, time: u64) -> bool {
+        time > self.now + (self.within / 50).clamp(1, 60)
+    }
+
     /// Moves `since` so that the part is not due at once: with 30 days, not for one to six hours. After an
     /// upgrade, all replicas would otherwise merge an eighth that they are about to convert.
     pub(crate) fn with_grace(self, part: u64, since: u64) -> u64 {
@@ -67,6 +72,8 @@ pub(crate) struct Rules {
 pub(super) enum Reason {
     Deadline,
     Space,
+    /// It is closed, and has no live body.
+    Empty,
 }
 
 pub(super) fn total(slices: &BTreeMap<u32, Slice>) -> Slice {
@@ -103,10 +110,13 @@ pub(super) fn due(
         true => total.garbage > rules.least / 8,
         false => total.garbage >= rules.least && share(&total) >= 130 + deadline.salt % 20,
     };
+    // A job closes the head, and small slices make small files.
+    let head = slices.keys().next_back();
+    let is_empty = |id, slice: &Slice| Some(id) != head && slice.garbage >= slice.stored;
+    let empty = dirty().filter(|(id, slice)| rules.least > 0 && is_empty(*id, slice));
+    let empty: Vec<_> = empty.take(OFFERED).collect();
     let mut wasteful = Vec::new();
     if is_much && rules.least > 0 {
-        // A job closes the head, and small slices make small files.
-        let head = slices.keys().next_back();
         let closed = dirty().filter(|(id, it)| Some(*id) != head || it.garbage > total.garbage / 2);
         let least = match rules.is_short {
             true => LEAST_SHARE,
@@ -119,7 +129,9 @@ pub(super) fn due(
     if rules.is_short {
         lists.reverse();
     }
-    let offers = lists.into_iter().flat_map(|(list, reason)| {
+    // These jobs write nothing.
+    let lists = [(empty, Reason::Empty)].into_iter().chain(lists);
+    let offers = lists.flat_map(|(list, reason)| {
         let first = list.into_iter().take(OFFERED);
         first.map(move |(id, _)| (*id, reason))
     });

@@ -44,6 +44,7 @@ impl Db {
                     None => deadline.now * u64::from(is_dirty),
                 },
                 Some(0) if is_dirty => deadline.now,
+                Some(time) if deadline.is_future(time) => deadline.now,
                 Some(_) => continue,
             };
             let mut batch = self.batch();
@@ -54,8 +55,7 @@ impl Db {
     }
 
     fn oldest_file(&self, eighth: &str) -> Result<Option<u64>, DbError> {
-        let files = self.inner.rocks.live_files()?.into_iter();
-        let files = files.filter(|file| file.column_family_name == eighth);
+        let files = self.files_of(eighth)?.into_iter();
         let paths = files.map(|file| self.path().join(file.name.trim_start_matches('/')));
         let times = paths.filter_map(|path| path.metadata().ok()?.modified().ok());
         Ok(times.map(unix_seconds).min())

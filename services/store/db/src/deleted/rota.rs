@@ -56,11 +56,11 @@ impl Db {
         self.disable_compactions(name, "false").map(|()| true)
     }
 
-    fn disable_compactions(&self, eighth: &str, value: &str) -> Result<(), DbError> {
-        let Some(eighth) = self.find_column(eighth) else {
+    pub(crate) fn disable_compactions(&self, column: &str, value: &str) -> Result<(), DbError> {
+        let Some(column) = self.find_column(column) else {
             return Ok(());
         };
         let option = [("disable_auto_compactions", value)];
-        Ok(self.inner.rocks.set_options_cf(&eighth, &option)?)
+        Ok(self.inner.rocks.set_options_cf(&column, &option)?)
     }
 }

@@ -56,15 +56,15 @@ fn estimate([rows, bytes]: [u64; 2], live_rows: u64, files: u64) -> u64 {
     (files / 100 * percent).max(bytes).min(files)
 }
 
-/// The last key of each slice but the final one. A slice has at most [`COMPACTION`] bytes of the
+/// The last key of each slice but the final one. A slice has at most `limit` bytes of the
 /// last level, or one file.
-fn slice_ends(family: Family, mut files: Vec<LiveFile>) -> Vec<Vec<u8>> {
+pub(super) fn slice_ends(family: Family, mut files: Vec<LiveFile>, limit: u64) -> Vec<Vec<u8>> {
     files.retain(|it| it.column_family_name == family.name() && it.level == LAST_LEVEL);
     files.sort_by(|a, b| a.end_key.cmp(&b.end_key));
     let (mut ends, mut size, mut previous) = (Vec::new(), 0, None);
     for file in files {
         size += file.size as u64;
-        if size > COMPACTION && family.has_levels() {
+        if size > limit && family.has_levels() {
             ends.extend(previous);
             size = file.size as u64;
         }
@@ -183,7 +183,7 @@ impl Db {
         deadline: Instant,
     ) -> Result<bool, DbError> {
         let (rocks, column) = (&self.inner.rocks, family.name());
-        let mut ends = slice_ends(family, rocks.live_files()?);
+        let mut ends = slice_ends(family, rocks.live_files()?, COMPACTION);
         ends.retain(|end| start.as_ref().is_none_or(|start| start <= end));
         let mut previous_began = None::<u64>;
         for end in ends.into_iter().map(Some).chain([None]) {
@@ -332,7 +332,7 @@ mod tests {
             num_deletions: 0,
         };
         let files = [(6, 5), (6, 1), (5, 0), (6, 3), (6, 2), (6, 4)].map(file);
-        let ends = slice_ends(Family::Mailbox, files.into());
+        let ends = slice_ends(Family::Mailbox, files.into(), COMPACTION);
         assert_eq!(ends, [vec![2_u8], vec![4_u8]]);
     }
 }

@@ -16,6 +16,8 @@ use crate::{Db, DbError, Family};
 const MANY_FILES: u64 = 1000;
 /// A slice with more files is merged. Restarts and a quiet store make small ones.
 const SLICE_FILES: usize = 16;
+/// No flush spans more slices. A file of an overlay may seem to.
+const WIDEST_FILE: usize = 1024;
 
 #[derive(Default)]
 pub(crate) struct Survey {
@@ -27,14 +29,20 @@ pub(crate) struct Survey {
     /// The most that a compaction of anything else writes.
     largest_job: u64,
     fragmented: Vec<u32>,
+    /// Of each slice: the number and the bytes of the files that overlap it.
+    slices: BTreeMap<u32, (usize, u64)>,
 }
 
 impl Survey {
     fn of(files: &[LiveFile], versions: Vec<u64>) -> Self {
         let mut slices = BTreeMap::<u32, (usize, u64)>::new();
         for file in files.iter().filter(|it| it.column_family_name == CONTENTS) {
-            if let Some(Ok(number)) = file.start_key.as_deref().map(Number::parse) {
-                let (count, size) = slices.entry(number.slice()).or_default();
+            let slice = |key: &Option<Vec<u8>>| Some(Number::parse(key.as_deref()?).ok()?.slice());
+            let (Some(first), Some(last)) = (slice(&file.start_key), slice(&file.end_key)) else {
+                continue;
+            };
+            for id in (first..=last).take(WIDEST_FILE) {
+                let (count, size) = slices.entry(id).or_default();
                 (*count, *size) = (*count + 1, *size + file.size as u64);
             }
         }
@@ -44,8 +52,9 @@ impl Survey {
         let largest_job = jobs.chain(slices.values().map(|(_, size)| *size)).max();
         let eighths = BODIES.map(|column| compaction_space(column, files));
         // The last one may be the head.
-        slices.pop_last();
-        slices.retain(|_, (count, _)| *count > SLICE_FILES);
+        let closed = slices.iter().take(slices.len().saturating_sub(1));
+        let fragmented = closed.filter(|(_, (count, _))| *count > SLICE_FILES);
+        let fragmented = fragmented.map(|(id, _)| *id).collect();
         let files = files.len() as u64;
         Self {
             versions,
@@ -53,7 +62,8 @@ impl Survey {
             files,
             largest_eighth: eighths.into_iter().max().unwrap_or(0),
             largest_job: largest_job.unwrap_or(0),
-            fragmented: slices.into_keys().collect(),
+            fragmented,
+            slices,
         }
     }
 }
@@ -76,6 +86,11 @@ impl Db {
     /// A closed slice with too many files. Each survey names it once.
     pub(crate) fn take_fragmented_slice(&self) -> Result<Option<u32>, DbError> {
         Ok(self.survey()?.fragmented.pop())
+    }
+
+    /// Bytes of the files that a job on a slice rewrites.
+    pub(crate) fn files_around(&self, slice: u32) -> Result<u64, DbError> {
+        Ok(self.survey()?.slices.get(&slice).map_or(0, |it| it.1))
     }
 
     /// Bytes that the largest possible compaction, or the conversion of an eighth, has yet to write.

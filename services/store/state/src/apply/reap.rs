@@ -155,8 +155,8 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
     catalog::begin_reaping(commit, account)?;
     let mut progress: DoomedRow = decode(progress)?;
     progress.gone.resize(kinds.len(), Vec::new());
-    let mut more = id == catalog::WHOLE_ACCOUNT
-        && super::queue::applications::purge(commit, account, limit)?;
+    let mut more =
+        id == catalog::WHOLE_ACCOUNT && super::queue::applications::purge(commit, account, limit)?;
     for (place, (kind, range)) in kinds.into_iter().enumerate() {
         let family = kind.family();
         let (prefix, gone) = (range.start.clone(), &mut progress.gone[place]);

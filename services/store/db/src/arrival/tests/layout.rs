@@ -8,7 +8,7 @@ use super::super::schedule::{Reason, due};
 use super::*;
 use crate::{Room, ShareId};
 
-fn adopted() -> (tempfile::TempDir, Db, Model) {
+pub(super) fn adopted() -> (tempfile::TempDir, Db, Model) {
     let (directory, db) = still();
     db.adopt_arrival_order().unwrap();
     (directory, db, Model::new())

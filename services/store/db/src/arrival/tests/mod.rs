@@ -1,6 +1,7 @@
 //! A database beside a model of its bodies.
 
 mod crashes;
+mod erasure;
 mod layout;
 mod old;
 
@@ -141,10 +142,11 @@ fn upkeep(db: &Db, least: u64) -> Upkeep {
     Upkeep::new(db.clone(), settings)
 }
 
-/// Does all that is due in so many days, and returns the number of jobs.
+/// Does all that is due in so many days, and returns the number of jobs on bodies.
 fn settle(upkeep: &mut Upkeep, days: u32) -> usize {
     let steps = std::iter::repeat_with(|| upkeep.step(SystemTime::now() + days * DAY).unwrap());
-    steps.take_while(|work| *work != Work::Idle).count()
+    let jobs = steps.take_while(|work| *work != Work::Idle);
+    jobs.filter(|work| *work != Work::Erased).count()
 }
 
 /// Whether any file has the start of a message.

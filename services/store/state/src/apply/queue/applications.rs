@@ -143,7 +143,9 @@ pub(in crate::apply) fn purge(
     let more = page.len() == limit;
     if let Some((key, _)) = page.last().filter(|_| more) {
         let id = spool::parse_id(key)?.to_string();
-        commit.rows.put(Family::Spool, prefix, fixed(&[id.as_bytes()]));
+        commit
+            .rows
+            .put(Family::Spool, prefix, fixed(&[id.as_bytes()]));
     }
     for (key, _) in page {
         let message = applications::message(space, &spool::parse_id(&key)?);
