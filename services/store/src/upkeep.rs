@@ -125,7 +125,11 @@ impl<'a> Upkeep<'a> {
                 self.expiries.insert(account, at_ms);
                 if at_ms <= now_ms {
                     let chunk = None;
-                    let sweep = WriteBlobCommand { account, chunk };
+                    let sweep = WriteBlobCommand {
+                        account,
+                        chunk,
+                        discard: 0,
+                    };
                     self.propose(Kind::WriteBlob(sweep)).await?;
                 }
             }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 use postino_tests::dav::{Site, event};
 use postino_tests::imap::Imap;
-use postino_tests::jmap::http;
+use postino_tests::jmap::{basic, http};
 use postino_tests::load::cost::{get, metric};
 use postino_tests::replicas::agree;
 use postino_tests::smtp::{self, Smtp};
@@ -15,6 +15,8 @@ use postino_tests::status::{is_settled, until_status};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, search};
 use serde_json::json;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 
 #[path = "../heavy/encryption/volume.rs"]
 mod volume;
@@ -86,6 +88,7 @@ async fn purged_mail_leaves_every_file() -> Result<()> {
     by_clients(&site, &mut markers).await?;
     by_api(&site, &mut markers).await?;
     search::check_pool(cluster, ALICE, &markers.word("search index")).await?;
+    let upload = begin_upload(&site, &mut markers).await?;
 
     for store in STORES {
         let is_flushed = async || {
@@ -109,6 +112,7 @@ async fn purged_mail_leaves_every_file() -> Result<()> {
     }
     ensure!(is_indexed, "no search index has a marker");
 
+    drop(upload);
     // One store is away during the purge, and until the others have erased it.
     cluster.kill(STORES[2]).await?;
     site.run(&["quarantine", "delete", "--all", "--yes"])
@@ -240,6 +244,23 @@ async fn by_clients(site: &Site, markers: &mut Markers) -> Result<()> {
         .await?;
     ensure!(reply.status == 201, "{}", reply.text());
     Ok(())
+}
+
+/// Sends a part of an upload by Bob, who is not purged.
+async fn begin_upload(site: &Site, markers: &mut Markers) -> Result<TcpStream> {
+    let bob = site.jmap(BOB).await?;
+    let request = format!(
+        "POST /jmap/upload/{} HTTP/1.1\r\nHost: {}\r\nAuthorization: {}\r\n\
+         Content-Type: application/octet-stream\r\nContent-Length: 1000000\r\n\r\n{}{}",
+        bob.account,
+        site.web,
+        basic(BOB, PASSWORD),
+        markers.word("aborted upload"),
+        " ".repeat(300_000),
+    );
+    let mut stream = TcpStream::connect(site.web).await?;
+    stream.write_all(request.as_bytes()).await?;
+    Ok(stream)
 }
 
 async fn by_api(site: &Site, markers: &mut Markers) -> Result<()> {

@@ -23,11 +23,15 @@ impl Blobs for MailboxService {
         &self,
         request: Request<WriteBlobRequest>,
     ) -> Result<Response<WriteBlobResponse>, Status> {
-        let WriteBlobRequest { account, chunk } = request.into_inner();
+        let WriteBlobRequest {
+            account,
+            chunk,
+            discard,
+        } = request.into_inner();
         let (group, account) = accounts::of(&self.shards, account)?;
         if chunk
             .as_ref()
-            .is_none_or(|chunk| chunk.data.len() > MAX_CHUNK)
+            .map_or(discard == 0, |chunk| chunk.data.len() > MAX_CHUNK)
         {
             return Err(Status::invalid_argument(
                 "a write needs a chunk of at most 256 KiB",
@@ -35,7 +39,11 @@ impl Blobs for MailboxService {
         }
         let size = chunk.as_ref().map_or(0, |chunk| chunk.data.len());
         let _charge = charge_inline(&self.uploads, Some(account), size).await?;
-        let command = Kind::WriteBlob(WriteBlobCommand { account, chunk });
+        let command = Kind::WriteBlob(WriteBlobCommand {
+            account,
+            chunk,
+            discard,
+        });
         match self.shards.propose(&group, command, None).await?.answer {
             Answer::Blob(response) => Ok(Response::new(response)),
             answer => unexpected(&answer),

@@ -217,6 +217,8 @@ pub const SEPARATE_BODIES: u32 = 13;
 /// The level at which purging an account deletes the records of its applications' messages.
 #[doc(hidden)]
 pub const SENT_BY_ACCOUNT: u32 = 13;
+/// The level at which an aborted JMAP upload is deleted at once.
+const ABORTED_UPLOADS: u32 = 13;
 /// The level at which failed LDAP binds are stored.
 #[doc(hidden)]
 pub const FAILED_BINDS: u32 = 12;
@@ -548,7 +550,7 @@ fn own_level(kind: &Kind) -> u32 {
         Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::EndSchedule(_) => SCHEDULES,
-        Kind::WriteBlob(_) => DOCUMENTS,
+        Kind::WriteBlob(it) => highest(DOCUMENTS, &[(it.discard != 0, ABORTED_UPLOADS)]),
         Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::RemoveGroup(_) | Kind::RestoreGroup(_) => SOURCE_GROUPS,
         Kind::RenameGroup(_) => GROUP_RENAMES,

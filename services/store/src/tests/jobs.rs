@@ -221,7 +221,14 @@ async fn changes_come_first_and_a_new_leader_finds_the_earlier_ones() {
             data: "x".into(),
             ..BlobChunk::default()
         });
-        bench.propose(MAIL, Kind::WriteBlob(WriteBlobCommand { account, chunk }))
+        bench.propose(
+            MAIL,
+            Kind::WriteBlob(WriteBlobCommand {
+                account,
+                chunk,
+                discard: 0,
+            }),
+        )
     };
     bench.deliver(early, 9_000).await;
     upload(early).await;

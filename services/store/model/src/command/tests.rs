@@ -982,6 +982,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
         ),
         (
             Kind::WriteBlob(proto::WriteBlobCommand {
+                discard: 0,
                 account: 1,
                 chunk: Some(proto::BlobChunk {
                     blob: 7,

@@ -10,9 +10,9 @@ use axum::http::{HeaderMap, StatusCode, header};
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use postino_client::CallError;
+use postino_client::{CallError, StoreClient};
 use postino_jmap::{RequestError, id};
-use postino_proto::store::v1::{BlobChunk, ReadBlobRequest, WriteBlobRequest};
+use postino_proto::store::v1::{Account, BlobChunk, ReadBlobRequest, WriteBlobRequest};
 use postino_web_login::{Caller, Json, Problem};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -28,6 +28,39 @@ pub(super) const ID: id::Kind = id::Kind('U');
 const CHUNK: usize = 256 << 10;
 /// The time that the client may be silent.
 const IDLE: Duration = Duration::from_secs(60);
+
+/// Deletes the chunks of an upload that fails or is aborted. They would take its account's space for a day.
+struct Unfinished {
+    store: StoreClient,
+    account: Account,
+    blob: u64,
+    chunks: u32,
+}
+
+impl Unfinished {
+    fn keep(&mut self) {
+        self.chunks = 0;
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        // There is no runtime once the process ends.
+        if self.chunks == 0 || tokio::runtime::Handle::try_current().is_err() {
+            return;
+        }
+        let store = self.store.clone();
+        let request = WriteBlobRequest {
+            account: Some(self.account),
+            chunk: None,
+            discard: self.blob,
+        };
+        postino_task::spawn(async move {
+            // If that fails, as with an older store, the upload expires.
+            let _ = store.write_blob(request).await;
+        });
+    }
+}
 
 pub(crate) async fn serve(
     State(server): State<Server>,
@@ -46,13 +79,20 @@ pub(crate) async fn serve(
     let permit = server.uploads.permit(caller.account().account);
     let _permit = permit.ok_or_else(|| problem(&RequestError::Limit("maxConcurrentUpload")))?;
     let blob = getrandom::u64().map_err(Problem::unavailable)?;
-    let mut number = 0;
+    let mut unfinished = Unfinished {
+        store: server.store().clone(),
+        account: caller.account(),
+        blob,
+        chunks: 0,
+    };
     let mut write = |data: Bytes| {
+        let number = unfinished.chunks;
         let request = WriteBlobRequest {
             account: Some(caller.account()),
             chunk: Some(BlobChunk { blob, number, data }),
+            discard: 0,
         };
-        number += 1;
+        unfinished.chunks += 1;
         server.store().write_blob(request)
     };
     let (mut frames, mut buffer, mut size) = (body.into_data_stream(), BytesMut::new(), 0);
@@ -73,6 +113,7 @@ pub(crate) async fn serve(
     }
     caller.memory().confirm_login().await?;
     write(buffer.freeze()).await?;
+    unfinished.keep();
     let kind = headers
         .get(header::CONTENT_TYPE)
         .and_then(|kind| kind.to_str().ok());
@@ -92,6 +133,7 @@ pub(super) async fn write(call: &Call, blob: u64, mut content: Bytes) -> Result<
         let request = WriteBlobRequest {
             account: Some(call.caller.account()),
             chunk: Some(BlobChunk { blob, number, data }),
+            discard: 0,
         };
         call.server.store().write_blob(request).await?;
         if content.is_empty() {

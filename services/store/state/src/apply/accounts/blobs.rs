@@ -20,6 +20,12 @@ pub(in crate::apply) fn write(commit: &mut Commit<'_>, command: WriteBlobCommand
     if let Some(chunk) = command.chunk {
         append(commit, command.account, chunk)?;
     }
+    let key = blobs::blob(commit.space(), command.account, command.discard);
+    if command.discard != 0
+        && let Some(row) = commit.rows.row(Family::Mailbox, key)?
+    {
+        delete(commit, command.account, command.discard, row);
+    }
     evict(commit, command.account, written)?;
     Ok(Answer::Blob(WriteBlobResponse {}))
 }
@@ -65,16 +71,17 @@ fn evict(commit: &mut Commit<'_>, account: u64, written: Option<u64>) -> Outcome
     for (place, (id, row)) in all.into_iter().enumerate() {
         size += row.size;
         if place >= MAX_BLOBS || size > MAX_SIZE || row.expires_ms <= now_ms {
-            commit.deleted_row_bytes += row.size;
-            commit
-                .rows
-                .delete(Family::Mailbox, blobs::blob(space, account, id));
-            for number in 0..row.chunks {
-                commit
-                    .rows
-                    .delete(Family::Mailbox, blobs::chunk(space, account, id, number));
-            }
+            delete(commit, account, id, row);
         }
     }
     Ok(())
+}
+
+fn delete(commit: &mut Commit<'_>, account: u64, id: u64, row: BlobRow) {
+    let space = commit.space();
+    commit.deleted_row_bytes += row.size;
+    let chunks = (0..row.chunks).map(|number| blobs::chunk(space, account, id, number));
+    for key in chunks.chain([blobs::blob(space, account, id)]) {
+        commit.rows.delete(Family::Mailbox, key);
+    }
 }
