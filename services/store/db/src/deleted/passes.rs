@@ -120,6 +120,8 @@ pub(crate) struct Eraser {
     began: u64,
     /// No slice starts earlier, and this is the outcome meanwhile.
     pause: Option<(Instant, Outcome)>,
+    /// When the last pass over the logs began. While one shard cannot purge, every purge of another looks late.
+    logs_erased: u64,
 }
 
 impl Eraser {
@@ -136,6 +138,8 @@ impl Eraser {
         let debts = db.inner.deleted.debts.noted.lock().clone();
         let debt = |family: &Family| &debts[*family as usize];
         let due = families().filter(|it| deadline.within > 0 && debt(it).is_due(*it, deadline));
+        let logs_rest = deadline.now.abs_diff(self.logs_erased) < deadline.within / 16;
+        let due = due.filter(|it| *it != Family::Log || !logs_rest || debt(it).running != NONE);
         let Some(family) = due.min_by_key(|it| debt(it).oldest()) else {
             return Ok(Outcome::Idle);
         };
@@ -147,6 +151,9 @@ impl Eraser {
                 (debt.running, debt.waiting) = (debt.waiting, NONE);
             })?;
             self.began = db.inner.rocks.latest_sequence_number();
+            if family == Family::Log {
+                self.logs_erased = deadline.now;
+            }
         }
         if db.has_view_before(self.began)? {
             return Ok(Outcome::Idle);

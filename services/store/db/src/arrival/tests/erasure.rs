@@ -84,8 +84,14 @@ fn the_deadline_of_a_log_entry_runs_from_its_arrival() {
     settle(&mut upkeep, 0);
     assert_eq!(db.body_status().oldest_row, arrival);
     delete_row(&db, Family::Log, 1);
-    db.set_oldest_log_entry(None);
     settle(&mut upkeep, 0);
+    until(|| !is_on_disk(&db, &secret));
+
+    // A shard that keeps its old entries does not cause a pass for each purge of the others.
+    let secret = put_row(&db, Family::Log, 2, 100);
+    delete_row(&db, Family::Log, 2);
+    assert_eq!(upkeep.step(SystemTime::now()).unwrap(), Work::Idle);
+    settle(&mut upkeep, 16);
     until(|| !is_on_disk(&db, &secret));
 }
 
@@ -176,11 +182,13 @@ fn a_job_needs_space_for_the_whole_file_of_a_burst() {
     for slice in 0..3 {
         // As `close_slice`, but without its flush.
         db.body_turn().unwrap().all.entry(slice).or_default();
-        put(&db, &mut model, [slice.into()], 1 << 20);
+        let first = 8 * u64::from(slice);
+        put(&db, &mut model, first..first + 8, 1 << 17);
     }
     db.flush().unwrap();
-    delete(&db, &mut model, [1]);
+    delete(&db, &mut model, 8..16);
     let job = db.list_garbage(1, db.horizon().unwrap()).unwrap();
+    // RocksDB may count the slice's last block for the next one.
     let needed = db.space_for(&job).unwrap() - db.slice_size() / 4;
     assert!((MIB * 19 / 10..MIB * 22 / 10).contains(&needed), "{needed}");
 }
