@@ -23,6 +23,8 @@ drafts, uploads, append and smtp each write over 20 GB. BIN=DIR measures the pos
 Peak memory is the resident set, which includes the shared pages of the program.
 
 Postino runs with recovery.period=0s, and only the first round of a soak has the uploads, which stay for a day.
+A soak prints the size of each table after each round; deploy/reference/growth.md has their bounds. A short one:
+  --soak 2 --seconds 10 --scale 0.1 --set store.database.deleted_size=16MiB --set store.database.write_buffer=8MiB
 Unlike Postino, Dovecot has a static password, and Postfix takes submissions without a login.
 """
 
@@ -65,6 +67,7 @@ MOST_SLOWDOWN, LEAST_DOWNLOAD_RATIO = 2, 0.95
 LEAD_IN = 3
 # In a soak, the peak of the last third may exceed that of the middle third by this factor, plus this many MiB or fds.
 GROWTH, SLACK = 1.1, 16
+ON_DISK = ("disk", "table")
 # The accounts of each load of a row.
 Row = dict[str, range]
 
@@ -253,7 +256,7 @@ class Bench:
                     self.compare(label, times, peers[label], "Postfix and Dovecot", True)
 
     def soak(self, side: Side, pods: Pods) -> None:
-        """Repeats the mix, and compares the peaks of the thirds of the run."""
+        """Repeats the mix, at least three times, and compares the peaks of the thirds of the run."""
         samples: list[tuple[float, dict[str, int]]] = []
 
         def watch() -> None:
@@ -263,10 +266,12 @@ class Bench:
 
         for name, users in self.mix.items():
             side.fixtures.give(LOADS[name].fixture, users)
-        side.watch, mix, end, rounds = watch, self.mix, time.monotonic() + self.options.soak * 60, 0
-        while time.monotonic() < end or rounds < 3:
+        side.watch, mix, begun, rounds = watch, self.mix, time.monotonic(), 0
+        while time.monotonic() < begun + self.options.soak * 60 or rounds < 3:
             rounds += 1
             self.measure(f"soak {rounds}", side, pods, mix)
+            sizes = [f"{name.split()[-2]} {mib}" for name, mib in pods.usage().items() if name.startswith(ON_DISK)]
+            self.say(f"soak {rounds}", f"  MiB on disk after {time.monotonic() - begun:.0f} s: {', '.join(sizes)}")
             # Uploads stay for a day, so only the first round has them.
             mix = {name: users for name, users in mix.items() if name != "uploads"}
         count = len(samples)
@@ -274,7 +279,8 @@ class Bench:
         for name in samples[0][1]:
             peaks = [max(usage.get(name, 0) for _, usage in third) for third in thirds]
             text = f"{name} in total, peak of each third: {', '.join(map(str, peaks))}"
-            self.say("soak", text, peaks[2] <= peaks[1] * GROWTH + SLACK)
+            # The tables only explain the disk use.
+            self.say("soak", text, name.startswith("table") or peaks[2] <= peaks[1] * GROWTH + SLACK)
 
     def downloads(self, ours: Side) -> None:
         """Fast downloads by four clients, in alternating rounds. The baseline has its default settings."""

@@ -17,6 +17,7 @@ from neighbours_wire import Site
 from office_sides import proc_field
 
 NODES = ("store-1", "store-2", "store-3", "routing-1", "ingress-1", "access-1")
+TABLE = re.compile(r'^postino_store_database_table_files_bytes\{table="(\w+)"\} (\d+)$', re.MULTILINE)
 
 
 def confine(lab: Lab, pods: dict[str, Pod], names: list[str], settings: list[str]) -> Path:
@@ -82,14 +83,22 @@ class Pods:
         return len(re.findall(rb"\blease lost\b", log)) - self.leases_before
 
     def usage(self) -> dict[str, int]:
-        """The present use of memory, file descriptors and disk."""
+        """The present use of memory, file descriptors and disk, and the size of each table of the stores."""
         usage: Counter[str] = Counter()
         for process in self.processes:
             with contextlib.suppress(OSError, IndexError):
                 usage[f"{process.role} MiB"] += process.anonymous_kib() >> 10
                 usage[f"{process.role} fds"] += len(os.listdir(f"/proc/{process.pid}/fd"))
-        blocks = 0
+        disk: Counter[str] = Counter()
         for path in self.cluster.directory.glob("store-*/*/**/*"):
             with contextlib.suppress(FileNotFoundError):
-                blocks += path.stat().st_blocks
-        return {**usage, "disk MiB": blocks >> 11}
+                size = path.stat().st_blocks << 9
+                disk["disk"] += size
+                disk["table wal"] += size * (path.suffix == ".log")
+                disk["table search"] += size * ("search" in path.relative_to(self.cluster.directory).parts)
+        for store in (process for process in self.processes if process.role == "store"):
+            # It may have been killed.
+            with contextlib.suppress(OSError):
+                for table, size_text in TABLE.findall(store.metrics_page()):
+                    disk[f"table {table}"] += int(size_text)
+        return {**usage, **{f"{name} MiB": size >> 20 for name, size in disk.items()}}
