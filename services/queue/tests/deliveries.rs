@@ -1,5 +1,6 @@
 //! Letters through a running queue. See `support` for what stands around it.
 
+mod batches;
 mod late;
 mod lines;
 mod support;

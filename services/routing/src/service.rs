@@ -1,5 +1,6 @@
 //! The `Routing` gRPC service.
 
+mod batch;
 mod blocks;
 mod explain;
 mod groups;
@@ -18,6 +19,7 @@ use postino_proto::routing::v1::{
 };
 use postino_proto::routing::v1::{ExplainAddressRequest, ExplainAddressResponse};
 use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
+use postino_proto::routing::v1::{ResolveBatchRequest, ResolveBatchResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::mark;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Recipient, Reply};
@@ -321,6 +323,14 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
             has_forwarding: found.blocks.has_forwarding,
             is_author_blocked: found.blocks.is_author_blocked,
         }))
+    }
+
+    async fn resolve_batch(
+        &self,
+        request: Request<ResolveBatchRequest>,
+    ) -> Result<Response<ResolveBatchResponse>, Status> {
+        let recipients = request.into_inner().recipients;
+        Ok(Response::new(batch::resolve(self, recipients).await))
     }
 
     async fn check_sender(

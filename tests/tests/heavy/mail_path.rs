@@ -1,4 +1,6 @@
-//! What IMAP commands and forwarded mail cost on three stores, and IDLE while accounts and leaders move.
+//! What IMAP commands and forwarded mail cost on three stores, and IDLE and fan-out while accounts and leaders move.
+
+mod colleagues;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::imap::Imap;
@@ -10,6 +12,8 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, smtp};
 use rustix::process::Signal;
 use serde_json::Value;
+
+use self::colleagues::{COLLEAGUES, Colleagues};
 
 const SHARDS: u32 = 2;
 
@@ -73,7 +77,7 @@ async fn is_pushed(cluster: &Cluster, sessions: &mut [Imap], count: usize) -> Re
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn idle_misses_nothing_when_an_account_or_a_leader_moves() -> Result<()> {
+async fn idle_and_fan_out_miss_nothing_when_an_account_or_a_leader_moves() -> Result<()> {
     let cluster = Cluster::builder().tls().set("store.shards", SHARDS);
     let cluster = cluster.start().await?;
     settled(&cluster).await?;
@@ -89,16 +93,26 @@ async fn idle_misses_nothing_when_an_account_or_a_leader_moves() -> Result<()> {
 
     let shard = shard_of(&cluster, BOB).await? % SHARDS + 1;
     let to = shard.to_string();
-    let moved = ["account", "move", BOB, "--to", &to, "--wait"];
-    cluster.command(&moved).await?.success()?;
+    let mut colleagues = Colleagues::add(&cluster).await?;
+    let away = (shard_of(&cluster, COLLEAGUES[0]).await? % SHARDS + 1).to_string();
+    let moves = async {
+        for (user, to) in [(COLLEAGUES[0], &away), (BOB, &to)] {
+            let moved = ["account", "move", user, "--to", to.as_str(), "--wait"];
+            cluster.command(&moved).await?.success()?;
+        }
+        anyhow::Ok(())
+    };
+    colleagues.send_during(&cluster, moves).await?;
+    ensure!(calls(&cluster, r#"method="DeliverBatch""#).await? > 0);
     is_pushed(&cluster, &mut sessions, 2).await?;
     assert_eq!(calls(&cluster, r#"method="Watch""#).await?, 0);
 
     let leader = cluster.leader(shard).await?;
-    cluster.kill(&leader).await?;
+    colleagues.send_during(&cluster, cluster.kill(&leader)).await?;
     is_pushed(&cluster, &mut sessions, 3).await?;
     cluster.start(&leader).await?;
     settled(&cluster).await?;
+    colleagues.check(&cluster).await?;
 
     // The stream of a paused leader stays open, and only falls silent.
     let leader = cluster.leader(shard).await?;

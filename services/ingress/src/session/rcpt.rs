@@ -102,9 +102,11 @@ impl Session {
         let sender = self.transaction.as_ref().map(|it| &it.reverse_path);
         let may_be_report = self.user.is_none() && sender.is_some_and(may_report);
         let again = may_be_report.then(|| (self.server.clone(), request.clone()));
+        let span = self.span();
+        let asking = span.in_scope(|| self.resolving.ask(routing, request));
         let resolving = async move {
             let began = Instant::now();
-            let answer = routing.resolve(request).await;
+            let answer = asking.await;
             let mut full = None;
             if let (Some((server, request)), Ok(answer)) = (again, &answer) {
                 let found = Box::pin(reports::full_mailbox(&server.clients, request, answer));
@@ -120,7 +122,7 @@ impl Session {
             }
         };
         self.resolving
-            .spawn(in_current_role(resolving.instrument(self.span())));
+            .spawn(in_current_role(resolving.instrument(span)));
     }
 
     pub(super) async fn on_resolved(&mut self, resolved: Resolved) {

@@ -234,6 +234,24 @@ async fn pipelined_recipients_are_answered_in_order() {
 }
 
 #[tokio::test]
+async fn pipelined_recipients_share_a_call_unless_routing_is_older() {
+    let ingress = Ingress::start().await;
+    ingress.node.local("alice@example.org", 7, 3);
+    let mut talk = Talk::with(ingress.smtp).await;
+    talk.hello().await;
+    talk.envelope("", &[]).await;
+    for unknown in ["nobody", "old", "nobody"] {
+        let commands = [unknown, "alice", "broken"].map(|it| format!("RCPT TO:<{it}@example.org>\r\n"));
+        talk.send(commands.concat()).await;
+        for code in ["550 ", "250 ", "451 "] {
+            let reply = talk.reply().await;
+            assert!(reply.starts_with(code), "{reply}");
+        }
+    }
+    assert_eq!(ingress.node.batches(), [3, 3]);
+}
+
+#[tokio::test]
 async fn a_store_that_does_not_take_a_letter_means_451() {
     let ingress = Ingress::start().await;
     let mut talk = begin(&ingress).await;

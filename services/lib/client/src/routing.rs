@@ -1,10 +1,11 @@
 //! The client of the routing service.
 
+mod batch;
 mod ldap;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
 use postino_proto::account::v1::{
@@ -38,6 +39,7 @@ use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_proto::routing::v1::{MatchHostsRequest, MatchHostsResponse};
 use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
 use postino_proto::routing::v1::{ProbeProviderResponse, ProviderUser};
+use postino_proto::routing::v1::{ResolveBatchRequest, ResolveBatchResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
@@ -96,6 +98,8 @@ pub struct RoutingClient {
     config: Arc<RoutingClientConfig>,
     channels: Channels,
     turn: Arc<AtomicUsize>,
+    /// Until when `ResolveBatch` is not called, in Unix milliseconds.
+    old_until_ms: Arc<AtomicU64>,
 }
 
 impl std::fmt::Debug for RoutingClient {
@@ -134,6 +138,7 @@ impl RoutingClient {
             config: Arc::new(config),
             channels,
             turn: Arc::default(),
+            old_until_ms: Arc::default(),
         }
     }
 
@@ -142,6 +147,9 @@ impl RoutingClient {
         Stub::resolve(ResolveRequest) -> ResolveResponse;
         /// The same for a store that tests rules.
         Stub::preview_resolve(ResolveRequest) -> ResolveResponse;
+        /// The same for several; see [`resolve_together`](Self::resolve_together).
+        #[doc(hidden)]
+        Stub::resolve_batch(ResolveBatchRequest) -> ResolveBatchResponse;
         /// Whether an account may send from an address.
         Stub::check_sender(CheckSenderRequest) -> CheckSenderResponse;
         /// The route of a split domain.

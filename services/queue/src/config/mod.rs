@@ -59,7 +59,8 @@ pub struct QueueConfig {
     /// Maximum messages in delivery at once, per process.
     #[serde(alias = "active_messages")]
     pub active_letters: usize,
-    /// Maximum concurrent deliveries to local mailboxes.
+    /// Maximum concurrent deliveries to local mailboxes. Batches of small messages hold up to four times
+    /// as many.
     pub local_deliveries: usize,
     /// Memory for large messages in delivery to local mailboxes. Each counts as at most 4 MiB, and
     /// one is always admitted.

@@ -15,8 +15,8 @@ use postino_proto::routing::v1::{
     resolve_response,
 };
 use postino_proto::store::v1::{
-    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
-    DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
+    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBatchRequest, DeliverBegin,
+    DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetDueBatchRequest, GetLetterRequest, Letter, ListDueRequest,
     ListDueResponse, MessageProgress, PastHolders, Peer, ReadLetterBodyRequest, RecordKind,
     ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse,
     TrackMessagesRequest,
@@ -25,7 +25,7 @@ use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
 use prost::Message as _;
 use tonic::Code;
 
-use crate::ports::{Body, CallError, Routing, Store};
+use crate::ports::{BatchResults, Body, CallError, Routing, Store};
 
 /// Routing asks of an account only whether there is one: what Postino sends itself, notifications,
 /// may go to any domain. No account has this number.
@@ -34,6 +34,8 @@ const OURSELVES: u64 = u64::MAX;
 /// Until when `Dispatch` is not called, because a store node did not know it. Such a node logs every
 /// unknown call.
 static OLD_STORE_UNTIL_MS: AtomicU64 = AtomicU64::new(0);
+/// The same for `GetDueBatch`.
+static NO_BATCH_UNTIL_MS: AtomicU64 = AtomicU64::new(0);
 
 impl From<Failure> for CallError {
     fn from(failure: Failure) -> Self {
@@ -119,6 +121,24 @@ impl Store for StoreClient {
         Ok(self.letter(id).await?.map(|letter| (letter, None)))
     }
 
+    async fn due_batch(&self, ids: &[QueueId]) -> Result<Vec<(Letter, Option<Bytes>)>, CallError> {
+        let is_supported = now_ms() >= NO_BATCH_UNTIL_MS.load(Ordering::Relaxed);
+        let Some(first) = ids.first().filter(|_| is_supported) else {
+            return Ok(Vec::new());
+        };
+        let request = GetDueBatchRequest {
+            shard: first.shard().get(),
+            queue_ids: ids.iter().map(QueueId::to_string).collect(),
+        };
+        let response = self.get_due_batch(request).await;
+        if response.as_ref().is_err_and(Failure::is_unknown_method) {
+            NO_BATCH_UNTIL_MS.store(now_ms() + 60_000, Ordering::Relaxed);
+        }
+        let messages = response?.messages.into_iter();
+        let due = messages.filter_map(|it| Some((it.letter?, it.content)));
+        Ok(due.collect())
+    }
+
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError> {
         let request = ReadLetterBodyRequest {
             queue_id: id.to_string(),
@@ -150,6 +170,14 @@ impl Store for StoreClient {
             false => futures::stream::empty().boxed(),
         };
         Ok(StoreClient::deliver(self, begin, body).await?.results)
+    }
+
+    async fn deliver_batch(&self, request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+        match StoreClient::deliver_batch(self, request).await {
+            Ok(results) => Ok(Some(results.map(|it| it.map_err(CallError::from)).boxed())),
+            Err(failure) if failure.is_unknown_method() => Ok(None),
+            Err(failure) => Err(failure.into()),
+        }
     }
 
     fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {

@@ -9,7 +9,7 @@ use postino_proto::routing::v1::{
     ExpandGroupRequest, ExpandGroupResponse, Hosts, RewriteRequest, Route,
 };
 use postino_proto::store::v1::{
-    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
+    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBatchRequest, DeliverBatchResponse, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
     Peer, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
     SettleResponse, TrackMessagesRequest,
@@ -32,6 +32,10 @@ pub enum CallError {
 
 /// Octets of a letter, in order.
 pub type Body = BoxStream<'static, Result<Bytes, CallError>>;
+
+/// The results of a batch of local deliveries, as they end.
+#[doc(hidden)]
+pub type BatchResults = BoxStream<'static, Result<DeliverBatchResponse, CallError>>;
 
 /// The store, as the queue uses it.
 #[tonic::async_trait]
@@ -70,6 +74,11 @@ pub trait Store: Send + Sync + 'static {
     async fn due(&self, id: QueueId) -> Result<Option<(Letter, Option<Bytes>)>, CallError> {
         Ok(self.letter(id).await?.map(|letter| (letter, None)))
     }
+    /// As [`due`](Self::due) for messages of one shard. It may leave out any of them, and by default all.
+    #[doc(hidden)]
+    async fn due_batch(&self, _ids: &[QueueId]) -> Result<Vec<(Letter, Option<Bytes>)>, CallError> {
+        Ok(Vec::new())
+    }
     /// A letter's accepted message from an offset; length 0 is to the end.
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError>;
     /// Records outcomes.
@@ -82,6 +91,11 @@ pub trait Store: Send + Sync + 'static {
     }
     /// Files a letter, whose accepted message is read from its spool.
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
+    /// Delivers messages to shards that one node leads. `None`, the default, if the store lacks the call.
+    #[doc(hidden)]
+    async fn deliver_batch(&self, _request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+        Ok(None)
+    }
     /// Groups shards by the node that leads them. By default each is alone.
     #[doc(hidden)]
     fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {

@@ -1,8 +1,11 @@
 //! Filing letters into mailboxes of this cluster: exactly once, since the mailbox's shard
 //! remembers (queue-id, recipient).
 
+mod batch;
+mod pace;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use postino_proto::sieve::REJECTED;
@@ -14,6 +17,7 @@ use postino_scheduler::{Permit, Permits};
 use postino_types::{EnhancedStatus, Flow, Reply, Scope};
 use tokio::sync::{AcquireError, OnceCell, Semaphore, SemaphorePermit};
 
+use self::batch::{Answers, Batches};
 use crate::ports::{CallError, Store};
 use crate::remote::sites::Postponed;
 use crate::work::group::{Group, GroupEnd};
@@ -23,15 +27,29 @@ use crate::work::result::RecipientResult;
 /// Files letters.
 pub(crate) struct Local {
     store: Arc<dyn Store>,
+    batches: Arc<Batches>,
     permits: Arc<Permits>,
     memory: Memory,
     retry: Duration,
 }
 
-/// One call for the shards that a node leads. The first group that needs it makes it.
-pub(crate) struct NodeCall {
-    /// The recipients on each shard.
+/// How a message's groups on several shards share calls. The first group that needs one starts it.
+pub(crate) struct Joint {
+    /// The recipients on each shard. Empty if the message is streamed.
     shards: BTreeMap<u32, Vec<u32>>,
+    way: OnceCell<Way>,
+}
+
+enum Way {
+    /// Each group takes its shard's answer.
+    Batch(Mutex<Answers>),
+    /// For a message that is large or traced, and for an older store.
+    Nodes(Vec<NodeCall>),
+}
+
+/// One call for the shards that a node leads. The first group that needs it makes it.
+struct NodeCall {
+    shards: Vec<u32>,
     /// `None` if the call has failed.
     results: OnceCell<Option<Vec<DeliverResult>>>,
 }
@@ -84,6 +102,7 @@ impl Local {
     /// postponed by about `retry`.
     pub(crate) fn new(store: Arc<dyn Store>, at_once: usize, memory: u64, retry: Duration) -> Self {
         Self {
+            batches: Batches::new(Arc::clone(&store), at_once),
             store,
             permits: Permits::new(at_once),
             memory: Memory::new(memory),
@@ -91,54 +110,64 @@ impl Local {
         }
     }
 
-    /// One call for each node that leads several of the groups' shards. They then share commit rounds.
-    pub(crate) fn node_calls(&self, letter: &Letter, groups: &[Group]) -> Vec<NodeCall> {
-        let local = groups.iter().filter_map(|group| match group {
-            Group::Local { shard, recipients } if *shard != 0 => Some((*shard, recipients)),
-            _ => None,
-        });
-        let local: BTreeMap<u32, &Vec<u32>> = local.collect();
-        if letter.parts.is_empty() || local.len() < 2 {
-            return Vec::new();
+    /// Adds a message to a batch. Otherwise plans a call for each node that leads several of its shards.
+    async fn choose_way(&self, letter: &Letter, joint: &Joint) -> Way {
+        let shards = Vec::from_iter(joint.shards.keys().copied());
+        // A batch cannot be a span in each message's trace.
+        let is_traced = postino_telemetry::trace_id().is_some();
+        if letter.size <= SMALL && !is_traced && self.batches.are_supported() {
+            let (begin, targets) = (begin(letter, 0, &[]), joint.targets(letter, &shards));
+            let answers = self.batches.add(flow(letter), begin, targets).await;
+            return Way::Batch(Mutex::new(answers));
         }
-        let shards: Vec<u32> = local.keys().copied().collect();
-        let call = |shards: Vec<u32>| NodeCall {
-            shards: shards
-                .into_iter()
-                .filter_map(|shard| Some((shard, local.get(&shard)?.to_vec())))
-                .collect(),
+        let mut nodes = self.store.by_leader(&shards);
+        nodes.retain(|shards| shards.len() > 1);
+        let call = |shards| NodeCall {
+            shards,
             results: OnceCell::new(),
         };
-        let calls = self.store.by_leader(&shards).into_iter().map(call);
-        calls.filter(|call| call.shards.len() > 1).collect()
+        Way::Nodes(nodes.into_iter().map(call).collect())
     }
 
-    /// The results of a shard's recipients from their node's call, if it has settled all of them.
+    /// The results of a shard's recipients from a joint call, if it has settled all of them.
     async fn filed_together(
         &self,
         letter: &Letter,
-        call: &NodeCall,
+        joint: &Joint,
+        shard: u32,
         recipients: &[u32],
     ) -> Option<Vec<DeliverResult>> {
-        let deliver = || async {
-            let _turn = self.turn(letter).await.ok()?;
-            let mut shards = call.shards.iter();
-            let (shard, first) = shards.next()?;
-            let other = |(shard, recipients): (&u32, &Vec<u32>)| ShardTargets {
-                shard: *shard,
-                targets: targets(letter, recipients),
-            };
-            let begin = DeliverBegin {
-                others: shards.map(other).collect(),
-                ..begin(letter, *shard, first)
-            };
-            self.store.deliver(begin).await.ok()
+        if joint.shards.get(&shard)? != recipients {
+            return None;
+        }
+        let way = joint.way.get_or_init(|| self.choose_way(letter, joint));
+        match way.await {
+            Way::Batch(answers) => {
+                let answers = || answers.lock().unwrap_or_else(PoisonError::into_inner);
+                let answer = answers().remove(&shard)?;
+                settled(&answer.await.ok()?, recipients)
+            }
+            Way::Nodes(calls) => {
+                let call = calls.iter().find(|call| call.shards.contains(&shard))?;
+                let deliver = || self.call_node(letter, joint.targets(letter, &call.shards));
+                settled(call.results.get_or_init(deliver).await.as_ref()?, recipients)
+            }
+        }
+    }
+
+    async fn call_node(
+        &self,
+        letter: &Letter,
+        mut others: Vec<ShardTargets>,
+    ) -> Option<Vec<DeliverResult>> {
+        let _turn = self.turn(letter).await.ok()?;
+        let ShardTargets { shard, targets } = others.remove(0);
+        let begin = DeliverBegin {
+            targets,
+            others,
+            ..begin(letter, shard, &[])
         };
-        let results = call.results.get_or_init(deliver).await.as_ref()?;
-        let own = results.iter().filter(|result| {
-            result.status() != DeliverStatus::Moved && recipients.contains(&result.recipient)
-        });
-        Some(own.cloned().collect::<Vec<_>>()).filter(|own| own.len() == recipients.len())
+        self.store.deliver(begin).await.ok()
     }
 
     /// Waits until a call may be made.
@@ -150,17 +179,17 @@ impl Local {
         Ok((memory, self.permits.acquire(flow).await))
     }
 
-    /// Files a letter for recipients whose mailboxes live on one shard. If its node's call leaves any of
+    /// Files a letter for recipients whose mailboxes live on one shard. If a joint call leaves any of
     /// them open, the shard gets a call of its own.
     pub(crate) async fn deliver(
         &self,
         letter: &Letter,
         shard: u32,
         recipients: &[u32],
-        calls: &[NodeCall],
+        joint: Option<&Joint>,
     ) -> GroupEnd {
-        let together = match calls.iter().find(|call| call.shards.contains_key(&shard)) {
-            Some(call) => self.filed_together(letter, call, recipients).await,
+        let together = match joint {
+            Some(joint) => self.filed_together(letter, joint, shard, recipients).await,
             None => None,
         };
         let filed = match together {
@@ -236,6 +265,38 @@ impl Local {
             places = moved;
         }
     }
+}
+
+impl Joint {
+    /// For the local groups among these.
+    pub(crate) fn of(letter: &Letter, groups: &[Group]) -> Self {
+        let local = groups.iter().filter_map(|group| match group {
+            Group::Local { shard, recipients } if *shard != 0 && !letter.parts.is_empty() => {
+                Some((*shard, recipients.clone()))
+            }
+            _ => None,
+        });
+        Self {
+            shards: local.collect(),
+            way: OnceCell::new(),
+        }
+    }
+
+    fn targets(&self, letter: &Letter, shards: &[u32]) -> Vec<ShardTargets> {
+        let of = |&shard: &u32| ShardTargets {
+            shard,
+            targets: targets(letter, &self.shards[&shard]),
+        };
+        shards.iter().map(of).collect()
+    }
+}
+
+/// The results of these recipients, if each has one and none has moved.
+fn settled(results: &[DeliverResult], recipients: &[u32]) -> Option<Vec<DeliverResult>> {
+    let own = results.iter().filter(|result| {
+        result.status() != DeliverStatus::Moved && recipients.contains(&result.recipient)
+    });
+    Some(own.cloned().collect::<Vec<_>>()).filter(|own| own.len() == recipients.len())
 }
 
 fn begin(letter: &Letter, shard: u32, recipients: &[u32]) -> DeliverBegin {

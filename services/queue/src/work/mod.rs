@@ -31,7 +31,7 @@ use tracing::{Instrument, Span};
 
 use self::backlog::Backlog;
 use self::group::{Group, GroupEnd, groups, later};
-use self::local::{Local, NodeCall};
+use self::local::{Joint, Local};
 use self::record::{flow, is_wanted, state_of};
 use self::untried::{expired, parked, suspended, unanswered};
 use crate::asked::Asked;
@@ -45,6 +45,7 @@ use crate::ports::Store;
 use crate::remote::sites::Postponed;
 use crate::remote::{Delivery, Prefetched, Remote};
 use crate::schedule::{Schedule, millis};
+use crate::shard::reads::Reads;
 use crate::shard::settle::Settler;
 use crate::shard::unsettled::Predecessors;
 use crate::telemetry::metrics::Metrics;
@@ -63,6 +64,7 @@ pub(crate) enum Scope {
 pub(crate) struct Holder {
     pub(crate) lease: Lease,
     pub(crate) predecessors: Predecessors,
+    pub(crate) reads: Reads,
     pub(crate) settler: Settler,
     /// Takes the next time of a group while other groups of its message still run.
     pub(crate) planner: mpsc::UnboundedSender<(QueueId, Next)>,
@@ -120,7 +122,8 @@ impl Desk {
         let unsettled = holder.predecessors.claimed(id);
         loader.in_flight.extend(unsettled.iter().flatten());
         let lost = holder.lease.tenure.lost();
-        let Some(read) = lost.run_until_cancelled(self.store.due(id)).await else {
+        let due = holder.reads.due(&self.store, id);
+        let Some(read) = lost.run_until_cancelled(due).await else {
             return Next::Done;
         };
         drop(reading);
@@ -154,7 +157,7 @@ impl Desk {
             id,
             letter: &letter,
             prefetched: content.map(Prefetched::new),
-            node_calls: self.local.node_calls(&letter, &groups),
+            joint: Joint::of(&letter, &groups),
             asked: asked_ms.map(Asked::at),
             has_seat: seat.is_some(),
             is_review,
@@ -401,7 +404,7 @@ struct Job<'a> {
     id: QueueId,
     letter: &'a Letter,
     prefetched: Option<Prefetched>,
-    node_calls: Vec<NodeCall>,
+    joint: Joint,
     asked: Option<Asked>,
     /// Without a seat, its remote groups are parked before they are routed.
     has_seat: bool,

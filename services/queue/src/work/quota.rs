@@ -22,8 +22,8 @@ impl Desk {
         if letter.envelope.as_ref().is_some_and(|it| it.awaits_room) {
             return Box::pin(self.deliver_within_quota(letter, shard, recipients)).await;
         }
-        let calls = &job.node_calls;
-        self.local.deliver(letter, shard, recipients, calls).await
+        let joint = Some(&job.joint);
+        self.local.deliver(letter, shard, recipients, joint).await
     }
 
     async fn deliver_within_quota(
@@ -35,10 +35,10 @@ impl Desk {
         let Ok((open, deferrals)) = self.defer_full(letter, recipients).await else {
             return GroupEnd::postponed(Postponed::briefly(self.internal_retry));
         };
-        // A node's shared call would include the full mailboxes.
+        // A joint call would include the full mailboxes.
         let mut end = match open.is_empty() {
             true => GroupEnd::results(Vec::new()),
-            false => self.local.deliver(letter, shard, &open, &[]).await,
+            false => self.local.deliver(letter, shard, &open, None).await,
         };
         end.results.extend(deferrals);
         end

@@ -2,6 +2,7 @@
 //! real ones are other crates, which this one must not know; the end-to-end tests use them), and a
 //! mail server on a real socket.
 
+pub(crate) mod batches;
 pub(crate) mod server;
 pub(crate) mod store;
 

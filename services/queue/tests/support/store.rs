@@ -13,9 +13,11 @@ use postino_proto::mail::v1::{Envelope, LocalTarget, Origin, Recipient, SplitLeg
 use postino_proto::routing::v1::{Host, Hosts, Route, TlsLevel, TlsPolicy};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::*;
-use postino_queue::ports::{Body, CallError, Routing, Store};
+use postino_queue::ports::{BatchResults, Body, CallError, Routing, Store};
 use postino_types::{Domain, EnhancedStatus, QueueId, Reply, ShardId};
 use tokio::sync::broadcast;
+
+use super::batches::{self, Batches};
 
 pub(crate) fn now_ms() -> u64 {
     SystemTime::now()
@@ -56,6 +58,8 @@ pub(crate) struct State {
     /// Deliveries that fail as if the shard had no leader.
     pub(crate) failing_deliveries: u32,
     pub(crate) deliveries: u32,
+    /// `None`: the store is of a release without them.
+    pub(crate) batches: Option<Batches>,
     /// Deliveries that panic.
     pub(crate) panicking_deliveries: u32,
     /// Shards that all accounts have left, and which way.
@@ -511,6 +515,27 @@ impl Store for MemoryStore {
             }
         }
         Ok(())
+    }
+
+    async fn due_batch(&self, ids: &[QueueId]) -> Result<Vec<(Letter, Option<Bytes>)>, CallError> {
+        let state = &mut *self.state();
+        let Some(batches) = &mut state.batches else {
+            return Ok(Vec::new());
+        };
+        batches.reads += ids.len();
+        let found = ids.iter().skip(1).filter_map(|id| state.letters.get(id));
+        Ok(found.map(|(letter, _)| (letter.clone(), None)).collect())
+    }
+
+    async fn deliver_batch(&self, request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+        Ok(batches::deliver(self, request).await)
+    }
+
+    fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {
+        match self.state().batches {
+            Some(_) => vec![shards.to_vec()],
+            None => shards.iter().map(|shard| vec![*shard]).collect(),
+        }
     }
 
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError> {

@@ -1,6 +1,8 @@
 //! `Deliver`: a queued message goes into mailboxes. The caller streams it for one shard, or names its
 //! parts for all shards that this node leads.
 
+mod batch;
+
 use bytes::Bytes;
 use postino_client::CallError;
 use postino_proto::store::v1::command::Kind;
@@ -131,7 +133,7 @@ impl MailboxService {
         if id.shard() != group.shard() {
             return Ok(None);
         }
-        let row = self.shards.read(group, move |snapshot, space| {
+        let row = self.shards.read_small(group, move |snapshot, space| {
             let row = snapshot.row::<LetterRow>(Family::Spool, spool::letter(space, &id));
             row.map_err(broken)
         });

@@ -38,6 +38,7 @@ use postino_proto::store::v1::account_watch_server::AccountWatchServer;
 use postino_proto::store::v1::blobs_server::BlobsServer;
 use postino_proto::store::v1::catalog_server::CatalogServer;
 use postino_proto::store::v1::documents_server::DocumentsServer;
+use postino_proto::store::v1::local_deliveries_server::LocalDeliveriesServer;
 use postino_proto::store::v1::mail_append_server::MailAppendServer;
 use postino_proto::store::v1::mail_import_server::MailImportServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
@@ -129,5 +130,6 @@ impl MailboxService {
         add_routes!(router, *self => MailAppendServer, MailImportServer, ReadStreamServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer, SharingServer);
         add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer, RecoveryServer);
+        add_routes!(router, *self => LocalDeliveriesServer);
     }
 }

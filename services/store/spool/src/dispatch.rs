@@ -1,24 +1,30 @@
 //! `Dispatch`: a due message with its content, so that relaying a small one takes a single read.
 
 use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use postino_proto::store::v1::dispatch_server::Dispatch;
 use postino_proto::store::v1::spool_server::Spool;
 use postino_proto::store::v1::{
-    BodyChunk, GetDueResponse, GetLetterRequest, Letter, ReadLetterBodyRequest, RecipientStatus,
+    BodyChunk, ControlRecipientsCommand, GetDueBatchRequest, GetDueBatchResponse, GetDueResponse, GetLetterRequest, Letter, ReadLetterBodyRequest, RecipientStatus,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
+use postino_store_raft::Group;
 use postino_store_request::body::{self, Octets};
 use postino_store_request::convert;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, LetterRow};
 use postino_store_state::model::{Rows, moves};
+use postino_types::QueueId;
+use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use super::{SpoolService, letter, outbox, parts, suspensions};
 
 /// The largest content that comes with its envelope, in bytes.
 const SMALL: u64 = 32 << 10;
+/// Bytes of a response with several messages.
+const BATCH_BYTES: usize = 1 << 20;
 
 #[tonic::async_trait]
 impl Dispatch for SpoolService {
@@ -29,10 +35,75 @@ impl Dispatch for SpoolService {
         let request = request.into_inner();
         let id = convert::queue_id(&request.queue_id)?;
         let group = self.shards.mail(id.shard().get())?;
+        let (mut due, mut suspend) = self.read_due(&group, id).await?;
+        if !request.knows_treatments && due.letter.iter().any(needs_treatments) {
+            let why = "mail flow rules apply to the message: upgrade the queue";
+            return Err(Status::failed_precondition(why));
+        }
+        if let Some(letter) = &due.letter
+            && self.release_if_due(&group, letter).await?
+        {
+            (due, suspend) = self.read_due(&group, id).await?;
+        }
+        if let Some(command) = suspend {
+            suspensions::record(self, &group, command).await?;
+        }
+        due.letter.iter().try_for_each(outbox::check_released)?;
+        if let Some(letter) = &mut due.letter {
+            let explained = self.explain_bounce(letter).await;
+            explained.map_err(|status| Status::unavailable(status.message()))?;
+        }
+        Ok(Response::new(due))
+    }
+
+    async fn get_due_batch(
+        &self,
+        request: Request<GetDueBatchRequest>,
+    ) -> Result<Response<GetDueBatchResponse>, Status> {
+        let request = request.into_inner();
+        let group = self.shards.mail(request.shard)?;
+        let mut reads = FuturesUnordered::new();
+        for id in &request.queue_ids {
+            let id = convert::queue_id(id)?;
+            if id.shard() == group.shard() {
+                reads.push(self.read_due(&group, id));
+            }
+        }
+        let (mut messages, mut room) = (Vec::with_capacity(reads.len()), BATCH_BYTES);
+        while let Some(read) = reads.next().await {
+            // `GetDue` reports errors, and does whatever needs a commit or another shard.
+            if let Ok((due, None)) = read
+                && !due.letter.iter().any(has_schedule)
+            {
+                let Some(left) = room.checked_sub(due.encoded_len()) else {
+                    break;
+                };
+                room = left;
+                messages.push(due);
+            }
+        }
+        Ok(Response::new(GetDueBatchResponse { messages }))
+    }
+
+    async fn read_part(
+        &self,
+        request: Request<ReadLetterBodyRequest>,
+    ) -> Result<Response<BodyChunk>, Status> {
+        let length = request.get_ref().length;
+        let mut chunks = Spool::read_body(self, request).await?.into_inner();
+        let first = chunks.next().await.transpose()?;
+        let part = first.filter(|part| part.data.len() as u64 == length);
+        let part = part.ok_or_else(|| Status::invalid_argument("the range is not one part"))?;
+        Ok(Response::new(part))
+    }
+}
+
+impl SpoolService {
+    /// A due message, and the command that records a suspension which applies to it.
+    async fn read_due(&self, group: &Group, id: QueueId) -> Result<(GetDueResponse, Option<ControlRecipientsCommand>), Status> {
         let may_share = self.shards.level(id.shard()) >= levels::SHARED_BODIES;
         let filed_ttl_ms = self.config.filed_ttl.as_millis();
-        let read = || {
-            self.shards.read_small(&group, move |snapshot, space| {
+self.shards.read_small(group, move |snapshot, space| {
                 let letter = letter::read(snapshot, space, &id).map_err(broken)?;
                 let mut letter = letter.ok_or_else(super::service::no_letter)?;
                 // Content that cannot be read is left out: `ReadBody` reports the reason.
@@ -54,40 +125,14 @@ impl Dispatch for SpoolService {
                         .map_err(broken)?;
                 let letter = Some(letter);
                 Ok((GetDueResponse { letter, content }, suspend))
-            })
-        };
-        let (mut due, mut suspend) = read().await?;
-        if !request.knows_treatments && due.letter.iter().any(needs_treatments) {
-            let why = "mail flow rules apply to the message: upgrade the queue";
-            return Err(Status::failed_precondition(why));
-        }
-        if let Some(letter) = &due.letter
-            && self.release_if_due(&group, letter).await?
-        {
-            (due, suspend) = read().await?;
-        }
-        if let Some(command) = suspend {
-            suspensions::record(self, &group, command).await?;
-        }
-        due.letter.iter().try_for_each(outbox::check_released)?;
-        if let Some(letter) = &mut due.letter {
-            let explained = self.explain_bounce(letter).await;
-            explained.map_err(|status| Status::unavailable(status.message()))?;
-        }
-        Ok(Response::new(due))
+            }).await
     }
+}
 
-    async fn read_part(
-        &self,
-        request: Request<ReadLetterBodyRequest>,
-    ) -> Result<Response<BodyChunk>, Status> {
-        let length = request.get_ref().length;
-        let mut chunks = Spool::read_body(self, request).await?.into_inner();
-        let first = chunks.next().await.transpose()?;
-        let part = first.filter(|part| part.data.len() as u64 == length);
-        let part = part.ok_or_else(|| Status::invalid_argument("the range is not one part"))?;
-        Ok(Response::new(part))
-    }
+/// Whether the message is scheduled, or was.
+fn has_schedule(letter: &Letter) -> bool {
+    letter.envelope.iter().any(|it| it.release_ms != 0)
+        || letter.recipients.iter().any(|it| it.scheduled)
 }
 
 /// An older queue would ignore the rules, lose a journal report that fails, or bounce mail with a long delay.

@@ -7,8 +7,8 @@ use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::resolve_response::Verdict;
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
-    CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, Refusal, ResolveRequest,
-    ResolveResponse, Targets,
+    CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, Refusal, ResolveBatchRequest, ResolveBatchResponse, ResolveRequest,
+    ResolveResponse, ResolvedRecipient, Targets,
 };
 use postino_proto::store::v1::directory_server::{Directory, DirectoryServer};
 use postino_proto::store::v1::mail_store_server::{MailStore, MailStoreServer};
@@ -78,6 +78,22 @@ impl Routing for Node {
             verdict: Some(verdict),
             ..ResolveResponse::default()
         }))
+    }
+
+    async fn resolve_batch(&self, request: Request<ResolveBatchRequest>) -> Answer<ResolveBatchResponse> {
+        let requests = request.into_inner().recipients;
+        self.state().batches.push(requests.len());
+        if requests.iter().any(|it| it.recipient.starts_with("old@")) {
+            return Err(Status::unimplemented("an older release"));
+        }
+        let mut recipients = Vec::new();
+        for (index, request) in (0..).zip(requests) {
+            if let Ok(response) = self.resolve(Request::new(request)).await {
+                let response = Some(response.into_inner());
+                recipients.insert(0, ResolvedRecipient { index, response });
+            }
+        }
+        Ok(Response::new(ResolveBatchResponse { recipients }))
     }
 
     async fn check_sender(

@@ -11,6 +11,7 @@ mod call;
 mod catalog;
 mod collections;
 pub(crate) mod console;
+mod deliveries;
 mod details;
 mod directory;
 mod documents;

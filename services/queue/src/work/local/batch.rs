@@ -1,0 +1,211 @@
+//! Delivers the small messages of a busy queue together, in one call to each node.
+//!
+//! This is only a shortcut. A delivery that gets no result here gets a call of its own, and the deduplication
+//! record makes that harmless.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use postino_proto::store::v1::{DeliverBatchRequest, DeliverBegin, DeliverResult, ShardTargets};
+use postino_scheduler::{Permit, Permits};
+use postino_telemetry::in_current_role;
+use postino_types::Flow;
+use prost::Message as _;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until};
+
+use super::pace::{Pace, Running};
+use crate::ports::Store;
+
+/// A batch starts at once when its copies have this many bytes. On three nodes, they fit the upload memory.
+const COPIES: u64 = 16 << 20;
+/// The same for the bytes of its requests.
+const REQUESTS: usize = 1 << 20;
+/// How long no batch is made after a store did not know the call. Such a store logs each one.
+const OLD_STORE: Duration = Duration::from_secs(60);
+
+/// The results of a message on each of its shards. A sender is dropped if it has none.
+pub(super) type Answers = BTreeMap<u32, oneshot::Receiver<Vec<DeliverResult>>>;
+
+/// The batches of one process.
+pub(super) struct Batches {
+    store: Arc<dyn Store>,
+    /// One for each message that waits or is under way, so that senders take turns.
+    seats: Arc<Permits>,
+    /// A batch starts at once when it has this many messages.
+    full: usize,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    next: Batch,
+    /// Counts the batches that have started.
+    number: u64,
+    pace: Pace,
+    old_until: Option<Instant>,
+}
+
+#[derive(Default)]
+struct Batch {
+    /// Each message without targets, and its deliveries.
+    messages: Vec<(DeliverBegin, Vec<(ShardTargets, Member)>)>,
+    copies: u64,
+    requests: usize,
+}
+
+/// Awaits the results of one message on one shard.
+struct Member {
+    answer: oneshot::Sender<Vec<DeliverResult>>,
+    /// The message's first result frees it, so that a shard without quorum does not take all seats.
+    seat: Arc<Mutex<Option<Permit>>>,
+}
+
+/// A batch's part for one node.
+#[derive(Default)]
+struct Call {
+    request: DeliverBatchRequest,
+    /// By queue id and shard.
+    members: BTreeMap<(String, u32), Member>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Batches {
+    /// `at_once` is the value of `queue.local_deliveries`.
+    pub(super) fn new(store: Arc<dyn Store>, at_once: usize) -> Arc<Self> {
+        Arc::new(Self {
+            store,
+            seats: Permits::new(at_once.saturating_mul(4)),
+            full: at_once.saturating_mul(2),
+            state: Mutex::default(),
+        })
+    }
+
+    /// False for a while after a store of an older release has answered.
+    pub(super) fn are_supported(&self) -> bool {
+        let old_until = lock(&self.state).old_until;
+        old_until.is_none_or(|until| until <= Instant::now())
+    }
+
+    /// Adds a message to the next batch. `begin` has no targets.
+    pub(super) async fn add(
+        self: &Arc<Self>,
+        flow: Flow,
+        begin: DeliverBegin,
+        shards: Vec<ShardTargets>,
+    ) -> Answers {
+        let seat = Arc::new(Mutex::new(Some(self.seats.acquire(flow).await)));
+        let (mut answers, mut members) = (Answers::new(), Vec::with_capacity(shards.len()));
+        for to in shards {
+            let (answer, results) = oneshot::channel();
+            answers.insert(to.shard, results);
+            let seat = Arc::clone(&seat);
+            members.push((to, Member { answer, seat }));
+        }
+        self.push(begin, members);
+        answers
+    }
+
+    fn push(self: &Arc<Self>, begin: DeliverBegin, members: Vec<(ShardTargets, Member)>) {
+        let targets: usize = members.iter().map(|(to, _)| to.encoded_len()).sum();
+        let mut state = lock(&self.state);
+        let next = &mut state.next;
+        next.copies += begin.size * members.len() as u64;
+        next.requests += begin.encoded_len() + targets;
+        next.messages.push((begin, members));
+        let count = next.messages.len();
+        let is_full = count >= self.full || next.copies >= COPIES || next.requests >= REQUESTS;
+        let wait = state.pace.wait(Instant::now());
+        match wait.filter(|_| !is_full) {
+            None => self.start(state),
+            Some(until) if count == 1 => {
+                let (this, number) = (Arc::clone(self), state.number);
+                postino_task::spawn(in_current_role(async move {
+                    sleep_until(until).await;
+                    this.start_unless_started(number);
+                }));
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn start_unless_started(self: &Arc<Self>, number: u64) {
+        let state = lock(&self.state);
+        if state.number == number {
+            self.start(state);
+        }
+    }
+
+    /// Each call is a task, so no node waits for another, and no caller's end cancels it.
+    fn start(self: &Arc<Self>, mut state: MutexGuard<'_, State>) {
+        let messages = std::mem::take(&mut state.next).messages;
+        let members = || messages.iter().flat_map(|(_, members)| members);
+        state.number += 1;
+        let (now, deliveries) = (Instant::now(), members().count());
+        let running = state.pace.start(now, messages.len(), deliveries);
+        drop(state);
+        let shards = BTreeSet::from_iter(members().map(|(to, _)| to.shard));
+        let nodes = self.store.by_leader(&Vec::from_iter(shards));
+        for call in calls(messages, &nodes) {
+            let calling = Arc::clone(self).call(call, Arc::clone(&running));
+            postino_task::spawn(in_current_role(calling));
+        }
+    }
+
+    async fn call(self: Arc<Self>, mut call: Call, _running: Running) {
+        let mut responses = match self.store.deliver_batch(call.request).await {
+            Ok(Some(responses)) => responses,
+            Ok(None) => {
+                lock(&self.state).old_until = Some(Instant::now() + OLD_STORE);
+                return;
+            }
+            Err(error) => {
+                tracing::debug!(%error, "a batch of local deliveries has failed");
+                return;
+            }
+        };
+        while let Some(Ok(response)) = responses.next().await {
+            for done in response.deliveries {
+                if let Some(member) = call.members.remove(&(done.queue_id, done.shard)) {
+                    drop(lock(&member.seat).take());
+                    // Its lease may have ended meanwhile.
+                    let _ = member.answer.send(done.results);
+                }
+            }
+        }
+    }
+}
+
+/// Divides the deliveries among the nodes, each of which leads some shards. Abandoned ones are left out.
+fn calls(
+    messages: Vec<(DeliverBegin, Vec<(ShardTargets, Member)>)>,
+    nodes: &[Vec<u32>],
+) -> Vec<Call> {
+    let mut calls = Vec::from_iter(nodes.iter().map(|_| Call::default()));
+    for (begin, mut members) in messages {
+        members.retain(|(_, member)| !member.answer.is_closed());
+        for (call, led) in calls.iter_mut().zip(nodes) {
+            let mut shards = Vec::new();
+            for (to, member) in members.extract_if(.., |(to, _)| led.contains(&to.shard)) {
+                let key = (begin.queue_id.clone(), to.shard);
+                call.members.insert(key, member);
+                shards.push(to);
+            }
+            if let Some(ShardTargets { shard, targets }) = shards.pop() {
+                call.request.messages.push(DeliverBegin {
+                    shard,
+                    targets,
+                    others: shards,
+                    ..begin.clone()
+                });
+            }
+        }
+    }
+    calls.retain(|call| !call.members.is_empty());
+    calls
+}
