@@ -108,7 +108,9 @@ async fn idle_and_fan_out_miss_nothing_when_an_account_or_a_leader_moves() -> Re
     assert_eq!(calls(&cluster, r#"method="Watch""#).await?, 0);
 
     let leader = cluster.leader(shard).await?;
-    colleagues.send_during(&cluster, cluster.kill(&leader)).await?;
+    colleagues
+        .send_during(&cluster, cluster.kill(&leader))
+        .await?;
     is_pushed(&cluster, &mut sessions, 3).await?;
     cluster.start(&leader).await?;
     settled(&cluster).await?;

@@ -241,7 +241,8 @@ async fn pipelined_recipients_share_a_call_unless_routing_is_older() {
     talk.hello().await;
     talk.envelope("", &[]).await;
     for unknown in ["nobody", "old", "nobody"] {
-        let commands = [unknown, "alice", "broken"].map(|it| format!("RCPT TO:<{it}@example.org>\r\n"));
+        let commands =
+            [unknown, "alice", "broken"].map(|it| format!("RCPT TO:<{it}@example.org>\r\n"));
         talk.send(commands.concat()).await;
         for code in ["550 ", "250 ", "451 "] {
             let reply = talk.reply().await;

@@ -15,11 +15,11 @@ use postino_proto::routing::v1::{
     resolve_response,
 };
 use postino_proto::store::v1::{
-    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBatchRequest, DeliverBegin,
-    DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetDueBatchRequest, GetLetterRequest, Letter, ListDueRequest,
-    ListDueResponse, MessageProgress, PastHolders, Peer, ReadLetterBodyRequest, RecordKind,
-    ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse,
-    TrackMessagesRequest,
+    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBatchRequest,
+    DeliverBegin, DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetDueBatchRequest,
+    GetLetterRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress, PastHolders, Peer,
+    ReadLetterBodyRequest, RecordKind, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse,
+    SettleRequest, SettleResponse, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
 use prost::Message as _;
@@ -172,7 +172,10 @@ impl Store for StoreClient {
         Ok(StoreClient::deliver(self, begin, body).await?.results)
     }
 
-    async fn deliver_batch(&self, request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+    async fn deliver_batch(
+        &self,
+        request: DeliverBatchRequest,
+    ) -> Result<Option<BatchResults>, CallError> {
         match StoreClient::deliver_batch(self, request).await {
             Ok(results) => Ok(Some(results.map(|it| it.map_err(CallError::from)).boxed())),
             Err(failure) if failure.is_unknown_method() => Ok(None),

@@ -9,10 +9,10 @@ use postino_proto::routing::v1::{
     ExpandGroupRequest, ExpandGroupResponse, Hosts, RewriteRequest, Route,
 };
 use postino_proto::store::v1::{
-    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBatchRequest, DeliverBatchResponse, DeliverBegin, DeliverResult,
-    DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
-    Peer, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
-    SettleResponse, TrackMessagesRequest,
+    AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBatchRequest,
+    DeliverBatchResponse, DeliverBegin, DeliverResult, DkimKeys, FollowEvent, FollowRequest,
+    Letter, ListDueRequest, ListDueResponse, MessageProgress, Peer, ReleaseLeaseRequest,
+    RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
 
@@ -93,7 +93,10 @@ pub trait Store: Send + Sync + 'static {
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
     /// Delivers messages to shards that one node leads. `None`, the default, if the store lacks the call.
     #[doc(hidden)]
-    async fn deliver_batch(&self, _request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+    async fn deliver_batch(
+        &self,
+        _request: DeliverBatchRequest,
+    ) -> Result<Option<BatchResults>, CallError> {
         Ok(None)
     }
     /// Groups shards by the node that leads them. By default each is alone.

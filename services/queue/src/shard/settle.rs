@@ -1,9 +1,11 @@
 //! Recording outcomes. A busy shard gets one commit per [`INTERVAL`], which many messages share. The
 //! first outcome after a pause is committed at once.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{LetterOutcome, SettleRequest, SettleResponse};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot};
@@ -179,7 +181,7 @@ impl Writer {
                     true => self.predecessors.newest_epoch(),
                     false => lease.epoch.get(),
                 },
-                letters: batch.iter().map(|order| order.outcome.clone()).collect(),
+                letters: merged(batch.iter().map(|order| &order.outcome)),
                 late,
             };
             match self.store.settlement(request).await {
@@ -206,6 +208,31 @@ impl Writer {
     }
 }
 
+/// Joins each message's local deliveries into one outcome. For each outcome, every replica reads all the
+/// message's recipients, and writes its history, progress and events.
+fn merged<'a>(outcomes: impl Iterator<Item = &'a LetterOutcome>) -> Vec<LetterOutcome> {
+    let mut letters: Vec<LetterOutcome> = Vec::new();
+    let mut places: HashMap<&str, usize> = HashMap::new();
+    for outcome in outcomes {
+        let mut ends = outcome.recipients.iter().map(|it| &it.outcome);
+        let is_plain = outcome.notifications.is_empty()
+            && ends
+                .all(|it| matches!(it, Some(Outcome::Delivered(done)) if done.remote.is_empty()));
+        let place = match is_plain {
+            true => *places.entry(&outcome.queue_id).or_insert(letters.len()),
+            false => letters.len(),
+        };
+        match letters.get_mut(place) {
+            Some(first) => {
+                first.recipients.extend_from_slice(&outcome.recipients);
+                first.events.extend_from_slice(&outcome.events);
+            }
+            None => letters.push(outcome.clone()),
+        }
+    }
+    letters
+}
+
 fn answer(batch: Vec<Order>, result: Result<SettleResponse, NotSettled>) {
     for order in batch {
         // Its letter may have been aborted meanwhile; the record stands.
@@ -215,8 +242,9 @@ fn answer(batch: Vec<Order>, result: Result<SettleResponse, NotSettled>) {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::store::v1::recipient_outcome::Outcome;
-    use postino_proto::store::v1::{Bounced, RecipientOutcome};
+    use postino_proto::store::v1::{
+        Bounced, Delivered, NewLetter, RecipientEvent, RecipientOutcome,
+    };
 
     use super::*;
 
@@ -237,5 +265,40 @@ mod tests {
             ..LetterOutcome::default()
         };
         assert!(weight(&outcome) > 100_000);
+    }
+
+    #[test]
+    fn only_plain_local_deliveries_of_one_message_are_merged() {
+        let delivered = |queue_id: &str, recipient: u32, remote: &str| LetterOutcome {
+            queue_id: queue_id.to_owned(),
+            recipients: vec![RecipientOutcome {
+                recipient,
+                outcome: Some(Outcome::Delivered(Delivered {
+                    remote: remote.to_owned(),
+                    ..Delivered::default()
+                })),
+                ..RecipientOutcome::default()
+            }],
+            events: vec![RecipientEvent {
+                recipient,
+                ..RecipientEvent::default()
+            }],
+            notifications: Vec::new(),
+        };
+        let mut outcomes = [
+            ("A", 0, "mx"),
+            ("A", 1, ""),
+            ("B", 2, ""),
+            ("A", 3, ""),
+            ("A", 4, ""),
+        ]
+        .map(|(queue_id, recipient, remote)| delivered(queue_id, recipient, remote));
+        outcomes[3].notifications.push(NewLetter::default());
+        let letters = merged(outcomes.iter());
+        let mut joined = outcomes[1].clone();
+        joined.recipients.extend_from_slice(&outcomes[4].recipients);
+        joined.events.extend_from_slice(&outcomes[4].events);
+        let [remote, _, other, notified, _] = outcomes;
+        assert_eq!(letters, [remote, joined, other, notified]);
     }
 }

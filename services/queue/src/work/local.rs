@@ -5,7 +5,7 @@ mod batch;
 mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use postino_proto::sieve::REJECTED;
@@ -41,8 +41,7 @@ pub(crate) struct Joint {
 }
 
 enum Way {
-    /// Each group takes its shard's answer.
-    Batch(Mutex<Answers>),
+    Batch(Answers),
     /// For a message that is large or traced, and for an older store.
     Nodes(Vec<NodeCall>),
 }
@@ -117,8 +116,7 @@ impl Local {
         let is_traced = postino_telemetry::trace_id().is_some();
         if letter.size <= SMALL && !is_traced && self.batches.are_supported() {
             let (begin, targets) = (begin(letter, 0, &[]), joint.targets(letter, &shards));
-            let answers = self.batches.add(flow(letter), begin, targets).await;
-            return Way::Batch(Mutex::new(answers));
+            return Way::Batch(self.batches.add(flow(letter), begin, targets).await);
         }
         let mut nodes = self.store.by_leader(&shards);
         nodes.retain(|shards| shards.len() > 1);
@@ -142,15 +140,14 @@ impl Local {
         }
         let way = joint.way.get_or_init(|| self.choose_way(letter, joint));
         match way.await {
-            Way::Batch(answers) => {
-                let answers = || answers.lock().unwrap_or_else(PoisonError::into_inner);
-                let answer = answers().remove(&shard)?;
-                settled(&answer.await.ok()?, recipients)
-            }
+            Way::Batch(answers) => settled(&answers.take(shard).await?, recipients),
             Way::Nodes(calls) => {
                 let call = calls.iter().find(|call| call.shards.contains(&shard))?;
                 let deliver = || self.call_node(letter, joint.targets(letter, &call.shards));
-                settled(call.results.get_or_init(deliver).await.as_ref()?, recipients)
+                settled(
+                    call.results.get_or_init(deliver).await.as_ref()?,
+                    recipients,
+                )
             }
         }
     }

@@ -104,10 +104,15 @@ async fn a_shard_that_does_not_answer_holds_no_other() {
     let queue = start_one(config, &store, &MemoryRouting::to(&[]));
     let is_settled_elsewhere = |id: &QueueId| {
         let states = store.letter_of(*id).recipients;
-        let done = states.iter().filter(|it| it.status() == RecipientStatus::Delivered);
+        let done = states
+            .iter()
+            .filter(|it| it.status() == RecipientStatus::Delivered);
         done.count() == 2
     };
-    until("the others are settled", || ids.iter().all(is_settled_elsewhere)).await;
+    until("the others are settled", || {
+        ids.iter().all(is_settled_elsewhere)
+    })
+    .await;
     assert!(!store.state().mailboxes.contains_key(&3));
     queue.task.abort();
 }

@@ -36,7 +36,10 @@ impl Batches {
     }
 }
 
-pub(super) async fn deliver(store: &MemoryStore, request: DeliverBatchRequest) -> Option<BatchResults> {
+pub(super) async fn deliver(
+    store: &MemoryStore,
+    request: DeliverBatchRequest,
+) -> Option<BatchResults> {
     store.state().batches.as_mut()?.calls += 1;
     let silent = store.state().batches.as_ref()?.silent;
     let mut deliveries = Vec::new();

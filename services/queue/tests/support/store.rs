@@ -527,7 +527,10 @@ impl Store for MemoryStore {
         Ok(found.map(|(letter, _)| (letter.clone(), None)).collect())
     }
 
-    async fn deliver_batch(&self, request: DeliverBatchRequest) -> Result<Option<BatchResults>, CallError> {
+    async fn deliver_batch(
+        &self,
+        request: DeliverBatchRequest,
+    ) -> Result<Option<BatchResults>, CallError> {
         Ok(batches::deliver(self, request).await)
     }
 

@@ -105,7 +105,14 @@ pub(super) fn routed_service<R: Directory>(
 
 #[tokio::test]
 async fn a_batch_gives_each_recipient_the_answer_of_a_single_call() {
-    let addresses = ["al@example.org", "down@example.org", "x@example.org", "x@far.test", "@", "alice@example.org"];
+    let addresses = [
+        "al@example.org",
+        "down@example.org",
+        "x@example.org",
+        "x@far.test",
+        "@",
+        "alice@example.org",
+    ];
     let request = |(recipient, size): (&str, u64)| ResolveRequest {
         recipient: recipient.into(),
         announced: Some(size * 300),

@@ -5,7 +5,8 @@ use futures::stream::FuturesUnordered;
 use postino_proto::store::v1::dispatch_server::Dispatch;
 use postino_proto::store::v1::spool_server::Spool;
 use postino_proto::store::v1::{
-    BodyChunk, ControlRecipientsCommand, GetDueBatchRequest, GetDueBatchResponse, GetDueResponse, GetLetterRequest, Letter, ReadLetterBodyRequest, RecipientStatus,
+    BodyChunk, ControlRecipientsCommand, GetDueBatchRequest, GetDueBatchResponse, GetDueResponse,
+    GetLetterRequest, Letter, ReadLetterBodyRequest, RecipientStatus,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
@@ -100,10 +101,15 @@ impl Dispatch for SpoolService {
 
 impl SpoolService {
     /// A due message, and the command that records a suspension which applies to it.
-    async fn read_due(&self, group: &Group, id: QueueId) -> Result<(GetDueResponse, Option<ControlRecipientsCommand>), Status> {
+    async fn read_due(
+        &self,
+        group: &Group,
+        id: QueueId,
+    ) -> Result<(GetDueResponse, Option<ControlRecipientsCommand>), Status> {
         let may_share = self.shards.level(id.shard()) >= levels::SHARED_BODIES;
         let filed_ttl_ms = self.config.filed_ttl.as_millis();
-self.shards.read_small(group, move |snapshot, space| {
+        self.shards
+            .read_small(group, move |snapshot, space| {
                 let letter = letter::read(snapshot, space, &id).map_err(broken)?;
                 let mut letter = letter.ok_or_else(super::service::no_letter)?;
                 // Content that cannot be read is left out: `ReadBody` reports the reason.
@@ -125,7 +131,8 @@ self.shards.read_small(group, move |snapshot, space| {
                         .map_err(broken)?;
                 let letter = Some(letter);
                 Ok((GetDueResponse { letter, content }, suspend))
-            }).await
+            })
+            .await
     }
 }
 

@@ -7,8 +7,9 @@ use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::resolve_response::Verdict;
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
-    CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, Refusal, ResolveBatchRequest, ResolveBatchResponse, ResolveRequest,
-    ResolveResponse, ResolvedRecipient, Targets,
+    CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, Refusal,
+    ResolveBatchRequest, ResolveBatchResponse, ResolveRequest, ResolveResponse, ResolvedRecipient,
+    Targets,
 };
 use postino_proto::store::v1::directory_server::{Directory, DirectoryServer};
 use postino_proto::store::v1::mail_store_server::{MailStore, MailStoreServer};
@@ -80,7 +81,10 @@ impl Routing for Node {
         }))
     }
 
-    async fn resolve_batch(&self, request: Request<ResolveBatchRequest>) -> Answer<ResolveBatchResponse> {
+    async fn resolve_batch(
+        &self,
+        request: Request<ResolveBatchRequest>,
+    ) -> Answer<ResolveBatchResponse> {
         let requests = request.into_inner().recipients;
         self.state().batches.push(requests.len());
         if requests.iter().any(|it| it.recipient.starts_with("old@")) {

@@ -8,11 +8,11 @@ use postino_proto::store::v1::shard_quarantine_client::ShardQuarantineClient;
 use postino_proto::store::v1::spool_client::SpoolClient;
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, BodyChunk, ConfirmLeaderRequest, FollowEvent,
-    FollowRequest, GetDueBatchRequest, GetDueBatchResponse, GetDueResponse, GetLetterRequest, Letter, ListDueRequest, ListDueResponse,
-    ListLettersRequest, ListLettersResponse, ListQuarantinedRequest, ReadLetterBodyRequest,
-    ReleaseLeaseRequest, ReleaseLeaseResponse, RenewLeaseRequest, RenewLeaseResponse,
-    ResolveAcceptRequest, ResolveAcceptResponse, RetryNowRequest, RetryNowResponse, SettleRequest,
-    SettleResponse,
+    FollowRequest, GetDueBatchRequest, GetDueBatchResponse, GetDueResponse, GetLetterRequest,
+    Letter, ListDueRequest, ListDueResponse, ListLettersRequest, ListLettersResponse,
+    ListQuarantinedRequest, ReadLetterBodyRequest, ReleaseLeaseRequest, ReleaseLeaseResponse,
+    RenewLeaseRequest, RenewLeaseResponse, ResolveAcceptRequest, ResolveAcceptResponse,
+    RetryNowRequest, RetryNowResponse, SettleRequest, SettleResponse,
 };
 use postino_types::{QueueId, ShardId};
 use tonic::Code;

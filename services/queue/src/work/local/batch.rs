@@ -14,7 +14,8 @@ use postino_telemetry::in_current_role;
 use postino_types::Flow;
 use prost::Message as _;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::pace::{Pace, Running};
 use crate::ports::Store;
@@ -25,9 +26,26 @@ const COPIES: u64 = 16 << 20;
 const REQUESTS: usize = 1 << 20;
 /// How long no batch is made after a store did not know the call. Such a store logs each one.
 const OLD_STORE: Duration = Duration::from_secs(60);
+/// How long a result waits for those of its message's other shards, so that one outcome settles them all.
+const GRACE: Duration = Duration::from_millis(100);
 
-/// The results of a message on each of its shards. A sender is dropped if it has none.
-pub(super) type Answers = BTreeMap<u32, oneshot::Receiver<Vec<DeliverResult>>>;
+/// The results of one message.
+pub(super) struct Answers {
+    shards: Mutex<BTreeMap<u32, oneshot::Receiver<Vec<DeliverResult>>>>,
+    /// Cancelled once no member is left.
+    ended: CancellationToken,
+}
+
+impl Answers {
+    /// The results on one shard, unless the batch has ended without them.
+    pub(super) async fn take(&self, shard: u32) -> Option<Vec<DeliverResult>> {
+        let answer = lock(&self.shards).remove(&shard)?;
+        let results = answer.await.ok()?;
+        // Either way the wait is over.
+        let _ = timeout(GRACE, self.ended.cancelled()).await;
+        Some(results)
+    }
+}
 
 /// The batches of one process.
 pub(super) struct Batches {
@@ -59,8 +77,14 @@ struct Batch {
 /// Awaits the results of one message on one shard.
 struct Member {
     answer: oneshot::Sender<Vec<DeliverResult>>,
-    /// The message's first result frees it, so that a shard without quorum does not take all seats.
-    seat: Arc<Mutex<Option<Permit>>>,
+    message: Arc<Shared>,
+}
+
+/// What the members of one message share.
+struct Shared {
+    /// The first result frees it, so that a shard without quorum does not take all seats.
+    seat: Mutex<Option<Permit>>,
+    _ended: DropGuard,
 }
 
 /// A batch's part for one node.
@@ -99,16 +123,21 @@ impl Batches {
         begin: DeliverBegin,
         shards: Vec<ShardTargets>,
     ) -> Answers {
-        let seat = Arc::new(Mutex::new(Some(self.seats.acquire(flow).await)));
-        let (mut answers, mut members) = (Answers::new(), Vec::with_capacity(shards.len()));
+        let (seat, ended) = (self.seats.acquire(flow).await, CancellationToken::new());
+        let shared = Arc::new(Shared {
+            seat: Mutex::new(Some(seat)),
+            _ended: ended.clone().drop_guard(),
+        });
+        let (mut answers, mut members) = (BTreeMap::new(), Vec::with_capacity(shards.len()));
         for to in shards {
             let (answer, results) = oneshot::channel();
             answers.insert(to.shard, results);
-            let seat = Arc::clone(&seat);
-            members.push((to, Member { answer, seat }));
+            let message = Arc::clone(&shared);
+            members.push((to, Member { answer, message }));
         }
         self.push(begin, members);
-        answers
+        let shards = Mutex::new(answers);
+        Answers { shards, ended }
     }
 
     fn push(self: &Arc<Self>, begin: DeliverBegin, members: Vec<(ShardTargets, Member)>) {
@@ -172,7 +201,7 @@ impl Batches {
         while let Some(Ok(response)) = responses.next().await {
             for done in response.deliveries {
                 if let Some(member) = call.members.remove(&(done.queue_id, done.shard)) {
-                    drop(lock(&member.seat).take());
+                    drop(lock(&member.message.seat).take());
                     // Its lease may have ended meanwhile.
                     let _ = member.answer.send(done.results);
                 }

@@ -71,7 +71,9 @@ impl MailboxService {
             while let Ok(Some(next)) = timeout_at(deadline, running.next()).await {
                 ended.push(next);
             }
-            pages.send(DeliverBatchResponse { deliveries: ended }).await?;
+            pages
+                .send(DeliverBatchResponse { deliveries: ended })
+                .await?;
         }
         Ok(())
     }
