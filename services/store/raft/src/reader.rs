@@ -182,6 +182,9 @@ impl RaftLogReader<Config> for LogReader {
     {
         let bounds = first(&range).zip(end(&range));
         let cached = bounds.and_then(|(start, end)| self.tail.read(start..end, usize::MAX));
+        if let Some((_, end)) = bounds {
+            self.tail.commit(end);
+        }
         let entries = cached.map_or_else(|| self.lean(&range, first(&range)), Ok);
         match self.halted.check(entries) {
             Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),

@@ -11,6 +11,9 @@ use super::types::Entry;
 
 const ENTRIES: usize = 64;
 const BYTES: usize = 1 << 20;
+/// Entries that await their commit may exceed [`BYTES`]: an upload has 2 MiB in flight, and each follower
+/// that misses the tail has its bodies read and encoded again. The leaders' upload memory bounds their sum.
+const UNCOMMITTED_BYTES: usize = 4 << 20;
 
 /// Consecutive entries that end where the log ends, with their bodies.
 #[derive(Default)]
@@ -26,6 +29,8 @@ struct Cached {
     bytes: usize,
     /// Entries before this index were here at the last call of [`Tail::age`].
     aged: u64,
+    /// Entries before this index are committed.
+    committed: u64,
 }
 
 /// Bytes of an entry's commands and bodies.
@@ -64,7 +69,14 @@ impl Tail {
             cached.bytes += size(&entry);
             cached.entries.push_back(entry);
         }
-        cached.drop_while(|cached, _| cached.entries.len() > ENTRIES || cached.bytes > BYTES);
+        cached.trim();
+    }
+
+    /// Records that the entries before `end` are committed.
+    pub(crate) fn commit(&self, end: u64) {
+        let mut cached = self.cached();
+        cached.committed = end;
+        cached.trim();
     }
 
     /// Forgets all entries, before the log is truncated or purged.
@@ -102,6 +114,16 @@ impl Tail {
 impl Cached {
     fn end(&self) -> Option<u64> {
         self.entries.back().map(|entry| entry.log_id.index + 1)
+    }
+
+    fn trim(&mut self) {
+        self.drop_while(|cached, first| {
+            let limit = match first < cached.committed {
+                true => BYTES,
+                false => UNCOMMITTED_BYTES,
+            };
+            cached.entries.len() > ENTRIES || cached.bytes > limit
+        });
     }
 
     fn drop_while(&mut self, goes: impl Fn(&Self, u64) -> bool) {
@@ -154,10 +176,14 @@ pub(crate) mod tests {
         tail.extend(entries(0..100, 1));
         assert!(tail.read(35..36, 1).is_none() && tail.read(36..37, 1).is_some());
         tail.extend(entries(100..102, BYTES));
+        assert!(tail.read(100..101, 1).is_some());
+        tail.commit(101);
         assert!(tail.read(100..101, 1).is_none() && tail.read(101..102, 1).is_some());
         tail.age();
         assert!(tail.read(101..102, 1).is_some());
         tail.age();
         assert!(tail.read(101..102, 1).is_none());
+        tail.extend(entries(102..107, BYTES));
+        assert!(tail.read(102..103, 1).is_none() && tail.read(103..107, 1).is_some());
     }
 }
