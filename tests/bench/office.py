@@ -13,8 +13,8 @@ plain                    10k-20 without the slower syncs
 
 With --baseline, a second cluster runs another build in the same rounds. It takes the same load, from the same `load`.
 
-Targets, as ratios to Postfix: 1.1 for 10k-1 and 3m, 1.7 for 10k-20 and 10k-100, 1.4 for 100k, 1 for ten, and 1.3 for
-the mean.
+Targets, as ratios to Postfix: 1.1 for 10k-1 and 3m, 1.7 for 10k-20 and 10k-100, 1.4 for 100k, 1.2 for ten, and 1.3
+for the mean.
 """
 
 import argparse

@@ -107,6 +107,9 @@ async fn run(
     while let Some(first) = orders.recv().await {
         if Instant::now() < not_before && orders.len() + 1 < settings.letters {
             sleep_until(not_before).await;
+        } else {
+            // The other messages of a batch of local deliveries have ended too.
+            tokio::task::yield_now().await;
         }
         let mut batch = vec![first];
         let mut size = weight(&batch[0].outcome);

@@ -13,7 +13,7 @@ use postino_scheduler::{Permit, Permits};
 use postino_telemetry::in_current_role;
 use postino_types::Flow;
 use prost::Message as _;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -21,8 +21,12 @@ use super::pace::{Pace, Running};
 use crate::ports::Store;
 
 /// A batch starts at once when its copies have this many bytes. On three nodes, they fit the upload memory.
-const COPIES: u64 = 16 << 20;
-/// The same for the bytes of its requests.
+const COPIES: u32 = 16 << 20;
+/// Bytes of the copies that wait or are under way. With more, a backlog would keep new mail from that memory.
+const ROOM: usize = 2 * COPIES as usize;
+/// A smaller copy counts as this many bytes.
+const SMALLEST: u64 = 16 << 10;
+/// A batch also starts at once when its requests have this many bytes.
 const REQUESTS: usize = 1 << 20;
 /// How long no batch is made after a store did not know the call. Such a store logs each one.
 const OLD_STORE: Duration = Duration::from_secs(60);
@@ -52,6 +56,9 @@ pub(super) struct Batches {
     store: Arc<dyn Store>,
     /// One for each message that waits or is under way, so that senders take turns.
     seats: Arc<Permits>,
+    room: Arc<Semaphore>,
+    /// One message at a time waits for room, for the same reason.
+    next: Arc<Permits>,
     /// A batch starts at once when it has this many messages.
     full: usize,
     state: Mutex<State>,
@@ -70,7 +77,7 @@ struct State {
 struct Batch {
     /// Each message without targets, and its deliveries.
     messages: Vec<(DeliverBegin, Vec<(ShardTargets, Member)>)>,
-    copies: u64,
+    copies: u32,
     requests: usize,
 }
 
@@ -80,10 +87,13 @@ struct Member {
     message: Arc<Shared>,
 }
 
+/// A message's seat, and the room for its copies.
+type Seat = (Permit, Option<OwnedSemaphorePermit>);
+
 /// What the members of one message share.
 struct Shared {
     /// The first result frees it, so that a shard without quorum does not take all seats.
-    seat: Mutex<Option<Permit>>,
+    seat: Mutex<Option<Seat>>,
     _ended: DropGuard,
 }
 
@@ -105,6 +115,8 @@ impl Batches {
         Arc::new(Self {
             store,
             seats: Permits::new(at_once.saturating_mul(4)),
+            room: Arc::new(Semaphore::new(ROOM)),
+            next: Permits::new(1),
             full: at_once.saturating_mul(2),
             state: Mutex::default(),
         })
@@ -123,7 +135,9 @@ impl Batches {
         begin: DeliverBegin,
         shards: Vec<ShardTargets>,
     ) -> Answers {
-        let (seat, ended) = (self.seats.acquire(flow).await, CancellationToken::new());
+        let copies = begin.size.max(SMALLEST) * shards.len() as u64;
+        let copies = u32::try_from(copies).unwrap_or(u32::MAX).min(COPIES);
+        let (seat, ended) = (self.seat(flow, copies).await, CancellationToken::new());
         let shared = Arc::new(Shared {
             seat: Mutex::new(Some(seat)),
             _ended: ended.clone().drop_guard(),
@@ -135,16 +149,28 @@ impl Batches {
             let message = Arc::clone(&shared);
             members.push((to, Member { answer, message }));
         }
-        self.push(begin, members);
+        self.push(begin, members, copies);
         let shards = Mutex::new(answers);
         Answers { shards, ended }
     }
 
-    fn push(self: &Arc<Self>, begin: DeliverBegin, members: Vec<(ShardTargets, Member)>) {
+    async fn seat(&self, flow: Flow, copies: u32) -> Seat {
+        let seat = self.seats.acquire(flow).await;
+        let _next = self.next.acquire(flow).await;
+        let room = Arc::clone(&self.room).acquire_many_owned(copies).await;
+        (seat, room.ok())
+    }
+
+    fn push(
+        self: &Arc<Self>,
+        begin: DeliverBegin,
+        members: Vec<(ShardTargets, Member)>,
+        copies: u32,
+    ) {
         let targets: usize = members.iter().map(|(to, _)| to.encoded_len()).sum();
         let mut state = lock(&self.state);
         let next = &mut state.next;
-        next.copies += begin.size * members.len() as u64;
+        next.copies += copies;
         next.requests += begin.encoded_len() + targets;
         next.messages.push((begin, members));
         let count = next.messages.len();
