@@ -250,7 +250,7 @@ pub(crate) enum Command {
     /// Import mail from Maildir, mbox, Thunderbird, Google Takeout, Apple Mail or .eml files, also in a
     /// zip or tar archive. Repeating an import stores nothing twice.
     Import(ImportCommand),
-    /// Copy accounts from another mail server.
+    /// Copy accounts from another mail server, or check its settings.
     Migrate(MigrateCommand),
     /// Create, verify, list, prune or salvage backups of all accounts, mail and queued messages.
     Backup {

@@ -275,6 +275,58 @@ fn settings_that_are_shown_are_read() -> Result<()> {
     check("both", &format!("{}{several}", files[0].1))
 }
 
+/// What `postino migrate check` says about its samples, and about each setting with usual and odd values.
+fn findings() -> Result<Vec<postino_equivalents::Finding>> {
+    let mut inputs: Vec<String> = Vec::new();
+    for entry in std::fs::read_dir(Path::new(TOP).join("services/lib/equivalents/samples"))? {
+        inputs.push(std::fs::read_to_string(entry?.path())?);
+    }
+    let values = "0 1 99 4294967295 400w 2G yes no ipv4 encrypt example.org [192.0.2.1]:587 0.0.0.0/0 10.1.2.3/8 \
+                  [2001:db8::1] hash:/etc/a /etc/a\"b inet:a.example:1 bl.example=10.0.0.2 ^- ldap sql before";
+    inputs.extend(values.split(' ').flat_map(postino_equivalents::examples));
+    let mut findings: Vec<postino_equivalents::Finding> = Vec::new();
+    for input in inputs {
+        findings.extend(postino_equivalents::check(&[("input", input.as_str())])?.findings);
+    }
+    Ok(findings)
+}
+
+#[test]
+fn what_migrate_check_suggests_is_valid() -> Result<()> {
+    let findings = findings()?;
+    let file = tempfile::NamedTempFile::new()?;
+    let settings: BTreeSet<String> = findings.iter().map(|it| it.settings.join("\n")).collect();
+    let mut faults: Vec<String> = Vec::new();
+    for text in &settings {
+        std::fs::write(file.path(), text)?;
+        if let Err(error) = crate::config::check(Some(file.path()), &[]) {
+            faults.push(format!("{text}: {error:#}"));
+        }
+    }
+    let lines: BTreeSet<&String> = findings.iter().flat_map(|it| &it.commands).collect();
+    for line in &lines {
+        let line = line.replace("DOMAIN", "example.org").replace("ADDRESS", "ann@example.org");
+        if let Err(error) = Cli::try_parse_from(line.split(' ')) {
+            faults.push(format!("{line}: {error}"));
+        }
+    }
+    let known = known_settings()?;
+    let texts: BTreeSet<&str> = findings.iter().map(|it| it.text.as_str()).collect();
+    for text in texts {
+        let is_setting = |span: &&str| span.contains('.') && !span.starts_with('.') && !span.contains(' ');
+        let spans: Vec<&str> = text.split('`').skip(1).step_by(2).collect();
+        faults.extend(spans.iter().filter_map(|span| unknown_part(span)));
+        let named = spans.into_iter().filter(is_setting);
+        faults.extend(named.filter(|it| !known.contains(*it)).map(str::to_owned));
+        let pages = text.split(' ').map(|word| word.trim_end_matches('.')).filter(|it| it.ends_with(".md"));
+        let docs = Path::new(TOP).join("deploy/docs");
+        faults.extend(pages.filter(|it| !docs.join(it).exists()).map(str::to_owned));
+    }
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(settings.len() > 100 && lines.len() > 30, "{} {}", settings.len(), lines.len());
+    Ok(())
+}
+
 #[test]
 fn commands_are_found_where_they_stand() {
     let ours = |line: &str| -> Vec<String> {

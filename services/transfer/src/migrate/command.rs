@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::{MigrateAction, dav};
+use super::{MigrateAction, check, dav};
 use crate::AdminError;
 use crate::target::Target;
 
@@ -24,6 +24,12 @@ enum Source {
     /// The accounts must exist in Postino. The source is only read, and no invitations are sent. Exits with 1
     /// if an item was left behind.
     Dav(Box<dav::DavArgs>),
+    /// Show what the settings of Postfix and Dovecot become in Postino. Needs no server, and changes nothing.
+    ///
+    /// Each setting is not needed, has an equivalent, is not supported, or is unknown. Those that affect who may
+    /// relay, what is refused or where mail goes come first. No password is printed. Exits with 1 if a setting
+    /// needs a decision.
+    Check(check::CheckArgs),
 }
 
 impl MigrateCommand {
@@ -38,6 +44,7 @@ impl MigrateCommand {
         match self.source {
             Source::Mail(action) => super::run(action, self.target).await,
             Source::Dav(arguments) => dav::run(*arguments, self.target).await,
+            Source::Check(arguments) => check::run(&arguments, self.target.json),
         }
     }
 }

@@ -7,6 +7,7 @@ mod account;
 mod acls;
 mod arguments;
 mod candidates;
+mod check;
 mod command;
 mod dav;
 mod download;

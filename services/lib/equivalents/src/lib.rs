@@ -1,0 +1,64 @@
+//! What the settings of Postfix and Dovecot become in Postino: the tables of `postino migrate check`. No I/O.
+//!
+//! No finding repeats a value as it was given, since any value may hold a password. A suggestion contains only
+//! what was parsed as a number, a network, a host name or a path.
+
+#![doc(hidden)]
+
+mod advice;
+mod dovecot;
+mod postfix;
+mod read;
+mod report;
+mod site;
+mod table;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::collections::HashSet;
+
+pub use advice::{Topic, Verdict};
+pub use read::{Program, ReadError};
+pub use report::{Finding, Report};
+use site::Site;
+
+/// Checks the output of `postconf -n`, `postconf -P` and `doveconf -n`. Each file is a name and a text with LF
+/// line ends, and may hold several outputs.
+pub fn check(files: &[(&str, &str)]) -> Result<Report, ReadError> {
+    let mut settings = Vec::new();
+    for (name, text) in files {
+        settings.extend(read::settings(name, text)?);
+    }
+    if settings.is_empty() {
+        return Err(ReadError::Empty);
+    }
+    let site = Site::new(&settings);
+    let (mut findings, mut services) = (Vec::new(), HashSet::new());
+    for setting in &settings {
+        let advice = match setting.program {
+            Program::Postfix => postfix::advise(&site, setting, services.insert(&setting.scope)),
+            Program::Dovecot => dovecot::advise(&site, setting),
+        };
+        findings.extend(advice.into_iter().map(|it| Finding::new(setting, it)));
+    }
+    Ok(Report::new(findings))
+}
+
+/// Inputs that give each entry of the tables this value, so that a test can try all advice.
+pub fn examples(value: &str) -> Vec<String> {
+    let mut inputs = Vec::new();
+    for name in postfix::TABLE.examples() {
+        inputs.push(format!("biff = no\n{name} = {value}\n"));
+    }
+    for word in postfix::RESTRICTIONS.examples() {
+        inputs.push(format!("smtpd_client_restrictions = {word} {value}\n"));
+    }
+    for name in dovecot::TABLE.examples() {
+        inputs.push(match name.strip_suffix("{}") {
+            Some(kind) => format!("{kind} {{\ndriver = {value}\ntype = {value}\n}}\n"),
+            None => format!("ssl = yes\n{name} = {value}\n"),
+        });
+    }
+    inputs
+}

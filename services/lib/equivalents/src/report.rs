@@ -1,0 +1,167 @@
+//! The findings in order of importance, and their text.
+
+use std::collections::HashMap;
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::advice::{Advice, Topic, Verdict};
+use crate::read::{Program, Setting};
+
+/// The columns of a paragraph.
+const WIDTH: usize = 100;
+
+/// What becomes of one setting, or of one restriction in a list.
+#[derive(Debug, Clone, Serialize)]
+pub struct Finding {
+    /// Whose setting it is.
+    pub program: Program,
+    /// With its service or sections, as in `submission/inet/smtpd_milters`.
+    pub name: String,
+    /// The file's name.
+    pub file: String,
+    /// From 1.
+    pub line: usize,
+    /// What it affects.
+    pub topic: Topic,
+    /// Whether Postino has it.
+    pub verdict: Verdict,
+    /// False if the settings and commands are all that is to be done.
+    pub needs_decision: bool,
+    /// The reason, or the substitute. May be empty.
+    pub text: String,
+    /// Lines for the start of the configuration file.
+    pub settings: Vec<String>,
+    /// Words in capitals are placeholders.
+    pub commands: Vec<String>,
+}
+
+impl Finding {
+    pub(crate) fn new(setting: &Setting, advice: Advice) -> Self {
+        Self {
+            program: setting.program,
+            name: advice.subject.unwrap_or_else(|| setting.full_name()),
+            file: setting.file.clone(),
+            line: setting.line,
+            topic: advice.topic,
+            verdict: advice.verdict,
+            needs_decision: advice.needs_decision,
+            text: advice.text,
+            settings: advice.settings,
+            commands: advice.commands,
+        }
+    }
+
+    /// `None` if it is not needed.
+    fn shown_topic(&self) -> Option<Topic> {
+        (self.verdict != Verdict::NotNeeded).then_some(self.topic)
+    }
+
+    fn heading(&self) -> &'static str {
+        match self.shown_topic() {
+            Some(Topic::Relaying) => "Who may relay",
+            Some(Topic::Refusals) => "What is refused",
+            Some(Topic::Routing) => "Where mail goes",
+            Some(Topic::Unknown) => "Unknown settings",
+            Some(Topic::Logins) => "Logins",
+            Some(Topic::Mailboxes) => "Mailboxes",
+            Some(Topic::Tls) => "TLS",
+            Some(Topic::Other) => "Limits and other settings",
+            None => "Not needed here",
+        }
+    }
+
+    fn label(&self) -> &'static str {
+        match (self.verdict, self.needs_decision) {
+            (Verdict::NotNeeded, _) => "",
+            (Verdict::Equivalent, false) => "Equivalent:",
+            (Verdict::Equivalent, true) => "DECIDE, equivalent:",
+            (Verdict::NotSupported, _) => "DECIDE, not supported:",
+            (Verdict::Unknown, _) => "DECIDE, unknown:",
+        }
+    }
+}
+
+/// All findings, the most important first.
+#[derive(Debug, Clone, Serialize)]
+pub struct Report {
+    /// How many findings need a decision.
+    pub decisions: usize,
+    /// By topic. Those that are not needed come last.
+    pub findings: Vec<Finding>,
+}
+
+impl Report {
+    pub(crate) fn new(mut findings: Vec<Finding>) -> Self {
+        findings.sort_by_key(|it| (it.shown_topic().is_none(), it.shown_topic(), !it.needs_decision));
+        Self {
+            decisions: findings.iter().filter(|it| it.needs_decision).count(),
+            findings,
+        }
+    }
+
+    /// The findings that have the same advice, together.
+    fn groups(&self) -> Vec<Vec<&Finding>> {
+        let mut groups: Vec<Vec<&Finding>> = Vec::new();
+        let mut places = HashMap::new();
+        for it in &self.findings {
+            let key = (it.heading(), it.label(), &it.text, &it.settings, &it.commands);
+            let place = *places.entry(key).or_insert(groups.len());
+            match groups.get_mut(place) {
+                Some(group) => group.push(it),
+                None => groups.push(vec![it]),
+            }
+        }
+        groups
+    }
+}
+
+/// Writes the words as indented lines, without what a terminal would obey.
+fn paragraph<'a>(to: &mut fmt::Formatter<'_>, indent: &str, words: impl IntoIterator<Item = &'a str>) -> fmt::Result {
+    let mut line = String::new();
+    for word in words {
+        if !line.is_empty() && indent.len() + line.len() + word.len() > WIDTH {
+            writeln!(to, "{indent}{}", line.trim_end())?;
+            line.clear();
+        }
+        line.push_str(&word.replace(char::is_control, " "));
+        line.push(' ');
+    }
+    writeln!(to, "{indent}{}", line.trim_end())
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut heading = "";
+        for group in self.groups() {
+            let first = group[0];
+            if heading != first.heading() {
+                heading = first.heading();
+                writeln!(to, "{heading}\n")?;
+            }
+            if first.verdict == Verdict::NotNeeded {
+                let mut names: Vec<String> = group.iter().map(|it| format!("{},", it.name)).collect();
+                names.dedup();
+                if let Some(last) = names.last_mut() {
+                    last.pop();
+                }
+                paragraph(to, "  ", names.iter().map(String::as_str))?;
+            } else {
+                for it in &group {
+                    paragraph(to, "  ", [format!("{} ({}:{})", it.name, it.file, it.line).as_str()])?;
+                }
+            }
+            let text = format!("{} {}", first.label(), first.text);
+            paragraph(to, "      ", text.split_whitespace())?;
+            for line in first.settings.iter().chain(&first.commands) {
+                writeln!(to, "          {line}")?;
+            }
+            writeln!(to)?;
+        }
+        match self.decisions {
+            0 => write!(to, "No setting needs a decision."),
+            1 => write!(to, "1 setting needs a decision."),
+            count => write!(to, "{count} settings need a decision."),
+        }
+    }
+}
