@@ -163,9 +163,19 @@ impl Postfix {
         let reloads = || self.log().matches("reload -- version").count();
         let before = reloads();
         let pid = fs::read_to_string(self.path("spool/pid/master.pid"))?;
+        let daemons = children(pid.trim());
         crate::process::signal(pid.trim().parse()?, rustix::process::Signal::HUP)?;
-        let is_done = async || (reloads() > before).then_some(());
-        until("Postfix has reloaded", seconds(30), is_done).await
+        let is_done = async || {
+            let have_ended = daemons.is_disjoint(&children(pid.trim()));
+            (reloads() > before && have_ended).then_some(())
+        };
+        until("Postfix has reloaded", seconds(60), is_done).await
+    }
+
+    /// The directory of main.cf, for `MAIL_CONFIG`.
+    #[doc(hidden)]
+    pub fn configuration(&self) -> PathBuf {
+        self.path("etc")
     }
 
     /// Where it listens.
@@ -208,6 +218,20 @@ impl Drop for Postfix {
         let Ok(pid) = pid.trim().parse() else { return };
         let _ = crate::process::signal(pid, rustix::process::Signal::TERM);
     }
+}
+
+/// The ids of the processes whose parent is `parent`.
+fn children(parent: &str) -> HashSet<std::ffi::OsString> {
+    let line = format!("\nPPid:\t{parent}\n");
+    let is_child = |process: &fs::DirEntry| {
+        let status = fs::read_to_string(process.path().join("status"));
+        status.is_ok_and(|it| it.contains(&line))
+    };
+    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+    processes
+        .filter(is_child)
+        .map(|it| it.file_name())
+        .collect()
 }
 
 fn open_to_all(directory: &Path) -> Result<()> {

@@ -305,7 +305,9 @@ fn what_migrate_check_suggests_is_valid() -> Result<()> {
     }
     let lines: BTreeSet<&String> = findings.iter().flat_map(|it| &it.commands).collect();
     for line in &lines {
-        let line = line.replace("DOMAIN", "example.org").replace("ADDRESS", "ann@example.org");
+        let line = line
+            .replace("DOMAIN", "example.org")
+            .replace("ADDRESS", "ann@example.org");
         if let Err(error) = Cli::try_parse_from(line.split(' ')) {
             faults.push(format!("{line}: {error}"));
         }
@@ -313,17 +315,30 @@ fn what_migrate_check_suggests_is_valid() -> Result<()> {
     let known = known_settings()?;
     let texts: BTreeSet<&str> = findings.iter().map(|it| it.text.as_str()).collect();
     for text in texts {
-        let is_setting = |span: &&str| span.contains('.') && !span.starts_with('.') && !span.contains(' ');
+        let is_setting =
+            |span: &&str| span.contains('.') && !span.starts_with('.') && !span.contains(' ');
         let spans: Vec<&str> = text.split('`').skip(1).step_by(2).collect();
         faults.extend(spans.iter().filter_map(|span| unknown_part(span)));
         let named = spans.into_iter().filter(is_setting);
         faults.extend(named.filter(|it| !known.contains(*it)).map(str::to_owned));
-        let pages = text.split(' ').map(|word| word.trim_end_matches('.')).filter(|it| it.ends_with(".md"));
+        let pages = text
+            .split(' ')
+            .map(|word| word.trim_end_matches('.'))
+            .filter(|it| it.ends_with(".md"));
         let docs = Path::new(TOP).join("deploy/docs");
-        faults.extend(pages.filter(|it| !docs.join(it).exists()).map(str::to_owned));
+        faults.extend(
+            pages
+                .filter(|it| !docs.join(it).exists())
+                .map(str::to_owned),
+        );
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
-    assert!(settings.len() > 100 && lines.len() > 30, "{} {}", settings.len(), lines.len());
+    assert!(
+        settings.len() > 100 && lines.len() > 30,
+        "{} {}",
+        settings.len(),
+        lines.len()
+    );
     Ok(())
 }
 

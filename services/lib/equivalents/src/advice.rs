@@ -88,7 +88,8 @@ impl Advice {
     }
 
     pub(crate) fn unknown() -> Self {
-        let text = "This command does not know the setting. Find out what it does on the old server.";
+        let text =
+            "This command does not know the setting. Find out what it does on the old server.";
         Self::new(Verdict::Unknown, text).about(Topic::Unknown)
     }
 

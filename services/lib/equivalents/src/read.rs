@@ -81,11 +81,22 @@ impl Setting {
     /// The name with its service or sections.
     pub(crate) fn full_name(&self) -> String {
         let titled = |kind: &str, label: &str| format!("{kind} {label}").trim_end().to_owned();
-        let mut parts: Vec<String> = self.sections.iter().map(|it| titled(&it.kind, &it.label)).collect();
+        let mut parts: Vec<String> = self
+            .sections
+            .iter()
+            .map(|it| titled(&it.kind, &it.label))
+            .collect();
         if self.program == Program::Postfix && self.scope != MAIN {
             parts.push(self.scope.clone());
         }
-        parts.push(titled(&self.name, if self.is_section { self.value.as_str() } else { "" }));
+        parts.push(titled(
+            &self.name,
+            if self.is_section {
+                self.value.as_str()
+            } else {
+                ""
+            },
+        ));
         parts.join("/")
     }
 }
@@ -100,7 +111,10 @@ fn overridden(name: &str) -> Option<(&str, &str)> {
 
 fn is_name(name: &str) -> bool {
     let name = name.strip_prefix('@').unwrap_or(name);
-    !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || "_.-/".contains(it))
+    !name.is_empty()
+        && name
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "_.-/".contains(it))
 }
 
 /// The kind and label of a section that starts on this line.
@@ -122,7 +136,10 @@ fn owner(line: &str) -> Option<Program> {
     }
     let name = line.split_once('=')?.0.trim();
     let has = |program: Program| program.table().exact(name).is_some();
-    match (overridden(name).is_some() || has(Program::Postfix), has(Program::Dovecot)) {
+    match (
+        overridden(name).is_some() || has(Program::Postfix),
+        has(Program::Dovecot),
+    ) {
         (true, false) => Some(Program::Postfix),
         (false, true) => Some(Program::Dovecot),
         _ => None,
@@ -132,10 +149,15 @@ fn owner(line: &str) -> Option<Program> {
 /// A comment, a warning of the command, or a shell's prompt with the command.
 fn is_aside(line: &str) -> bool {
     let first = line.split_whitespace().next().unwrap_or("#");
-    let is_command = ["postconf", "doveconf", "dovecot"].iter().any(|it| line.contains(it));
-    let is_prompt = is_command && !line.contains('=') && (line.contains("$ ") || line.contains("# "));
+    let is_command = ["postconf", "doveconf", "dovecot"]
+        .iter()
+        .any(|it| line.contains(it));
+    let is_prompt =
+        is_command && !line.contains('=') && (line.contains("$ ") || line.contains("# "));
     let is_warning = first.ends_with("postconf:") || first == "doveconf:";
-    first.starts_with('#') || is_prompt || (is_warning && line.to_ascii_lowercase().contains(": warning: "))
+    first.starts_with('#')
+        || is_prompt
+        || (is_warning && line.to_ascii_lowercase().contains(": warning: "))
 }
 
 struct Reader<'a> {
@@ -220,7 +242,9 @@ impl Reader<'_> {
             }
             (None, Some((service, name))) => self.push(number, service.to_owned(), name, value),
             _ if !is_name(name) => return Err(NO_SETTING),
-            _ if self.program == Program::Postfix => self.push(number, MAIN.to_owned(), name, value),
+            _ if self.program == Program::Postfix => {
+                self.push(number, MAIN.to_owned(), name, value)
+            }
             _ => self.push(number, GLOBAL.to_owned(), name, unquoted(value)),
         }
         Ok(())
@@ -229,7 +253,11 @@ impl Reader<'_> {
 
 /// The settings of one file. Of a parameter that Postfix has twice, only the last counts.
 pub(crate) fn settings(file: &str, text: &str) -> Result<Vec<Setting>, ReadError> {
-    let failed = |line: usize, why: &'static str| ReadError::Line { file: file.to_owned(), line, why };
+    let failed = |line: usize, why: &'static str| ReadError::Line {
+        file: file.to_owned(),
+        line,
+        why,
+    };
     // Files that were joined have a byte order mark each.
     let lines = || text.lines().map(|line| line.trim_start_matches('\u{feff}'));
     let indent = |line: &str| line.len() - line.trim_start().len();
@@ -251,7 +279,9 @@ pub(crate) fn settings(file: &str, text: &str) -> Result<Vec<Setting>, ReadError
             reader.program = owner(line).unwrap_or(reader.program);
         }
         if is_read {
-            reader.read(number, line).map_err(|why| failed(number, why))?;
+            reader
+                .read(number, line)
+                .map_err(|why| failed(number, why))?;
         }
     }
     if let Some(section) = reader.sections.last() {
@@ -264,7 +294,9 @@ pub(crate) fn settings(file: &str, text: &str) -> Result<Vec<Setting>, ReadError
     }
     let mut seen = HashSet::new();
     settings.reverse();
-    settings.retain(|it| it.program == Program::Dovecot || seen.insert((it.scope.clone(), it.name.clone())));
+    settings.retain(|it| {
+        it.program == Program::Dovecot || seen.insert((it.scope.clone(), it.name.clone()))
+    });
     settings.reverse();
     Ok(settings)
 }

@@ -93,7 +93,13 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn new(mut findings: Vec<Finding>) -> Self {
-        findings.sort_by_key(|it| (it.shown_topic().is_none(), it.shown_topic(), !it.needs_decision));
+        findings.sort_by_key(|it| {
+            (
+                it.shown_topic().is_none(),
+                it.shown_topic(),
+                !it.needs_decision,
+            )
+        });
         Self {
             decisions: findings.iter().filter(|it| it.needs_decision).count(),
             findings,
@@ -105,7 +111,13 @@ impl Report {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();
         let mut places = HashMap::new();
         for it in &self.findings {
-            let key = (it.heading(), it.label(), &it.text, &it.settings, &it.commands);
+            let key = (
+                it.heading(),
+                it.label(),
+                &it.text,
+                &it.settings,
+                &it.commands,
+            );
             let place = *places.entry(key).or_insert(groups.len());
             match groups.get_mut(place) {
                 Some(group) => group.push(it),
@@ -117,7 +129,11 @@ impl Report {
 }
 
 /// Writes the words as indented lines, without what a terminal would obey.
-fn paragraph<'a>(to: &mut fmt::Formatter<'_>, indent: &str, words: impl IntoIterator<Item = &'a str>) -> fmt::Result {
+fn paragraph<'a>(
+    to: &mut fmt::Formatter<'_>,
+    indent: &str,
+    words: impl IntoIterator<Item = &'a str>,
+) -> fmt::Result {
     let mut line = String::new();
     for word in words {
         if !line.is_empty() && indent.len() + line.len() + word.len() > WIDTH {
@@ -140,7 +156,8 @@ impl fmt::Display for Report {
                 writeln!(to, "{heading}\n")?;
             }
             if first.verdict == Verdict::NotNeeded {
-                let mut names: Vec<String> = group.iter().map(|it| format!("{},", it.name)).collect();
+                let mut names: Vec<String> =
+                    group.iter().map(|it| format!("{},", it.name)).collect();
                 names.dedup();
                 if let Some(last) = names.last_mut() {
                     last.pop();
@@ -148,7 +165,11 @@ impl fmt::Display for Report {
                 paragraph(to, "  ", names.iter().map(String::as_str))?;
             } else {
                 for it in &group {
-                    paragraph(to, "  ", [format!("{} ({}:{})", it.name, it.file, it.line).as_str()])?;
+                    paragraph(
+                        to,
+                        "  ",
+                        [format!("{} ({}:{})", it.name, it.file, it.line).as_str()],
+                    )?;
                 }
             }
             let text = format!("{} {}", first.label(), first.text);

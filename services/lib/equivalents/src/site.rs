@@ -37,7 +37,8 @@ impl Given<'_> {
     }
 
     pub(crate) fn is_on(&self, name: &str) -> bool {
-        self.other(name).is_some_and(|it| crate::values::is_yes(&it))
+        self.other(name)
+            .is_some_and(|it| crate::values::is_yes(&it))
     }
 }
 
@@ -49,7 +50,9 @@ fn name(text: &str) -> (&str, &str) {
 
 /// The text within the brackets that start `text`, and the rest.
 fn enclosed(text: &str) -> Option<(&str, &str)> {
-    let (open, close) = [('{', '}'), ('(', ')')].into_iter().find(|(open, _)| text.starts_with(*open))?;
+    let (open, close) = [('{', '}'), ('(', ')')]
+        .into_iter()
+        .find(|(open, _)| text.starts_with(*open))?;
     let mut depth = 0_usize;
     let end = text.find(|letter: char| {
         depth = depth + usize::from(letter == open) - usize::from(letter == close);
@@ -62,7 +65,10 @@ fn enclosed(text: &str) -> Option<(&str, &str)> {
 fn chosen(condition: &str, is_set: bool) -> Option<&str> {
     let text = condition.get(1..)?;
     let (first, rest) = enclosed(text).unwrap_or((text, ""));
-    let second = rest.strip_prefix(':').and_then(enclosed).map_or("", |it| it.0);
+    let second = rest
+        .strip_prefix(':')
+        .and_then(enclosed)
+        .map_or("", |it| it.0);
     match (condition.chars().next()?, is_set) {
         ('?', true) | (':', false) => Some(first),
         ('?', false) => Some(second),
@@ -85,7 +91,8 @@ impl<'a> Site<'a> {
             let row = postfix::TABLE.find(&setting.name);
             if setting.program == Program::Postfix && row.is_none_or(|it| !it.is_needless()) {
                 for reference in setting.value.split('$').skip(1) {
-                    site.variables.insert(name(reference.trim_start_matches(['{', '('])).0);
+                    site.variables
+                        .insert(name(reference.trim_start_matches(['{', '('])).0);
                 }
             }
         }

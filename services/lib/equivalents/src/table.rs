@@ -38,15 +38,30 @@ pub(crate) const fn needless(names: &'static str, why: &'static str) -> Row {
     row(Topic::Other, names, Rule::Needless(why))
 }
 
-pub(crate) const fn same(topic: Topic, names: &'static str, text: &'static str, run: Commands) -> Row {
+pub(crate) const fn same(
+    topic: Topic,
+    names: &'static str,
+    text: &'static str,
+    run: Commands,
+) -> Row {
     row(topic, names, Rule::Same(text, run))
 }
 
-pub(crate) const fn by_hand(topic: Topic, names: &'static str, text: &'static str, run: Commands) -> Row {
+pub(crate) const fn by_hand(
+    topic: Topic,
+    names: &'static str,
+    text: &'static str,
+    run: Commands,
+) -> Row {
     row(topic, names, Rule::ByHand(text, run))
 }
 
-pub(crate) const fn lacking(topic: Topic, names: &'static str, text: &'static str, run: Commands) -> Row {
+pub(crate) const fn lacking(
+    topic: Topic,
+    names: &'static str,
+    text: &'static str,
+    run: Commands,
+) -> Row {
     row(topic, names, Rule::Lacking(text, run))
 }
 
@@ -78,12 +93,17 @@ impl Row {
     pub(crate) fn advise(&self, given: &Given<'_>) -> Advice {
         let value = given.value.as_str();
         let is_off = value.is_empty() || value.eq_ignore_ascii_case("no");
-        let run = |advice: Advice, commands: Commands| commands.iter().fold(advice, |advice, it| advice.run(it));
+        let run = |advice: Advice, commands: Commands| {
+            commands.iter().fold(advice, |advice, it| advice.run(it))
+        };
         let by_hand = |key: &str| Advice::by_hand(&format!("`{key}` does not take this value."));
         let advice = match self.rule {
             Rule::Needless(why) => Advice::needless(why),
-            Rule::With(translate) if given.setting.is_section || !value.is_empty() => translate(given)
-                .unwrap_or_else(|| Advice::by_hand("This command cannot translate the value. See settings.md.")),
+            Rule::With(translate) if given.setting.is_section || !value.is_empty() => {
+                translate(given).unwrap_or_else(|| {
+                    Advice::by_hand("This command cannot translate the value. See settings.md.")
+                })
+            }
             Rule::With(_) | Rule::Restrictions => Advice::off(),
             _ if is_off => Advice::off(),
             Rule::Same(text, commands) => run(Advice::same(text), commands),
@@ -111,14 +131,20 @@ impl Table {
         let mut examples: Vec<String> = Vec::new();
         for row in self.0 {
             let count = if row.is_needless() { 1 } else { usize::MAX };
-            examples.extend(row.names.split_whitespace().take(count).map(|it| it.replace('*', "x")));
+            examples.extend(
+                row.names
+                    .split_whitespace()
+                    .take(count)
+                    .map(|it| it.replace('*', "x")),
+            );
         }
         examples
     }
 
     fn first(&self, fits: impl Fn(&str) -> bool) -> Option<&'static Row> {
         let rows: &'static [Row] = self.0;
-        rows.iter().find(|row| row.names.split_whitespace().any(&fits))
+        rows.iter()
+            .find(|row| row.names.split_whitespace().any(&fits))
     }
 
     pub(crate) fn exact(&self, name: &str) -> Option<&'static Row> {

@@ -19,9 +19,16 @@ fn summary(finding: &Finding) -> String {
 /// Each line of `expected` is `NAME -> SUMMARY`.
 fn assert_findings(text: &str, expected: &str) {
     let findings = report(text).findings;
-    let lines: Vec<String> = findings.iter().map(|it| format!("{} -> {}", it.name, summary(it))).collect();
+    let lines: Vec<String> = findings
+        .iter()
+        .map(|it| format!("{} -> {}", it.name, summary(it)))
+        .collect();
     for line in expected.lines().map(str::trim).filter(|it| !it.is_empty()) {
-        assert!(lines.iter().any(|it| it == line), "{line}\nis not among\n{}", lines.join("\n"));
+        assert!(
+            lines.iter().any(|it| it == line),
+            "{line}\nis not among\n{}",
+            lines.join("\n")
+        );
     }
 }
 
@@ -81,19 +88,47 @@ fn an_override_never_becomes_a_plain_setting_for_all() {
 #[test]
 fn what_would_relay_or_refuse_differently_needs_a_decision() {
     for (input, expected) in [
-        ("mynetworks = !10.0.0.5 10.0.0.0/8", "mynetworks -> Equivalent?"),
+        (
+            "mynetworks = !10.0.0.5 10.0.0.0/8",
+            "mynetworks -> Equivalent?",
+        ),
         ("mynetworks = 0.0.0.0/0", "mynetworks -> Equivalent?"),
         ("mynetworks = $elsewhere", "mynetworks -> Equivalent?"),
-        ("mynetworks = $mynetworks $mynetworks", "mynetworks -> Equivalent?"),
-        ("smtpd_client_restrictions = permit_mynetworks reject", "smtpd_client_restrictions: reject -> NotSupported?"),
-        ("smtpd_relay_restrictions = our_class", "smtpd_relay_restrictions: our_class -> Unknown?"),
-        ("smtpd_tls_security_level = encrypt", "smtpd_tls_security_level -> NotSupported?"),
-        ("relayhost = example.net", r#"relayhost -> Equivalent?; routing.routes = ["*=example.net:25"]"#),
-        ("relayhost = [example.net]", r#"relayhost -> Equivalent; routing.routes = ["*=example.net:25"]"#),
-        ("relayhost = [example.net]\nrelayhost =", "relayhost -> NotNeeded"),
+        (
+            "mynetworks = $mynetworks $mynetworks",
+            "mynetworks -> Equivalent?",
+        ),
+        (
+            "smtpd_client_restrictions = permit_mynetworks reject",
+            "smtpd_client_restrictions: reject -> NotSupported?",
+        ),
+        (
+            "smtpd_relay_restrictions = our_class",
+            "smtpd_relay_restrictions: our_class -> Unknown?",
+        ),
+        (
+            "smtpd_tls_security_level = encrypt",
+            "smtpd_tls_security_level -> NotSupported?",
+        ),
+        (
+            "relayhost = example.net",
+            r#"relayhost -> Equivalent?; routing.routes = ["*=example.net:25"]"#,
+        ),
+        (
+            "relayhost = [example.net]",
+            r#"relayhost -> Equivalent; routing.routes = ["*=example.net:25"]"#,
+        ),
+        (
+            "relayhost = [example.net]\nrelayhost =",
+            "relayhost -> NotNeeded",
+        ),
     ] {
         assert_findings(input, expected);
-        assert_eq!(report(input).decisions, usize::from(expected.contains('?')), "{input}");
+        assert_eq!(
+            report(input).decisions,
+            usize::from(expected.contains('?')),
+            "{input}"
+        );
     }
 }
 
@@ -101,7 +136,12 @@ fn what_would_relay_or_refuse_differently_needs_a_decision() {
 fn both_versions_of_dovecot_give_the_same_advice() {
     for text in [DOVECOT_2_3, DOVECOT_2_4] {
         let report = report(text);
-        assert!(report.findings.iter().all(|it| it.program == Program::Dovecot && it.verdict != Verdict::Unknown));
+        assert!(
+            report
+                .findings
+                .iter()
+                .all(|it| it.program == Program::Dovecot && it.verdict != Verdict::Unknown)
+        );
         let printed = report.to_string();
         for line in [
             r#"auth.default_domain = "example.org""#,
@@ -115,9 +155,16 @@ fn both_versions_of_dovecot_give_the_same_advice() {
         ] {
             assert_eq!(printed.matches(line).count(), 1, "{line}\n{printed}");
         }
-        assert_eq!(printed.matches("store.quota_size =").count(), 1, "{printed}");
+        assert_eq!(
+            printed.matches("store.quota_size =").count(),
+            1,
+            "{printed}"
+        );
     }
-    assert_findings(DOVECOT_2_3, "passdb -> NotSupported?; postino account app-password add ADDRESS NAME\ndict/sieve_before -> NotNeeded");
+    assert_findings(
+        DOVECOT_2_3,
+        "passdb -> NotSupported?; postino account app-password add ADDRESS NAME\ndict/sieve_before -> NotNeeded",
+    );
     assert_findings(
         DOVECOT_2_4,
         "passdb pam -> NotSupported?; postino account import FILE --domain DOMAIN
@@ -129,20 +176,46 @@ fn both_versions_of_dovecot_give_the_same_advice() {
 #[test]
 fn the_most_important_findings_come_first() {
     let report = report(&[DOVECOT_2_3, POSTFIX].concat());
-    let needed = report.findings.iter().take_while(|it| it.verdict != Verdict::NotNeeded);
+    let needed = report
+        .findings
+        .iter()
+        .take_while(|it| it.verdict != Verdict::NotNeeded);
     let mut topics: Vec<Topic> = needed.map(|it| it.topic).collect();
     topics.dedup();
-    assert_eq!(format!("{topics:?}"), "[Relaying, Refusals, Routing, Unknown, Logins, Mailboxes, Tls, Other]");
-    assert!(report.to_string().starts_with("Who may relay\n\n  mynetworks (input:"));
+    assert_eq!(
+        format!("{topics:?}"),
+        "[Relaying, Refusals, Routing, Unknown, Logins, Mailboxes, Tls, Other]"
+    );
+    assert!(
+        report
+            .to_string()
+            .starts_with("Who may relay\n\n  mynetworks (input:")
+    );
 }
 
 #[test]
 fn no_password_is_printed() {
-    let mut inputs: Vec<String> = [POSTFIX, DOVECOT_2_3, DOVECOT_2_4].map(str::to_owned).to_vec();
-    for value in ["static:user:s3cret", "user:s3cret@a.example:25", "inline:{ a = s3cret }", "password=s3cret", "ldap://u:s3cret@a"] {
+    let mut inputs: Vec<String> = [POSTFIX, DOVECOT_2_3, DOVECOT_2_4]
+        .map(str::to_owned)
+        .to_vec();
+    for value in [
+        "static:user:s3cret",
+        "user:s3cret@a.example:25",
+        "inline:{ a = s3cret }",
+        "password=s3cret",
+        "ldap://u:s3cret@a",
+    ] {
         inputs.extend(examples(value));
     }
-    inputs.extend(["[a.example] user:s3cret=", "ann:s3cret==", "s3cret=", "s3cret"].map(str::to_owned));
+    inputs.extend(
+        [
+            "[a.example] user:s3cret=",
+            "ann:s3cret==",
+            "s3cret=",
+            "s3cret",
+        ]
+        .map(str::to_owned),
+    );
     for input in inputs {
         let printed = format!("{:?}", check(&[("input", input.as_str())]));
         assert!(!printed.contains("s3cret"), "{printed}");
@@ -152,11 +225,16 @@ fn no_password_is_printed() {
 #[test]
 fn pasted_joined_and_folded_output_gives_the_same_findings() {
     let sorted = |report: Report| {
-        let mut lines: Vec<String> = report.findings.iter().map(|it| format!("{:?} {} {}", it.program, it.name, summary(it))).collect();
+        let mut lines: Vec<String> = report
+            .findings
+            .iter()
+            .map(|it| format!("{:?} {} {}", it.program, it.name, summary(it)))
+            .collect();
         lines.sort();
         lines
     };
-    let expected = sorted(check(&[("a", POSTFIX), ("b", DOVECOT_2_3), ("empty", "")]).expect("a report"));
+    let expected =
+        sorted(check(&[("a", POSTFIX), ("b", DOVECOT_2_3), ("empty", "")]).expect("a report"));
     let session = format!(
         "root@mail:~# postconf -n\npostconf: warning: /etc/postfix/main.cf: unused parameter: a=b\n{POSTFIX}\n\
          $ sudo doveconf -n\ndoveconf: Warning: Obsolete setting\n{DOVECOT_2_3}"
@@ -164,8 +242,14 @@ fn pasted_joined_and_folded_output_gives_the_same_findings() {
     for text in [
         session,
         format!("{DOVECOT_2_3}\u{feff}{POSTFIX}"),
-        format!("    {}", [POSTFIX, DOVECOT_2_3].concat().replace('\n', "  \n    ")),
-        format!("{}{DOVECOT_2_3}", POSTFIX.replace(", ", ",\n\t").replace(" = ", "=")),
+        format!(
+            "    {}",
+            [POSTFIX, DOVECOT_2_3].concat().replace('\n', "  \n    ")
+        ),
+        format!(
+            "{}{DOVECOT_2_3}",
+            POSTFIX.replace(", ", ",\n\t").replace(" = ", "=")
+        ),
     ] {
         assert_eq!(sorted(report(&text)), expected, "{text}");
     }
@@ -175,11 +259,23 @@ fn pasted_joined_and_folded_output_gives_the_same_findings() {
 fn other_input_is_refused() {
     for (text, expected) in [
         ("", "the input has no settings"),
-        ("colour = red", "input: the file has no setting of Postfix or Dovecot"),
-        ("biff = no\nsmtp inet n - y - - smtpd", "input, line 2: this is not a setting"),
-        ("ssl = yes\nservice imap {\n  user = a", "input, line 2: the section does not end"),
+        (
+            "colour = red",
+            "input: the file has no setting of Postfix or Dovecot",
+        ),
+        (
+            "biff = no\nsmtp inet n - y - - smtpd",
+            "input, line 2: this is not a setting",
+        ),
+        (
+            "ssl = yes\nservice imap {\n  user = a",
+            "input, line 2: the section does not end",
+        ),
         ("ssl = yes\n}", "input, line 2: no section is open"),
-        ("!include conf.d/*.conf", "input, line 1: the file includes others, which this command does not read"),
+        (
+            "!include conf.d/*.conf",
+            "input, line 1: the file includes others, which this command does not read",
+        ),
     ] {
         let error: ReadError = check(&[("input", text)]).expect_err(text);
         assert_eq!(error.to_string(), expected);
@@ -195,13 +291,25 @@ fn every_name_of_the_stock_configurations_is_known() {
         let kind = names.next();
         for name in names {
             let input = match kind {
-                Some("postfix") => format!("biff = no\n{name} = yes"),
-                Some("restrictions") => format!("smtpd_client_restrictions = {name} a.example=127.0.0.2 "),
-                _ => format!("ssl = yes\n{} = yes\n{}", name.replace('/', " {\n"), "}\n".repeat(name.matches('/').count())),
+                Some("postfix") => format!("biff = no\n{name} = permit"),
+                Some("restrictions") => {
+                    format!("smtpd_client_restrictions = {name} a.example=127.0.0.2 ")
+                }
+                _ => format!(
+                    "ssl = yes\n{} = yes\n{}",
+                    name.replace('/', " {\n"),
+                    "}\n".repeat(name.matches('/').count())
+                ),
             };
             let findings = report(&input).findings;
-            let mut own = findings.iter().filter(|it| it.name.ends_with(name)).peekable();
-            assert!(own.peek().is_some() && own.all(|it| it.verdict != Verdict::Unknown), "{name}");
+            let mut own = findings
+                .iter()
+                .filter(|it| it.name.contains(name))
+                .peekable();
+            assert!(
+                own.peek().is_some() && own.all(|it| it.verdict != Verdict::Unknown),
+                "{name}"
+            );
             count += 1;
         }
     }

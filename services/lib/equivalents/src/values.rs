@@ -36,7 +36,15 @@ fn with_unit(value: &str) -> Option<(u64, String)> {
 /// A time of at most ten years, such as `5d` or `29 mins`. A bare number counts `bare` seconds.
 pub(crate) fn seconds(value: &str, bare: u64) -> Option<u64> {
     let (number, unit) = with_unit(value)?;
-    let units = [("seconds", 1), ("secs", 1), ("minutes", 60), ("mins", 60), ("hours", 3600), ("days", DAY), ("weeks", 7 * DAY)];
+    let units = [
+        ("seconds", 1),
+        ("secs", 1),
+        ("minutes", 60),
+        ("mins", 60),
+        ("hours", 3600),
+        ("days", DAY),
+        ("weeks", 7 * DAY),
+    ];
     let unit = match unit.as_str() {
         "" => bare,
         unit => units.iter().find(|(name, _)| name.starts_with(unit))?.1,
@@ -46,7 +54,9 @@ pub(crate) fn seconds(value: &str, bare: u64) -> Option<u64> {
 
 pub(crate) fn duration(seconds: u64) -> String {
     let mut units = [(DAY, "d"), (3600, "h"), (60, "m")].into_iter();
-    let (unit, name) = units.find(|(unit, _)| seconds.is_multiple_of(*unit)).unwrap_or((1, "s"));
+    let (unit, name) = units
+        .find(|(unit, _)| seconds.is_multiple_of(*unit))
+        .unwrap_or((1, "s"));
     format!("{}{name}", seconds / unit)
 }
 
@@ -66,7 +76,9 @@ pub(crate) fn bytes(value: &str) -> Option<u64> {
 
 pub(crate) fn size(bytes: u64) -> String {
     let mut units = [(1_u64 << 30, "GiB"), (MIB, "MiB"), (1 << 10, "KiB")].into_iter();
-    let (unit, name) = units.find(|(unit, _)| bytes >= *unit && bytes.is_multiple_of(*unit)).unwrap_or((1, "B"));
+    let (unit, name) = units
+        .find(|(unit, _)| bytes >= *unit && bytes.is_multiple_of(*unit))
+        .unwrap_or((1, "B"));
     format!("{} {name}", bytes / unit)
 }
 

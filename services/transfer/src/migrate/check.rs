@@ -26,10 +26,14 @@ pub(super) fn run(arguments: &CheckArgs, json: bool) -> Result<(), AdminError> {
     let mut texts = Vec::new();
     for path in &arguments.files {
         let name = path.display().to_string();
-        let text = input::text(path, FILE_BYTES).map_err(|error| refused(format!("{name}: {error}")))?;
+        let text =
+            input::text(path, FILE_BYTES).map_err(|error| refused(format!("{name}: {error}")))?;
         texts.push((name, text));
     }
-    let files: Vec<(&str, &str)> = texts.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    let files: Vec<(&str, &str)> = texts
+        .iter()
+        .map(|(name, text)| (name.as_str(), text.as_str()))
+        .collect();
     let report = postino_equivalents::check(&files).map_err(|error| refused(error.to_string()))?;
     if report.decisions > 0 {
         output::bad_news();

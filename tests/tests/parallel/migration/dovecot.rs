@@ -68,6 +68,11 @@ impl Dovecot {
         self.directory.path().join("passwd")
     }
 
+    /// The file for the `-c` of doveadm and doveconf.
+    pub(crate) fn configuration(&self) -> PathBuf {
+        self.directory.path().join("dovecot.conf")
+    }
+
     /// A user's Maildir.
     pub(crate) fn maildir(&self, address: &str) -> PathBuf {
         self.directory.path().join(address).join("Maildir")

@@ -29,11 +29,11 @@ const FOLDERS: [&str; 3] = ["INBOX", "Sent", "\"VAT 20%\""];
 /// Messages that remain in each folder.
 const MESSAGES: usize = 3;
 
-struct User {
-    address: String,
-    password: String,
+pub(super) struct User {
+    pub(super) address: String,
+    pub(super) password: String,
     /// mbsync's directory.
-    home: PathBuf,
+    pub(super) home: PathBuf,
 }
 
 /// Everything that a user's clients see of a server.
@@ -65,15 +65,15 @@ impl User {
     }
 
     /// Runs mbsync, and returns its IMAP conversation.
-    async fn mbsync(&self, server: SocketAddr) -> Result<String> {
+    pub(super) async fn mbsync(&self, server: SocketAddr) -> Result<String> {
         let Self {
             address,
             password,
             home,
         } = self;
-        let (dir, port) = (home.display(), server.port());
+        let (dir, host, port) = (home.display(), server.ip(), server.port());
         let configuration = format!(
-            "FSync no\n\nIMAPAccount a\nHost 127.0.0.1\nPort {port}\nUser {address}\nPass {password}\n\
+            "FSync no\n\nIMAPAccount a\nHost {host}\nPort {port}\nUser {address}\nPass {password}\n\
              SSLType None\nAuthMechs PLAIN\n\nIMAPStore far\nAccount a\n\nMaildirStore near\n\
              Path {dir}/mail/\nInbox {dir}/mail/INBOX\nSubFolders Verbatim\n\nChannel c\nFar :far:\n\
              Near :near:\nPatterns *\nCreate Both\nExpunge Both\nSyncState *\n"
@@ -123,7 +123,7 @@ impl User {
 }
 
 /// The message files of mbsync's Maildirs; their names hold UIDs and flags.
-fn local_files(mail: &Path) -> Result<BTreeSet<PathBuf>> {
+pub(super) fn local_files(mail: &Path) -> Result<BTreeSet<PathBuf>> {
     let mut files = BTreeSet::new();
     for folder in fs::read_dir(mail)? {
         let folder = folder?.path();

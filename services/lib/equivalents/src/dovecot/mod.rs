@@ -35,7 +35,9 @@ fn find(setting: &Setting) -> Option<&'static Row> {
         return TABLE.exact(list);
     }
     // In 2.3, `quota_rule2` is a second `quota_rule`.
-    let name = setting.name.trim_end_matches(|it: char| it.is_ascii_digit());
+    let name = setting
+        .name
+        .trim_end_matches(|it: char| it.is_ascii_digit());
     let mut names: Vec<String> = kinds.iter().map(|kind| format!("{kind}_{name}")).collect();
     // The names in these sections are the operator's own.
     if !matches!(kinds.first(), Some(&("dict" | "import_environment"))) {
@@ -47,8 +49,15 @@ fn find(setting: &Setting) -> Option<&'static Row> {
 
 pub(crate) fn advise(site: &Site<'_>, setting: &Setting) -> Vec<Advice> {
     let value = setting.value.clone();
-    let given = Given { site, setting, value };
+    let given = Given {
+        site,
+        setting,
+        value,
+    };
     let advice = find(setting).map_or_else(Advice::unknown, |row| row.advise(&given));
-    let is_narrow = setting.sections.iter().any(|it| it.kind == "local" || it.kind == "remote");
+    let is_narrow = setting
+        .sections
+        .iter()
+        .any(|it| it.kind == "local" || it.kind == "remote");
     vec![if is_narrow { advice.narrowed() } else { advice }]
 }

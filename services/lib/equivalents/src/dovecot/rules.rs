@@ -8,12 +8,16 @@ use crate::values::{self, duration, host, is_yes, path, seconds, size, words};
 /// The label of the nearest section of this kind.
 fn within<'a>(given: &Given<'a>, kind: &str) -> Option<&'a str> {
     let mut sections = given.setting.sections.iter().rev();
-    sections.find(|it| it.kind == kind).map(|it| it.label.as_str())
+    sections
+        .find(|it| it.kind == kind)
+        .map(|it| it.label.as_str())
 }
 
 /// In 2.4, the driver defaults to the section's label.
 fn driver(given: &Given<'_>) -> String {
-    let driver = given.other("driver").or_else(|| given.other("passdb_driver"));
+    let driver = given
+        .other("driver")
+        .or_else(|| given.other("passdb_driver"));
     driver.unwrap_or_else(|| given.value.clone())
 }
 
@@ -24,7 +28,9 @@ pub(super) fn passwords(given: &Given<'_>) -> Option<Advice> {
         return Some(Advice::lacking(text).run("account app-password add ADDRESS NAME"));
     }
     if given.is_on("deny") || given.is_on("passdb_deny") {
-        return Some(Advice::by_hand("Disable the listed accounts.").run("account disable ADDRESS"));
+        return Some(
+            Advice::by_hand("Disable the listed accounts.").run("account disable ADDRESS"),
+        );
     }
     Some(match driver(given).as_str() {
         "passwd-file" => passwd_file(given),
@@ -43,20 +49,33 @@ pub(super) fn passwords(given: &Given<'_>) -> Option<Advice> {
 fn passwd_file(given: &Given<'_>) -> Advice {
     let arguments = given.other("args").unwrap_or_default();
     let arguments = words(&arguments);
-    let file = given.other("passwd_file_path").or_else(|| arguments.last().map(|it| (*it).to_owned()));
-    let scheme = arguments.iter().find_map(|it| it.strip_prefix("scheme=")).map(str::to_owned);
+    let file = given
+        .other("passwd_file_path")
+        .or_else(|| arguments.last().map(|it| (*it).to_owned()));
+    let scheme = arguments
+        .iter()
+        .find_map(|it| it.strip_prefix("scheme="))
+        .map(str::to_owned);
     let scheme = scheme.or_else(|| given.other("default_password_scheme"));
-    let scheme = scheme.filter(|it| it.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c)));
+    let scheme = scheme.filter(|it| {
+        it.chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-.".contains(c))
+    });
     let file = file.as_deref().and_then(path).unwrap_or("FILE");
-    let scheme = scheme.map(|it| format!(" --default-scheme {it}")).unwrap_or_default();
-    Advice::same("Users keep their passwords. See import-accounts.md.").run(&format!("account import {file}{scheme}"))
+    let scheme = scheme
+        .map(|it| format!(" --default-scheme {it}"))
+        .unwrap_or_default();
+    Advice::same("Users keep their passwords. See import-accounts.md.")
+        .run(&format!("account import {file}{scheme}"))
 }
 
 /// The extra fields of a password or user database.
 pub(super) fn fields(given: &Given<'_>) -> Option<Advice> {
     let has = |part: &str| given.value.contains(part);
     Some(if has("allow_nets") || has("proxy") {
-        Advice::lacking("An account can log in from any network, and no login is proxied. Use a firewall.")
+        Advice::lacking(
+            "An account can log in from any network, and no login is proxied. Use a firewall.",
+        )
     } else if has("quota_") {
         Advice::by_hand("Set `store.quota_size` before you create the accounts.")
     } else {
@@ -67,10 +86,13 @@ pub(super) fn fields(given: &Given<'_>) -> Option<Advice> {
 pub(super) fn plaintext(given: &Given<'_>) -> Option<Advice> {
     let is_allowed = is_yes(&given.value) == (given.setting.name == "auth_allow_cleartext");
     let remote = within(given, "remote").and_then(values::network);
-    Some(match is_allowed && !remote.is_some_and(|it| it.addr().is_loopback()) {
-        true => Advice::by_hand("Passwords then cross the network unencrypted.").set_text("auth.plaintext", "always"),
-        false => Advice::needless("Postino takes passwords only over TLS, or from loopback."),
-    })
+    Some(
+        match is_allowed && !remote.is_some_and(|it| it.addr().is_loopback()) {
+            true => Advice::by_hand("Passwords then cross the network unencrypted.")
+                .set_text("auth.plaintext", "always"),
+            false => Advice::needless("Postino takes passwords only over TLS, or from loopback."),
+        },
+    )
 }
 
 pub(super) fn mechanisms(given: &Given<'_>) -> Option<Advice> {
@@ -96,18 +118,30 @@ pub(super) fn default_domain(given: &Given<'_>) -> Option<Advice> {
 
 pub(super) fn user_name(given: &Given<'_>) -> Option<Advice> {
     let value = given.value.replace(' ', "");
-    Some(match ["%u", "%Lu", "%{user}", "%{user|lower}"].contains(&value.as_str()) {
-        true => Advice::needless("A login name is an address, in any case."),
-        false => Advice::by_hand("A login name is an address. For names without a domain, set `auth.default_domain`."),
-    })
+    Some(
+        match ["%u", "%Lu", "%{user}", "%{user|lower}"].contains(&value.as_str()) {
+            true => Advice::needless("A login name is an address, in any case."),
+            false => Advice::by_hand(
+                "A login name is an address. For names without a domain, set `auth.default_domain`.",
+            ),
+        },
+    )
 }
 
 pub(super) fn trusted_networks(given: &Given<'_>) -> Option<Advice> {
     let mut networks = vec!["127.0.0.0/8".to_owned(), "::1/128".to_owned()];
-    let given = values::networks(&given.value)?.into_iter().filter(|it| !it.addr().is_loopback());
+    let given = values::networks(&given.value)?
+        .into_iter()
+        .filter(|it| !it.addr().is_loopback());
     networks.extend(given.map(|it| it.to_string()));
-    let advice = Advice::by_hand("This exempts a web mail server from the limits. It must use TLS, and cannot pass on its users' addresses.");
-    Some(advice.set_list("auth.throttle.exempt", &networks).set_list("access.rates.exempt", &networks))
+    let advice = Advice::by_hand(
+        "This exempts a web mail server from the limits. It must use TLS, and cannot pass on its users' addresses.",
+    );
+    Some(
+        advice
+            .set_list("auth.throttle.exempt", &networks)
+            .set_list("access.rates.exempt", &networks),
+    )
 }
 
 pub(super) fn proxies(given: &Given<'_>) -> Option<Advice> {
@@ -117,8 +151,11 @@ pub(super) fn proxies(given: &Given<'_>) -> Option<Advice> {
 
 pub(super) fn protocols(given: &Given<'_>) -> Option<Advice> {
     Some(match words(&given.value).contains(&"sieve") {
-        true => Advice::same("IMAP, POP3 and submission are on by default, but not ManageSieve.").set_text("listen.managesieve", "[::]:4190"),
-        false => Advice::needless("Each listener has its own address, such as `listen.imap`, or is \"off\"."),
+        true => Advice::same("IMAP, POP3 and submission are on by default, but not ManageSieve.")
+            .set_text("listen.managesieve", "[::]:4190"),
+        false => Advice::needless(
+            "Each listener has its own address, such as `listen.imap`, or is \"off\".",
+        ),
     })
 }
 
@@ -132,12 +169,16 @@ pub(super) fn plugins(given: &Given<'_>) -> Option<Advice> {
     for plugin in words(&given.value) {
         let text = match plugin {
             _ if PLUGINS.split(' ').any(|it| it == plugin) => continue,
-            "mail_crypt" | "mail_crypt_acl" => "Copy encrypted mail over IMAP. Postino encrypts with one master key: see encryption.md.",
+            "mail_crypt" | "mail_crypt_acl" => {
+                "Copy encrypted mail over IMAP. Postino encrypts with one master key: see encryption.md."
+            }
             "replication" => "Three stores replace replication: see scale.md.",
             "lazy_expunge" => "Deleted mail stays recoverable: see recovery.md.",
             "expire" | "trash" => "Retention rules delete old mail: see recovery.md.",
             "virtual" => "Postino has no virtual folders: use saved searches in the mail client.",
-            "sieve_extprograms" => "Sieve runs no programs. The spam filter learns from Junk without them: see spam-training.md.",
+            "sieve_extprograms" => {
+                "Sieve runs no programs. The spam filter learns from Junk without them: see spam-training.md."
+            }
             _ => "Postino loads no plugins, and this command does not know one of them.",
         };
         if !texts.contains(&text) {
@@ -156,7 +197,12 @@ const EXTENSIONS: &str = "body comparator-i;ascii-numeric copy date duplicate ed
     reject relational spamtest spamtestplus special-use subaddress vacation vacation-seconds variables";
 
 pub(super) fn extensions(given: &Given<'_>) -> Option<Advice> {
-    let is_ours = |name: &&str| name.starts_with('-') || EXTENSIONS.split(' ').any(|it| it == name.trim_start_matches('+'));
+    let is_ours = |name: &&str| {
+        name.starts_with('-')
+            || EXTENSIONS
+                .split(' ')
+                .any(|it| it == name.trim_start_matches('+'))
+    };
     Some(match words(&given.value).iter().all(is_ours) {
         true => Advice::needless("Postino has these Sieve extensions."),
         false => Advice::lacking(
@@ -168,21 +214,31 @@ pub(super) fn extensions(given: &Given<'_>) -> Option<Advice> {
 
 pub(super) fn location(given: &Given<'_>) -> Option<Advice> {
     if within(given, "namespace").is_some() {
-        return Some(Advice::needless("It is part of the advice for its section."));
+        return Some(Advice::needless(
+            "It is part of the advice for its section.",
+        ));
     }
-    let advice = Advice::same("Copy the mail over IMAP, or from Maildir or mbox files. See migrate.md.");
+    let advice =
+        Advice::same("Copy the mail over IMAP, or from Maildir or mbox files. See migrate.md.");
     let advice = advice.run("migrate imap HOST --accounts FILE");
-    Some(match given.value.starts_with("maildir") || given.value.starts_with("mbox") {
-        true => advice.run("import ADDRESS FILE"),
-        false => advice,
-    })
+    Some(
+        match given.value.starts_with("maildir") || given.value.starts_with("mbox") {
+            true => advice.run("import ADDRESS FILE"),
+            false => advice,
+        },
+    )
 }
 
 pub(super) fn namespace(given: &Given<'_>) -> Option<Advice> {
     let has_prefix = given.other("prefix").is_some();
     Some(match given.other("type").as_deref() {
-        Some("shared") => Advice::same("Shares come with the mail. Clients see them under another prefix. See sharing.md."),
-        Some("public") => Advice::by_hand("Import its Maildir into a shared mailbox. See sharing.md.").run("import ADDRESS FILE"),
+        Some("shared") => Advice::same(
+            "Shares come with the mail. Clients see them under another prefix. See sharing.md.",
+        ),
+        Some("public") => {
+            Advice::by_hand("Import its Maildir into a shared mailbox. See sharing.md.")
+                .run("import ADDRESS FILE")
+        }
         _ if has_prefix || given.other("separator").is_some_and(|it| it != "/") => Advice::lacking(
             "Folders have no prefix, and / as their separator. A client may download a folder again whose name \
              changes. See migrate.md.",
@@ -193,18 +249,29 @@ pub(super) fn namespace(given: &Given<'_>) -> Option<Advice> {
 
 pub(super) fn expunge(given: &Given<'_>) -> Option<Advice> {
     let age = seconds(&given.value, 1)?;
-    let folder = given.other("special_use").or_else(|| within(given, "mailbox").map(str::to_owned));
-    let folder = folder.unwrap_or_default().to_ascii_lowercase().replace("spam", "junk");
+    let folder = given
+        .other("special_use")
+        .or_else(|| within(given, "mailbox").map(str::to_owned));
+    let folder = folder
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+        .replace("spam", "junk");
     let mut roles = ["inbox", "archive", "drafts", "junk", "sent", "trash"].into_iter();
-    Some(match roles.find(|it| *it == folder.trim_start_matches('\\')) {
-        _ if age == 0 => Advice::off(),
-        Some(role) => Advice::same("Set it for each domain. See recovery.md.").run(&format!("retention set DOMAIN {role} {}", duration(age))),
-        None => Advice::lacking("Retention rules apply only to INBOX and to folders with a special use. See recovery.md."),
-    })
+    Some(
+        match roles.find(|it| *it == folder.trim_start_matches('\\')) {
+            _ if age == 0 => Advice::off(),
+            Some(role) => Advice::same("Set it for each domain. See recovery.md.")
+                .run(&format!("retention set DOMAIN {role} {}", duration(age))),
+            None => Advice::lacking(
+                "Retention rules apply only to INBOX and to folders with a special use. See recovery.md.",
+            ),
+        },
+    )
 }
 
 fn quota(bytes: Option<u64>, messages: Option<u32>) -> Advice {
-    let mut advice = Advice::same("It applies to accounts that are created afterwards. See accounts.md.");
+    let mut advice =
+        Advice::same("It applies to accounts that are created afterwards. See accounts.md.");
     if let Some(bytes) = bytes {
         advice = advice.set_text("store.quota_size", size(bytes));
     }
@@ -215,7 +282,9 @@ fn quota(bytes: Option<u64>, messages: Option<u32>) -> Advice {
 }
 
 fn folder_quota() -> Advice {
-    Advice::needless("One quota covers all folders. A user with a full mailbox can still delete mail.")
+    Advice::needless(
+        "One quota covers all folders. A user with a full mailbox can still delete mail.",
+    )
 }
 
 /// `*:storage=1G:messages=1000`
@@ -227,7 +296,9 @@ pub(super) fn quota_rule(given: &Given<'_>) -> Option<Advice> {
     for limit in limits.split(':') {
         match limit.split_once('=')? {
             // Without a unit, this one is in KiB.
-            ("storage", value) if value.parse::<u64>().is_ok() => bytes = Some(values::bytes(&format!("{value}k"))?),
+            ("storage", value) if value.parse::<u64>().is_ok() => {
+                bytes = Some(values::bytes(&format!("{value}k"))?)
+            }
             ("storage" | "bytes", value) => bytes = Some(values::bytes(value)?),
             ("messages", value) => messages = Some(value.parse().ok()?),
             _ => return None,
@@ -250,18 +321,32 @@ pub(super) fn quota_warning(given: &Given<'_>) -> Option<Advice> {
     if given.value.starts_with('-') || given.other("threshold").is_some_and(|it| it == "under") {
         return Some(Advice::needless("Postino warns only when the usage rises."));
     }
-    let number = given.value.trim_start_matches("storage=").split('%').next()?;
-    let percent = number.parse::<u8>().ok().filter(|it| (10..=100).contains(it))?;
-    let advice = Advice::same("Put all thresholds into one list. Postino writes the warning itself.");
+    let number = given
+        .value
+        .trim_start_matches("storage=")
+        .split('%')
+        .next()?;
+    let percent = number
+        .parse::<u8>()
+        .ok()
+        .filter(|it| (10..=100).contains(it))?;
+    let advice =
+        Advice::same("Put all thresholds into one list. Postino writes the warning itself.");
     Some(advice.set("quota.warn_at", format!("[{percent}]")))
 }
 
 fn script(kind: &str) -> Advice {
     match kind {
-        "before" | "after" => Advice::by_hand("Store it for each domain. Postino moves spam to Junk without a script. See sieve.md.")
-            .run(&format!("sieve put --domain DOMAIN --{kind} FILE")),
-        "global" => Advice::by_hand("Store each script that others include. See sieve.md.").run("sieve put --global NAME FILE"),
-        "default" | "discard" => Advice::lacking("Use a domain's script that runs after the user's. See sieve.md.").run("sieve put --domain DOMAIN --after FILE"),
+        "before" | "after" => Advice::by_hand(
+            "Store it for each domain. Postino moves spam to Junk without a script. See sieve.md.",
+        )
+        .run(&format!("sieve put --domain DOMAIN --{kind} FILE")),
+        "global" => Advice::by_hand("Store each script that others include. See sieve.md.")
+            .run("sieve put --global NAME FILE"),
+        "default" | "discard" => {
+            Advice::lacking("Use a domain's script that runs after the user's. See sieve.md.")
+                .run("sieve put --domain DOMAIN --after FILE")
+        }
         _ => Advice::needless("Users' scripts come with the mail. See sieve.md."),
     }
 }
@@ -269,27 +354,37 @@ fn script(kind: &str) -> Advice {
 /// `sieve_before` and its kind.
 pub(super) fn script_setting(given: &Given<'_>) -> Option<Advice> {
     let kind = given.setting.name.split('_').nth(1)?;
-    Some(script(kind.trim_end_matches(|it: char| it.is_ascii_digit())))
+    Some(script(
+        kind.trim_end_matches(|it: char| it.is_ascii_digit()),
+    ))
 }
 
 pub(super) fn script_section(given: &Given<'_>) -> Option<Advice> {
-    let is_imap = given.other("cause").is_some() || !given.setting.sections.iter().all(|it| it.kind == "protocol");
+    let is_imap = given.other("cause").is_some()
+        || !given
+            .setting
+            .sections
+            .iter()
+            .all(|it| it.kind == "protocol");
     Some(match is_imap {
         true => Advice::needless(IMAP_SIEVE),
         false => script(&given.other("type").unwrap_or_default()),
     })
 }
 
-pub(super) const IMAP_SIEVE: &str =
-    "The spam filter learns from moves into and out of Junk. Postino runs no scripts for IMAP. See spam-training.md.";
+pub(super) const IMAP_SIEVE: &str = "The spam filter learns from moves into and out of Junk. Postino runs no scripts for IMAP. See spam-training.md.";
 
 pub(super) fn uidl(given: &Given<'_>) -> Option<Advice> {
     let value = given.value.replace(' ', "");
-    Some(match ["%08Xu%08Xv", "%{uid|hex(8)}%{uidvalidity|hex(8)}"].contains(&value.as_str()) {
-        true => Advice::needless("Imports assume this format."),
-        false => Advice::by_hand("Import the files with this format, or POP3 clients download their mail again.")
+    Some(
+        match ["%08Xu%08Xv", "%{uid|hex(8)}%{uidvalidity|hex(8)}"].contains(&value.as_str()) {
+            true => Advice::needless("Imports assume this format."),
+            false => Advice::by_hand(
+                "Import the files with this format, or POP3 clients download their mail again.",
+            )
             .run("import ADDRESS FILE --pop3-uidl-format FORMAT"),
-    })
+        },
+    )
 }
 
 pub(super) fn line_length(given: &Given<'_>) -> Option<Advice> {
@@ -298,8 +393,13 @@ pub(super) fn line_length(given: &Given<'_>) -> Option<Advice> {
 }
 
 pub(super) fn certificate(given: &Given<'_>) -> Option<Advice> {
-    if within(given, "local_name").or(within(given, "local")).is_some() {
-        return Some(Advice::by_hand("List further certificates in `tls.extra_certificates`. See configure.md."));
+    if within(given, "local_name")
+        .or(within(given, "local"))
+        .is_some()
+    {
+        return Some(Advice::by_hand(
+            "List further certificates in `tls.extra_certificates`. See configure.md.",
+        ));
     }
     let file = |names: [&str; 3]| {
         let value = names.iter().find_map(|it| given.other(it))?;
@@ -308,19 +408,29 @@ pub(super) fn certificate(given: &Given<'_>) -> Option<Advice> {
     let certificate = file(["ssl_cert", "ssl_server_cert_file", "cert_file"]);
     // doveconf hides the key's path.
     let key = file(["ssl_key", "ssl_server_key_file", "key_file"]);
-    Some(tls_files(certificate.as_deref().unwrap_or("FILE"), key.as_deref().unwrap_or("FILE")))
+    Some(tls_files(
+        certificate.as_deref().unwrap_or("FILE"),
+        key.as_deref().unwrap_or("FILE"),
+    ))
 }
 
 pub(super) fn tls_version(given: &Given<'_>) -> Option<Advice> {
     Some(match given.value.as_str() {
-        "TLSv1.2" | "TLSv1.3" | "LATEST" => Advice::needless("Postino speaks TLS 1.2 and 1.3, with fixed ciphers. See smtp.md."),
-        _ => Advice::lacking("Postino needs TLS 1.2 or later. Old devices need a proxy. See configure.md."),
+        "TLSv1.2" | "TLSv1.3" | "LATEST" => {
+            Advice::needless("Postino speaks TLS 1.2 and 1.3, with fixed ciphers. See smtp.md.")
+        }
+        _ => Advice::lacking(
+            "Postino needs TLS 1.2 or later. Old devices need a proxy. See configure.md.",
+        ),
     })
 }
 
 pub(super) fn executable(given: &Given<'_>) -> Option<Advice> {
     Some(match given.value.starts_with("script-login") {
-        true => Advice::lacking("Postino runs no script at login. It records each account's logins itself.").run("account logins ADDRESS"),
+        true => Advice::lacking(
+            "Postino runs no script at login. It records each account's logins itself.",
+        )
+        .run("account logins ADDRESS"),
         false => Advice::needless("It concerns Dovecot's own files and processes."),
     })
 }

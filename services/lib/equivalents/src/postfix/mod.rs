@@ -46,15 +46,25 @@ impl Service {
 /// `is_first` says that no earlier setting has the same service.
 pub(crate) fn advise(site: &Site<'_>, setting: &Setting, is_first: bool) -> Vec<Advice> {
     let value = site.expand(&setting.scope, &setting.value);
-    let given = Given { site, setting, value };
+    let given = Given {
+        site,
+        setting,
+        value,
+    };
     let service = Service::of(&given);
     let mut all = match TABLE.find(&setting.name) {
         _ if service == Service::Filter => {
-            vec![Advice::needless("For the way to or from a content filter. Postino calls its filters itself.")]
+            vec![Advice::needless(
+                "For the way to or from a content filter. Postino calls its filters itself.",
+            )]
         }
-        Some(row) if row.is_restrictions() && !given.value.is_empty() => restrictions::advise(&given),
+        Some(row) if row.is_restrictions() && !given.value.is_empty() => {
+            restrictions::advise(&given)
+        }
         Some(row) => vec![row.advise(&given)],
-        None if site.is_variable(&setting.name) => vec![Advice::needless("A variable. Its value is checked where it is used.")],
+        None if site.is_variable(&setting.name) => vec![Advice::needless(
+            "A variable. Its value is checked where it is used.",
+        )],
         None => vec![Advice::unknown()],
     };
     if service != Service::Main {

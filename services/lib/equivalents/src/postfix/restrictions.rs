@@ -70,20 +70,25 @@ fn closed(given: &Given<'_>) -> Option<Advice> {
             "Postino's port 25 takes mail for your domains from any client. To take it only from a gateway, use a \
              firewall. See gateways.md.",
         ),
-        _ => Advice::needless("The submission ports require a login, and the relay listener a listed network."),
+        _ => Advice::needless(
+            "The submission ports require a login, and the relay listener a listed network.",
+        ),
     })
 }
 
 /// Recognises the usual daemons by their sockets.
 fn policy(given: &Given<'_>) -> Option<Advice> {
     let socket = given.value.as_str();
-    let is = |name: &str, ports: &[&str]| socket.contains(name) || ports.iter().any(|it| socket.ends_with(it));
+    let is = |name: &str, ports: &[&str]| {
+        socket.contains(name) || ports.iter().any(|it| socket.ends_with(it))
+    };
     Some(if is("spf", &[]) {
         Advice::needless("Postino checks SPF and DMARC itself. See authentication.md.")
     } else if is("quota-status", &[":12340", ":65265"]) {
         Advice::needless("Postino defers mail for a full mailbox itself.")
     } else if is("grey", &[":10023", ":60000"]) {
-        Advice::same("The socket looks like a greylisting daemon's.").set("ingress.spam.greylist", true)
+        Advice::same("The socket looks like a greylisting daemon's.")
+            .set("ingress.spam.greylist", true)
     } else {
         Advice::lacking(
             "Postino calls no policy daemon. It has greylisting (`ingress.spam.greylist`), SPF, quotas, sending \
@@ -93,7 +98,14 @@ fn policy(given: &Given<'_>) -> Option<Advice> {
 }
 
 fn takes_argument(word: &str) -> bool {
-    let starts = ["check_", "reject_rbl", "reject_rhsbl", "permit_dnswl", "permit_rhswl", "sleep"];
+    let starts = [
+        "check_",
+        "reject_rbl",
+        "reject_rhsbl",
+        "permit_dnswl",
+        "permit_rhswl",
+        "sleep",
+    ];
     starts.iter().any(|it| word.starts_with(it))
 }
 
@@ -106,7 +118,11 @@ pub(super) fn advise(list: &Given<'_>) -> Vec<Advice> {
             only_warns = true;
             continue;
         }
-        let argument = if takes_argument(&word) { words.next() } else { None };
+        let argument = if takes_argument(&word) {
+            words.next()
+        } else {
+            None
+        };
         let given = Given {
             site: list.site,
             setting: list.setting,
@@ -127,7 +143,11 @@ pub(super) fn advise(list: &Given<'_>) -> Vec<Advice> {
         if list.setting.name.contains("relay") && advice.topic != Topic::Unknown {
             advice.topic = Relaying;
         }
-        let shown = if is_word { word.as_str() } else { "a table or variable" };
+        let shown = if is_word {
+            word.as_str()
+        } else {
+            "a table or variable"
+        };
         advice.subject = Some(format!("{}: {shown}", list.setting.full_name()));
         all.push(advice);
         only_warns = false;

@@ -156,7 +156,7 @@ pub(crate) static TABLE: Table = Table(&[
     ),
     needless(
         "smtp_address_preference smtp_dns_support_level smtp_host_lookup disable_dns_lookups smtp_always_send_ehlo
-         smtp_connection_* smtp_send_xforward_command smtp_*delivery_status_filter *_destination_concurrency_*
+         smtp_connection_* smtp_send_xforward_command smtp_*delivery_status_filter *_destination_concurrency_limit *_failed_cohort_limit *_feedback
          *_destination_recipient_limit *_initial_destination_concurrency",
         "The queue adapts to each site by itself. To limit one, see queue.md.",
     ),

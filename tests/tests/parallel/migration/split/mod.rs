@@ -2,6 +2,7 @@
 
 mod batches;
 mod commands;
+mod manual;
 mod paths;
 
 use std::fs;
@@ -10,7 +11,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::PASSWORD;
-use postino_tests::cluster::Cluster;
+use postino_tests::cluster::{Builder, Cluster};
 use postino_tests::dav::Site;
 use postino_tests::imap::Imap;
 use postino_tests::port::Port;
@@ -44,16 +45,27 @@ struct Move {
     postfix: Postfix,
     dovecot: Dovecot,
     files: TempDir,
-    _ports: [Port; 2],
+    /// Of Postfix, and of Dovecot's LMTP and ManageSieve.
+    ports: [Port; 3],
 }
 
 impl Move {
     /// The old server has the users u0 to u`count - 1`. accounts.txt has them for an import.
     async fn start(count: usize) -> Result<Self> {
+        Self::start_with(count, "", |builder, _| builder).await
+    }
+
+    /// `passdbs` come before that of the file `users`, with `/etc/dovecot` for the directory of [`Self::file`].
+    /// `settings` also gets Postfix's address.
+    async fn start_with(
+        count: usize,
+        passdbs: &str,
+        settings: impl FnOnce(Builder, SocketAddr) -> Builder,
+    ) -> Result<Self> {
         let files = TempDir::new()?;
         fs::set_permissions(files.path(), fs::Permissions::from_mode(0o755))?;
         let dir = files.path().display().to_string();
-        let ports = [Port::reserve()?, Port::reserve()?];
+        let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
         let (host, lmtp) = (ports[0].private_host(), ports[1].number());
         let old = SocketAddr::from((host, ports[0].number()));
         let hash = hash("SHA256-CRYPT", PASSWORD).await?;
@@ -61,25 +73,28 @@ impl Move {
             .map(|it| format!("{}:{hash}\n", user(it)))
             .collect();
         fs::write(format!("{dir}/accounts.txt"), &users)?;
-        let logins: String = (0..count)
-            .map(|it| format!("{},{PASSWORD}\n", user(it)))
-            .collect();
-        fs::write(format!("{dir}/logins.csv"), logins)?;
+        fs::write(format!("{dir}/users"), &users)?;
         let known = "/^(u[0-9]+|u1-lee|stayer|all|ghost)(\\+.*)?@split\\.test$/ x\n";
         fs::write(format!("{dir}/known"), known)?;
         fs::write(format!("{dir}/main.cf"), "compatibility_level = 3.7\n")?;
-        let settings = format!(
-            "protocols = imap lmtp\npostmaster_address = postmaster@split.test\n\
+        let (passdbs, sieve) = (passdbs.replace("/etc/dovecot", &dir), ports[2].number());
+        let dovecot = format!(
+            "protocols = imap lmtp sieve\npostmaster_address = postmaster@split.test\n\
+             {passdbs}\npassdb {{\ndriver = passwd-file\nargs = {dir}/users\n}}\n\
+             service managesieve-login {{\ninet_listener sieve {{\nport = {sieve}\n}}\n}}\n\
+             protocol lmtp {{\nmail_plugins = sieve\n}}\nplugin {{\nsieve = file:~/sieve;active=~/.dovecot.sieve\n}}\n\
              service lmtp {{\ninet_listener lmtp {{\naddress = 127.0.0.1\nport = {lmtp}\n}}\n}}\n"
         );
         let builder = Cluster::builder()
             .tls()
+            // Postfix's daemons end at a reload only once their connections have.
+            .set("queue.remote.idle", "200ms")
             .set("directory.recipient_delimiters", "+-")
             .set("routing.routes", format!("split.test={old}"))
             .set("inbound.internal_servers", format!("{host}/32"));
-        let users = format!("{users}{STAYER}:{hash}\n{NAMESAKE}:{hash}\n");
-        let (dovecot, site) =
-            tokio::try_join!(Dovecot::start(&users, &settings), Site::start_with(builder))?;
+        let others = format!("{STAYER}:{hash}\n{NAMESAKE}:{hash}\n");
+        let site = Site::start_with(settings(builder, old));
+        let (dovecot, site) = tokio::try_join!(Dovecot::start(&others, &dovecot), site)?;
         write_transports(&dir, site.cluster.smtp()?, "").await?;
         let main = format!(
             "virtual_mailbox_maps = regexp:{dir}/known\nvirtual_transport = lmtp:inet:127.0.0.1:{lmtp}\n\
@@ -92,7 +107,7 @@ impl Move {
             site,
             dovecot,
             files,
-            _ports: ports,
+            ports,
         })
     }
 
