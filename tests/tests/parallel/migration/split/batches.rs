@@ -145,10 +145,10 @@ impl Scene {
             fs::write(both.file(name), "")?;
         }
         both.follow(&format!(
-            "postconf -e 'default_transport = smtp' 'relayhost = [127.0.0.1]:{closed}' 'mynetworks = 127.0.0.0/8'
-             postconf -e 'smtpd_relay_restrictions = permit_mynetworks reject_unauth_destination'
-             postconf -e 'transport_maps = hash:{files}transport texthash:{files}remote'
-             postconf -e 'virtual_alias_maps = texthash:{files}virtual'
+            "postconf -e 'default_transport = smtp' 'relayhost = [127.0.0.1]:{closed}' 'mynetworks = 127.0.0.0/8' \
+             'smtpd_relay_restrictions = permit_mynetworks reject_unauth_destination' \
+             'transport_maps = hash:{files}transport texthash:{files}remote' \
+             'virtual_alias_maps = texthash:{files}virtual'
              doveadm sieve put -a -u {} main <script
              doveadm sieve put -a -u {} main <script",
             user(1),
@@ -299,7 +299,7 @@ impl Scene {
         Ok(())
     }
 
-    /// Only Postfix forwards Postino's own invitations, so those are left out.
+    /// Without Postino's invitations: they are sent in the background, and may overlap a change of forwarding.
     fn far_arrivals(&self) -> Arrivals {
         let mut arrivals = Arrivals::new();
         for message in self.far.letters() {
@@ -394,7 +394,10 @@ async fn users_move_in_three_batches_by_the_manual_and_get_each_message_once() -
     scene.both.follow(&finish).await?;
 
     for number in 0..users {
-        scene.check_mailbox(number).await?;
+        let is_whole = async || scene.check_mailbox(number).await.ok();
+        if until("the mailbox is whole", seconds(60), is_whole).await.is_err() {
+            scene.check_mailbox(number).await?;
+        }
     }
     let is_complete =
         async || (scene.far_arrivals().len() >= scene.expected_far.len()).then_some(());

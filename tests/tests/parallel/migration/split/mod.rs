@@ -80,6 +80,7 @@ impl Move {
         let (passdbs, sieve) = (passdbs.replace("/etc/dovecot", &dir), ports[2].number());
         let dovecot = format!(
             "protocols = imap lmtp sieve\npostmaster_address = postmaster@split.test\n\
+             auth_failure_delay = 0\nservice anvil {{\nunix_listener anvil-auth-penalty {{\nmode = 0\n}}\n}}\n\
              {passdbs}\npassdb {{\ndriver = passwd-file\nargs = {dir}/users\n}}\n\
              service managesieve-login {{\ninet_listener sieve {{\nport = {sieve}\n}}\n}}\n\
              protocol lmtp {{\nmail_plugins = sieve\n}}\nplugin {{\nsieve = file:~/sieve;active=~/.dovecot.sieve\n}}\n\
