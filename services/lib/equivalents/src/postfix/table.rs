@@ -107,7 +107,7 @@ pub(crate) static TABLE: Table = Table(&[
          default_privs default_process_limit export_environment import_environment in_flow_delay ipc_* mail_owner mailq_path
          master_service_disable max_idle max_use multi_instance_* newaliases_path podop proxy_read_maps proxy_write_maps
          qmgr_* queue_minfree queue_run_delay sendmail_path setgid_group enable_long_queue_ids hash_queue_* stress
-         receive_override_options",
+         receive_override_options *_time_limit fast_flush_* berkeley_db_* lmdb_map_size",
         "It concerns Postfix's own files and processes.",
     ),
     needless(
@@ -137,7 +137,7 @@ pub(crate) static TABLE: Table = Table(&[
     needless("bounce_queue_lifetime", "Bounces expire like other mail (`queue.lifetime`)."),
     needless("postscreen_*", "Postino does not test how a client greets. For DNS lists and greylisting, see spam.md."),
     needless(
-        "non_smtpd_milters milter_* dkim_milter dmarc_milter rspamd_milter smtpd_policy_service_* smtpd_proxy_* policy*_time_limit",
+        "non_smtpd_milters milter_* dkim_milter dmarc_milter rspamd_milter smtpd_policy_service_* smtpd_proxy_*",
         "It tunes a filter or a policy daemon. Milters see all mail that Postino accepts.",
     ),
     needless(
@@ -157,7 +157,8 @@ pub(crate) static TABLE: Table = Table(&[
     needless(
         "smtp_address_preference smtp_dns_support_level smtp_host_lookup disable_dns_lookups smtp_always_send_ehlo
          smtp_connection_* smtp_send_xforward_command smtp_*delivery_status_filter *_destination_concurrency_limit *_failed_cohort_limit *_feedback
-         *_destination_recipient_limit *_initial_destination_concurrency",
+         *_destination_recipient_limit *_initial_destination_concurrency *_delivery_slots *_slot_cost *_slot_discount
+         *_slot_loan *_refill_delay *_refill_limit *_extra_recipient_limit connection_cache_* smtp_pix_* transport_retry_time",
         "The queue adapts to each site by itself. To limit one, see queue.md.",
     ),
 ]);

@@ -395,7 +395,10 @@ async fn users_move_in_three_batches_by_the_manual_and_get_each_message_once() -
 
     for number in 0..users {
         let is_whole = async || scene.check_mailbox(number).await.ok();
-        if until("the mailbox is whole", seconds(60), is_whole).await.is_err() {
+        if until("the mailbox is whole", seconds(60), is_whole)
+            .await
+            .is_err()
+        {
             scene.check_mailbox(number).await?;
         }
     }
