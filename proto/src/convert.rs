@@ -123,6 +123,10 @@ impl mail::v1::Recipient {
         let named = self.original.parse::<EmailAddress>();
         named.is_ok_and(|address| address.is_srs())
     }
+
+    /// Before an address, the `next_hop` that asks routing for that address's own route.
+    #[doc(hidden)]
+    pub const OWN_ROUTE: &'static str = "@to:";
 }
 
 impl From<&Reply> for routing::v1::Refusal {

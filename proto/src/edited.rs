@@ -99,7 +99,7 @@ mod tests {
         HeaderEdits {
             tags: vec![tag.into()],
             set: vec![("Reply-To".into(), "é <c@d>".into())],
-            added: Vec::new(),
+            ..HeaderEdits::default()
         }
     }
 

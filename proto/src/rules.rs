@@ -149,6 +149,13 @@ impl Rule {
         label(&self.domain, &self.name)
     }
 
+    /// Whether it removes header fields or sets the sender, which 0.5.0 does not know.
+    #[doc(hidden)]
+    pub fn rewrites(&self) -> bool {
+        let mut actions = self.actions.iter();
+        actions.any(|it| !it.remove_headers.is_empty() || !it.set_sender.is_empty())
+    }
+
     /// All addresses of its conditions and actions.
     #[doc(hidden)]
     pub fn addresses(&self) -> impl Iterator<Item = &RuleAddress> {
@@ -230,6 +237,8 @@ impl Rule {
             ("quarantine", all.quarantine.map(|it| days(it.days))),
             ("copy", addresses(&all.copy)),
             ("set-header", joined(headers)),
+            ("remove-header", joined(all.remove_headers.into_iter())),
+            ("set-sender", text(all.set_sender)),
             ("tag", text(all.tag)),
             ("footer", text(footer.text)),
             ("footer-html", text(footer.html)),

@@ -59,6 +59,7 @@ fn envelopes_are_golden() {
         split: None,
         via: Vec::new(),
         overrides: None,
+        has_route: false,
     };
     let origin = Origin {
         client_address: "x".into(),
@@ -69,6 +70,8 @@ fn envelopes_are_golden() {
         ingress: "n".into(),
         relay_listener: false,
         list_signer: String::new(),
+        mailing_list: false,
+        set_domain: String::new(),
         grant: None,
     };
     let envelope = Envelope {

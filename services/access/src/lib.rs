@@ -87,6 +87,9 @@ pub struct ExtraListeners {
     /// Part of `[access.pop3]`.
     #[doc(hidden)]
     pub pop3: Pop3ExtraConfig,
+    /// `store.sieve_max_redirects`, which ManageSieve announces; `None`: its default.
+    #[doc(hidden)]
+    pub sieve_redirects: Option<u32>,
 }
 
 impl ExtraListeners {
@@ -96,6 +99,7 @@ impl ExtraListeners {
             managesieve: listeners.take("managesieve"),
             copies: None,
             memory: None,
+            sieve_redirects: None,
             imap: ImapExtraConfig::default(),
             pop3: Pop3ExtraConfig::default(),
         }
@@ -178,6 +182,9 @@ pub async fn run_with(
     };
     let managesieve = managesieve::Server {
         config: config.imap.clone(),
+        limits: extra
+            .sieve_redirects
+            .map_or_else(Default::default, postino_sieve::Limits::with_redirects),
         plaintext,
         tls: tls.clone(),
         logins: logins(LoginProtocol::Managesieve),

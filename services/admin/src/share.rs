@@ -20,6 +20,7 @@ pub enum ShareAction {
     #[non_exhaustive]
     Add {
         /// The account that is shared. A group can grant only --send-as and --send-on-behalf.
+        /// @DOMAIN can grant --send-as, for all of its addresses.
         owner: String,
         /// An account, a group, or "anyone" for all accounts of the owner's domain.
         grantee: String,
@@ -46,7 +47,7 @@ pub enum ShareAction {
     /// List shares and grants to send.
     #[non_exhaustive]
     List {
-        /// Only those of this account or group.
+        /// Only those of this account, group or @DOMAIN.
         owner: Option<String>,
         /// Only those that name this grantee.
         #[arg(long, value_name = "ADDRESS")]
@@ -58,7 +59,7 @@ pub enum ShareAction {
     /// Remove all that a grantee has from an owner, or the parts named. Open sessions lose it at once.
     #[non_exhaustive]
     Remove {
-        /// The account or group that shares.
+        /// The account, group or @DOMAIN that shares.
         owner: String,
         /// An account, a group, or "anyone".
         grantee: String,

@@ -98,6 +98,9 @@ pub struct InboundAdded {
     /// Domains of mailing lists and forwarders. If SPF or DKIM confirms one, the author's DMARC policy
     /// counts as "none".
     pub trusted_forwarders: Vec<String>,
+    /// Whether mail gets 450 if its sender's domain has no MX, A or AAAA record. The null sender, hosted
+    /// domains and `ingress.spam.allow_networks` are exempt.
+    pub reject_unknown_sender_domain: bool,
 }
 
 impl InboundAdded {

@@ -40,6 +40,8 @@ pub use config::{
 #[doc(hidden)]
 pub use inbound::InboundAdded;
 pub use inbound::{InboundConfig, InboundSwitch};
+#[doc(hidden)]
+pub use private::{IngressAdded, RelayAdded};
 pub use private::{LmtpConfig, RelayConfig};
 pub use service::SubmissionService;
 pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
@@ -148,14 +150,18 @@ impl Ingress {
         surroundings: Surroundings,
         shutdown: Shutdown,
     ) -> Self {
+        let config = Section {
+            released: config,
+            added: IngressAdded::default(),
+        };
         let inbound = Section::default();
         Self::with_inbound(config, inbound, reports, clients, surroundings, shutdown)
     }
 
-    /// The same with the section `[inbound]`.
+    /// The same with all of `[ingress]`, and the section `[inbound]`.
     #[doc(hidden)]
     pub fn with_inbound(
-        config: IngressConfig,
+        config: Section<IngressConfig, IngressAdded>,
         inbound: Section<InboundConfig, InboundAdded>,
         reports: &ReportsConfig,
         clients: Clients,

@@ -17,6 +17,46 @@ pub struct RelayConfig {
     pub sender_domains: Vec<String>,
 }
 
+/// The settings of `[ingress.relay]` that [`RelayConfig`] has no field for.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RelayAdded {
+    /// Networks, among `networks`, of mail servers that may use any envelope sender and From, such as an
+    /// old server that hands over its queue. The mail that they only pass on is not signed.
+    pub any_sender: Vec<IpNet>,
+    /// Whether STARTTLS is offered. Turn it off for applications that fail on the certificate.
+    pub starttls: bool,
+}
+
+impl Default for RelayAdded {
+    fn default() -> Self {
+        Self {
+            any_sender: Vec::new(),
+            starttls: true,
+        }
+    }
+}
+
+/// The settings of `[ingress]` that `IngressConfig` has no field for.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct IngressAdded {
+    pub relay: RelayAdded,
+}
+
+impl IngressAdded {
+    /// Checks what the types cannot.
+    pub fn check(&self) -> Result<(), SettingError> {
+        let rule = (
+            self.relay.any_sender.iter().all(|it| it.prefix_len() > 0),
+            "any_sender must not include every address",
+        );
+        postino_config::check("ingress.relay", &[rule])
+    }
+}
+
 /// Section `[ingress.lmtp]`: a mail server in front that delivers through `listen.lmtp`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -104,5 +144,14 @@ mod tests {
         assert!(!check(&["::/0"], &["a.test"]));
         assert!(!check(&["10.0.0.0/8"], &["*"]));
         assert!(!check(&["10.0.0.0/8"], &["a b"]));
+    }
+
+    #[test]
+    fn not_every_address_may_use_any_sender() {
+        for (network, is_valid) in [("10.0.0.7/32", true), ("0.0.0.0/0", false), ("::/0", false)] {
+            let mut added = IngressAdded::default();
+            added.relay.any_sender.push(network.parse().expect("valid"));
+            assert_eq!(added.check().is_ok(), is_valid, "{network}");
+        }
     }
 }

@@ -20,7 +20,7 @@ use crate::inbound::{Inbound, InboundAdded, InboundConfig};
 use crate::metrics::Metrics;
 use crate::rates::Rates;
 use crate::session::{Session, unserved};
-use crate::{Clients, IngressConfig, Surroundings};
+use crate::{Clients, IngressAdded, IngressConfig, Surroundings};
 
 /// Which port a connection came in by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(crate) enum Port {
 
 /// What all sessions of the process share.
 pub(crate) struct Server {
-    pub(crate) config: IngressConfig,
+    pub(crate) config: Section<IngressConfig, IngressAdded>,
     pub(crate) clients: Clients,
     pub(crate) surroundings: Surroundings,
     pub(crate) shutdown: Shutdown,
@@ -76,7 +76,7 @@ impl Port {
 
 impl Server {
     pub(crate) fn new(
-        config: IngressConfig,
+        config: Section<IngressConfig, IngressAdded>,
         inbound: Section<InboundConfig, InboundAdded>,
         clients: Clients,
         surroundings: Surroundings,
@@ -165,8 +165,10 @@ impl Server {
                 Port::Submission | Port::Submissions => Role::Submission,
             },
             tls: match self.surroundings.tls {
-                Some(_) => TlsOffer::Offered,
-                None => TlsOffer::Unavailable,
+                Some(_) if port != Port::Relay || self.config.added.relay.starttls => {
+                    TlsOffer::Offered
+                }
+                _ => TlsOffer::Unavailable,
             },
             auth: match port {
                 Port::Exchange | Port::Relay | Port::Lmtp => AuthOffer::Unavailable,

@@ -30,7 +30,7 @@ use postino_config::smart_host::OutboundSection;
 use postino_config::{
     AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, Section, TlsConfig,
 };
-use postino_ingress::{InboundAdded, InboundConfig, IngressConfig, RelayConfig};
+use postino_ingress::{InboundAdded, InboundConfig, IngressAdded, IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_net::tls::TlsExtraConfig;
 use postino_queue::QueueSection;
@@ -84,7 +84,7 @@ pub(crate) struct Config {
     pub(crate) queue: QueueSection,
     pub(crate) outbound: OutboundSection,
     pub(crate) reports: ReportsConfig,
-    pub(crate) ingress: IngressConfig,
+    pub(crate) ingress: Section<IngressConfig, IngressAdded>,
     pub(crate) inbound: Section<InboundConfig, InboundAdded>,
     pub(crate) ingress_client: IngressClientConfig,
     pub(crate) access: AccessConfig,
@@ -119,7 +119,7 @@ impl Config {
     pub(crate) fn load_for_dev(arguments: &RunArgs) -> Result<Self> {
         let mut config = layered_on(dev_layers()?, arguments.config.as_deref(), &arguments.set)?;
         config.take_flags(arguments);
-        let IngressConfig { relay, lmtp, .. } = &mut config.ingress;
+        let IngressConfig { relay, lmtp, .. } = &mut config.ingress.released;
         for networks in [&mut relay.networks, &mut lmtp.networks] {
             if networks.is_empty() {
                 *networks = postino_config::loopback();
@@ -180,6 +180,7 @@ impl Config {
     fn check(&self) -> Result<()> {
         host_name(&self.hostname)?;
         self.store.check()?;
+        self.store.added.check()?;
         self.object_storage.check()?;
         self.archive.check()?;
         self.encryption.check()?;
@@ -194,6 +195,7 @@ impl Config {
         postino_queue::check_token_urls(&self.outbound)?;
         self.reports.check()?;
         self.ingress.check()?;
+        self.ingress.added.check()?;
         self.inbound.check()?;
         self.inbound.added.check()?;
         if let Some(Listen::At(_)) = self.listen.relay {
@@ -337,6 +339,8 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
             let served = certificates::predicted(&config, &roles, served).unwrap_or_default();
             let warnings = certificates::warnings(&served, std::time::SystemTime::now());
             output::warnings(&warnings);
+            output::warnings(&config.routing.warnings());
+            let warnings = [warnings, config.routing.warnings()].concat();
             let is_clean = warnings.is_empty() && skipped.is_empty();
             anyhow::ensure!(is_clean || !strict, "--strict accepts no warning");
             let mut good = serde_json::json!({ "good": true });

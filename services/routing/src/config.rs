@@ -15,7 +15,8 @@ use crate::transport::{TransportError, Transports};
 pub struct RoutingConfig {
     /// The transport map: "DOMAIN=HOST:PORT" for one domain, ".DOMAIN=HOST:PORT" for all below it,
     /// "*=HOST:PORT" for all other domains (a smart host). HOST is looked up by address, not by MX.
-    /// "DOMAIN=lmtp://HOST:PORT" delivers by LMTP.
+    /// "DOMAIN=lmtp://HOST:PORT" delivers by LMTP. "ADDRESS=HOST:PORT" routes one recipient, even in a
+    /// hosted domain.
     pub routes: Vec<String>,
     /// Domains that are not hosted here, but whose mail is accepted from any client and passed on, as a
     /// gateway or backup MX: "DOMAIN", or ".DOMAIN" for its subdomains. See deploy/docs/routing.md.
@@ -148,6 +149,12 @@ pub struct Checked {
 }
 
 impl RoutingConfig {
+    /// Settings that are valid, and probably not meant.
+    #[doc(hidden)]
+    pub fn warnings(&self) -> Vec<String> {
+        crate::transport::replaced(&self.routes)
+    }
+
     /// Checks every setting; to be called before anything starts.
     pub fn check(&self) -> Result<Checked, RoutingConfigError> {
         let names_domains = |entry: &String| {

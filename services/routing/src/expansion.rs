@@ -27,6 +27,7 @@ use self::explanation::Explanation;
 use self::reach::Reach;
 use self::trail::Trail;
 use self::way::Way;
+use crate::transport::Transports;
 
 /// What the directory is asked for the oldest account.
 const OLDEST: &str = "@";
@@ -102,6 +103,8 @@ pub struct Expansion<'a> {
     /// The postmaster of ours that the letter is for, or that an alias leads to.
     postmaster: Option<Open>,
     follows_forwarding: bool,
+    /// For the addresses that have a route of their own.
+    pub(crate) routes: Option<&'a Transports>,
     /// The address in From; empty if it is not known.
     pub(crate) author: String,
     /// Accounts that keep no copy. Each gets the message if its forwarding reaches nobody.
@@ -150,6 +153,7 @@ impl<'a> Expansion<'a> {
             refusal: None,
             postmaster: None,
             follows_forwarding: true,
+            routes: None,
             author: String::new(),
             bypassed: Vec::new(),
             held: Vec::new(),
@@ -242,8 +246,22 @@ impl<'a> Expansion<'a> {
         self.dead_targets
     }
 
+    /// Whether the address of the current step goes to another server, whatever the directory holds for it:
+    /// its domain only sends, or it has a route. Both leave the right to send from it alone.
+    pub(crate) fn is_sent_on(&self, found: &LookupResponse) -> bool {
+        let open = self.open.front().filter(|it| !it.is_for_oldest);
+        self.follows_forwarding
+            && open.is_some_and(|it| found.send_only || self.has_route(&it.address))
+    }
+
+    fn has_route(&self, address: &EmailAddress) -> bool {
+        self.routes
+            .is_some_and(|it| it.find_address(address).is_some())
+    }
+
     /// Takes what the directory holds for the address that [`step`](Self::step) named.
     pub fn answer(&mut self, mut found: LookupResponse) {
+        let is_sent_on = self.is_sent_on(&found);
         let Some(mut open) = self.open.pop_front() else {
             return;
         };
@@ -258,6 +276,10 @@ impl<'a> Expansion<'a> {
             }
         }
         let is_hidden = self.hide(&open, &mut found);
+        let takes_anyone = found.domain_is_local && !found.send_only;
+        if is_sent_on {
+            found = LookupResponse::default();
+        }
         // Postmaster of our own name is ours, though the name need not be a mail domain.
         let is_ours = !is_hidden
             && (found.domain_is_local || open.address.domain().as_str() == self.rules.hostname);
@@ -270,7 +292,14 @@ impl<'a> Expansion<'a> {
         }
         self.split = found.split.filter(|_| self.follows_forwarding);
         match (taker, found.entry) {
-            (Some(Taker::Outside), _) => self.remote(&open, is_ours),
+            (Some(Taker::Outside), _) => {
+                let relay = if takes_anyone {
+                    Relay::Allowed
+                } else {
+                    self.relay
+                };
+                self.remote(&open, is_ours, relay)
+            }
             (Some(Taker::Account(_)), Some(Entry::Account(account))) => {
                 self.account(&open, &account)
             }
@@ -434,12 +463,12 @@ impl<'a> Expansion<'a> {
         self.postmaster.as_ref().is_some_and(|open| open.depth == 0)
     }
 
-    fn remote(&mut self, open: &Open, is_ours: bool) {
+    fn remote(&mut self, open: &Open, is_ours: bool, relay: Relay) {
         let (address, depth) = (&open.address, open.depth);
         if is_ours && open.is_postmaster() {
             return self.postmaster(open);
         }
-        if depth == 0 && self.relay == Relay::Denied {
+        if depth == 0 && relay == Relay::Denied {
             return self.refuse(Reply::new(
                 550,
                 EnhancedStatus::permanent(7, 1),
@@ -457,6 +486,7 @@ impl<'a> Expansion<'a> {
             return self.refuse(too_many());
         }
         let original = self.original.clone();
+        let has_route = local.is_none() && self.has_route(address);
         self.reach.mark(address.folded());
         self.targets.push(Target {
             address: address.to_string(),
@@ -469,6 +499,7 @@ impl<'a> Expansion<'a> {
             held: Vec::new(),
             split: None,
             via: way.via.clone(),
+            has_route,
             overrides: (way.is_allowed && local.is_none()).then(|| {
                 Box::new(Overrides {
                     allowed: true,

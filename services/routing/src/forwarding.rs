@@ -101,7 +101,7 @@ impl Forwarding {
         let found = self.directory.catch_all(domain).await?;
         Ok(match &found.split {
             Some(split) if split.has_routing_domain(domain.as_str()) => split.domain.parse().ok(),
-            _ => found.domain_is_local.then(|| domain.clone()),
+            _ => (found.domain_is_local && !found.send_only).then(|| domain.clone()),
         })
     }
 
@@ -173,7 +173,12 @@ impl Forwarding {
         &self,
         address: &EmailAddress,
     ) -> Result<Option<Result<EmailAddress, Reply>>, CallError> {
-        if !address.is_srs() || !self.is_ours(address).await? {
+        if !address.is_srs() {
+            return Ok(None);
+        }
+        // In a send-only domain, the server with the mailboxes has made it.
+        let found = self.directory.catch_all(address.domain()).await?;
+        if !found.domain_is_local || found.send_only {
             return Ok(None);
         }
         let reversed = match self.known().await? {

@@ -1,4 +1,4 @@
-//! The `Reputation` gRPC service: DNS lists, reverse DNS and the HELO name of an SMTP client.
+//! The `Reputation` gRPC service: DNS lists, reverse DNS, the HELO name and the sender domain of an SMTP client.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -90,6 +90,15 @@ impl Lookups<'_> {
         }
     }
 
+    /// RFC 5321 section 5.1, and RFC 7505 section 3.
+    async fn has_mail_host(&self, domain: &str) -> bool {
+        let is_host = |data: &Data| matches!(data, Data::Mail(mx) if !matches!(mx.exchange.as_str(), "" | "."));
+        match self.ask(domain, Kind::Mx).await.records() {
+            [] => self.helo(domain).await == NameStatus::Found,
+            records => records.iter().any(is_host),
+        }
+    }
+
     async fn helo(&self, name: &str) -> NameStatus {
         let answers = join_all([Kind::A, Kind::Aaaa].map(|kind| self.ask(name, kind))).await;
         match answers.iter().any(|answer| !answer.records().is_empty()) {
@@ -148,12 +157,16 @@ impl Reputation for ReputationService {
                 name => lookups.helo(name).await,
             }
         };
-        let (lists, (reverse_dns, client_name), helo) = tokio::join!(lists, name, helo);
+        let domain = request.sender_domain.as_str();
+        let sender = async { !domain.is_empty() && !lookups.has_mail_host(domain).await };
+        let (lists, (reverse_dns, client_name), helo, is_sender_unknown) =
+            tokio::join!(lists, name, helo, sender);
         Ok(Response::new(LookUpClientResponse {
             lists,
             reverse_dns: reverse_dns.into(),
             client_name,
             helo: helo.into(),
+            is_sender_unknown,
         }))
     }
 }

@@ -167,8 +167,8 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         (step, found)
     }
 
-    /// Whether an account may send from an address: its own, also with a `+tag`, or an alias that
-    /// leads to it.
+    /// Whether an account may send from an address: its own, also with a `+tag`, an alias that
+    /// leads to it, or any address of a domain that has granted it send-as.
     pub async fn may_send(
         &self,
         account: u64,
@@ -187,7 +187,31 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         if found.is_stale && !leads_there {
             return Err(lookups::no_quorum());
         }
-        Ok(leads_there && account != 0)
+        Ok(account != 0 && (leads_there || self.sends_for(account, address.domain()).await?))
+    }
+
+    /// Whether a domain has granted an account, or one of its groups, send-as for all addresses.
+    async fn sends_for(&self, account: u64, domain: &Domain) -> Result<bool, DirectoryUnavailable> {
+        let found = self.directory.lookup(&format!("@{domain}")).await?;
+        if found.domain_senders.is_empty() {
+            return Ok(false);
+        }
+        let principals = self.principals(account).await?;
+        if !principals
+            .iter()
+            .any(|it| found.domain_senders.contains(it))
+        {
+            return Ok(false);
+        }
+        let own = Box::pin(self.directory.organisation_of(account)).await?;
+        Ok(own.is_some_and(|it| it == found.organisation))
+    }
+
+    /// Begins the expansion of a recipient.
+    fn expansion(&self, recipient: &Recipient, relay: Relay) -> Expansion<'_> {
+        let mut expansion = Expansion::new(&self.rules, recipient, relay);
+        expansion.routes = Some(self.planner.transports());
+        expansion
     }
 
     /// The expansion of a recipient, or of the sender that it stands for.
@@ -247,7 +271,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         sender: u64,
         source: Source<'_>,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
-        let mut expansion = Expansion::new(&self.rules, recipient, relay);
+        let mut expansion = self.expansion(recipient, relay);
         source.author.clone_into(&mut expansion.author);
         source.returned.clone_into(&mut expansion.returned);
         expansion.handover = source.handover.cloned().unwrap_or_default();

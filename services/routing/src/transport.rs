@@ -1,4 +1,4 @@
-//! The transport map: domains whose mail goes to a given host, whatever the DNS says.
+//! The transport map: domains and addresses whose mail goes to a given host, whatever the DNS says.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -6,13 +6,15 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use postino_config::outbound::DomainPattern;
-use postino_types::Domain;
+use postino_types::{Domain, EmailAddress};
 
 /// A text that is no entry of the transport map.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// There is no `=`.
-    #[error("a route is DOMAIN=HOST:PORT, .SUBDOMAINS-OF=HOST:PORT or *=HOST:PORT: {0:?}")]
+    #[error(
+        "a route is DOMAIN=HOST:PORT, .SUBDOMAINS-OF=HOST:PORT, ADDRESS=HOST:PORT or *=HOST:PORT: {0:?}"
+    )]
     Form(String),
     /// The part before `=`.
     #[error("not a domain in a route: {0:?}")]
@@ -87,6 +89,8 @@ impl fmt::Display for NextHop {
 /// What a route applies to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Pattern {
+    /// One folded address.
+    Address(String),
     /// One domain.
     Exactly(String),
     /// Every domain below this one.
@@ -105,7 +109,7 @@ pub struct Transports {
 }
 
 impl Transports {
-    /// Reads entries `DOMAIN=HOST:PORT`, `.DOMAIN=HOST:PORT` (all below it) and `*=HOST:PORT`; a
+    /// Reads entries `DOMAIN=HOST:PORT`, `.DOMAIN=HOST:PORT` (all below it), `ADDRESS=HOST:PORT` and `*=HOST:PORT`; a
     /// later entry for the same pattern replaces an earlier one. `lmtp://HOST:PORT` names an LMTP server.
     pub fn parse<S: AsRef<str>>(
         entries: impl IntoIterator<Item = S>,
@@ -114,7 +118,7 @@ impl Transports {
         let parse = |entry: S| {
             let entry = entry.as_ref();
             let (pattern, hop) = entry
-                .split_once('=')
+                .rsplit_once('=')
                 .ok_or_else(|| TransportError::Form(entry.to_owned()))?;
             let pattern = parse_pattern(pattern.trim())?;
             let Some(server) = hop.trim().strip_prefix("lmtp://") else {
@@ -139,6 +143,16 @@ impl Transports {
     /// Whether the map sends a domain's mail to an LMTP server.
     pub(crate) fn is_lmtp(&self, domain: &Domain) -> bool {
         self.find(domain).is_some_and(|hop| self.lmtp.contains(hop))
+    }
+
+    /// The next hop of an address that has an entry, with or without its `+tag`, and whether that speaks LMTP.
+    pub(crate) fn find_address(&self, address: &EmailAddress) -> Option<(&NextHop, bool)> {
+        if self.routes.is_empty() {
+            return None;
+        }
+        let find = |it: &EmailAddress| self.routes.get(&Pattern::Address(it.folded()));
+        let hop = find(address).or_else(|| find(&address.without_tag()?))?;
+        Some((hop, self.lmtp.contains(hop)))
     }
 
     /// Where the map sends a domain's mail; `None` leaves it to the DNS. Address literals are
@@ -174,7 +188,25 @@ impl Transports {
     }
 }
 
+/// A warning for each entry that replaces an earlier one with another next hop.
+pub(crate) fn replaced(entries: &[String]) -> Vec<String> {
+    let (mut hops, mut warnings) = (HashMap::new(), Vec::new());
+    for (text, hop) in entries.iter().filter_map(|it| it.rsplit_once('=')) {
+        let (text, hop) = (text.trim(), hop.trim());
+        let old = parse_pattern(text).ok().and_then(|it| hops.insert(it, hop));
+        warnings.extend(old.filter(|old| *old != hop).map(|old| {
+            format!("routing.routes has two entries for {text}: {hop} replaces {old}, which gets no mail")
+        }));
+    }
+    warnings
+}
+
 fn parse_pattern(text: &str) -> Result<Pattern, TransportError> {
+    if text.contains('@') {
+        let address = text.parse::<EmailAddress>();
+        let address = address.map_err(|_| TransportError::Form(text.to_owned()))?;
+        return Ok(Pattern::Address(address.folded()));
+    }
     let domain = |text: &str| {
         let domain: Result<Domain, _> = text.parse();
         domain
@@ -255,5 +287,39 @@ mod tests {
         assert!(matches!(error("example.com"), TransportError::Form(_)));
         assert!(matches!(error("a b=mx:25"), TransportError::Domain(_)));
         assert!(matches!(error("a.b=mx:x"), TransportError::NextHop(_)));
+    }
+
+    #[test]
+    fn an_address_has_its_own_route_with_any_tag() {
+        let entries = ["Rt@a.test=rt:25", "rt+b=c@a.test=lmtp://b:24", "*=smart:25"];
+        let map = Transports::parse(entries).expect("valid");
+        for (address, expected) in [
+            ("rT@A.test", Some(("rt", false))),
+            ("rt+17@a.test", Some(("rt", false))),
+            ("rt+b=c@a.test", Some(("b", true))),
+            ("ann@a.test", None),
+        ] {
+            let found = map.find_address(&address.parse().expect("an address"));
+            assert_eq!(found.map(|(hop, lmtp)| (hop.host.as_str(), lmtp)), expected);
+        }
+        let of_domain = map.find(&"a.test".parse().expect("a domain"));
+        assert_eq!(of_domain.map(|it| it.host.as_str()), Some("smart"));
+        assert!(Transports::parse(["@a.test=rt:25"]).is_err());
+    }
+
+    #[test]
+    fn a_replaced_entry_is_named() {
+        let entries = [
+            "*=a:25",
+            ".b.test=a:25",
+            "b.test=c:25",
+            "*=b:25",
+            "*.B.test=b:25",
+            "b.test=c:25",
+        ];
+        let warnings = replaced(&entries.map(String::from));
+        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        assert!(warnings[0].contains("for *: b:25 replaces a:25"));
+        assert!(warnings[1].contains("for *.B.test:"));
     }
 }

@@ -20,7 +20,7 @@ mod spool;
 mod submission;
 
 use std::ffi::OsString;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -79,10 +79,23 @@ fn run(mode: Mode, words: &[OsString]) -> Result<(), Error> {
             let submitter = Submitter::new(&settings)?;
             dialogue::serve(&submitter, io::stdin().lock(), io::stdout().lock())
         }
-        Mode::List => spool::list(&settings.spool, io::stdout().lock()),
+        Mode::List => list(&settings),
         Mode::Flush => spool::flush(&settings),
         Mode::CheckAliases => names::Names::new(&settings)?.check_aliases(),
     }
+}
+
+fn list(settings: &Settings) -> Result<(), Error> {
+    let mut output = io::stdout().lock();
+    spool::list(&settings.spool, &mut output)?;
+    // Scripts parse the output, so only a person gets this.
+    if output.is_terminal() {
+        writeln!(
+            output,
+            "This is only the spool of sendmail. postino queue list shows the server's queue."
+        )?;
+    }
+    Ok(())
 }
 
 /// Writes a line to standard error, which the caller may have closed.

@@ -94,7 +94,8 @@ impl Services {
                 })
             });
         let reader = DirectoryReader::new(shards.clone(), notifier.clone());
-        let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone());
+        let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone())
+            .with_redirects(options.sieve_redirects);
         let identity = IdentityService::new(config.clone(), shards.clone(), everywhere.clone());
         if let Some(routing) = &options.routing {
             identity.use_routing(routing.clone());

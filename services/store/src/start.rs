@@ -50,6 +50,9 @@ pub struct StartOptions {
     /// `store.join_unlisted = false`.
     #[doc(hidden)]
     pub joins_only_if_listed: bool,
+    /// `store.sieve_max_redirects`; `None`: its default.
+    #[doc(hidden)]
+    pub sieve_redirects: Option<u32>,
 }
 
 // Earlier releases had these traits, which `routing` does not have.

@@ -17,6 +17,7 @@ use crate::login::Logins;
 
 pub(crate) struct Server {
     pub(crate) config: ImapConfig,
+    pub(crate) limits: postino_sieve::Limits,
     pub(crate) plaintext: PlaintextPolicy,
     pub(crate) tls: Option<TlsAcceptor>,
     pub(crate) logins: Arc<dyn Logins>,

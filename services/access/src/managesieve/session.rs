@@ -40,7 +40,7 @@ impl Session {
             },
             mechanisms: server.logins.mechanisms(),
             extensions: postino_sieve::EXTENSIONS,
-            max_redirects: postino_sieve::Limits::default().redirects,
+            max_redirects: server.limits.redirects,
             max_script: MAX_SCRIPT_BYTES,
             max_errors: config.max_bad_commands,
             max_failures: config.max_login_failures,

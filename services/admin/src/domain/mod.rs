@@ -4,6 +4,7 @@ pub(crate) mod alias;
 pub(crate) mod dkim;
 mod limits;
 mod rename;
+pub(crate) mod send_only;
 mod show;
 
 use clap::Subcommand;
@@ -19,6 +20,8 @@ use alias::{DOMAIN_ALIASES, DomainAliasAction};
 pub use crate::released::domain::{DomainAction, DomainCommand, run, run_command};
 pub use crate::split::SplitArgs;
 pub use limits::LimitsArgs;
+#[doc(hidden)]
+pub use send_only::SendOnlyArgs;
 
 /// The subcommands of `postino domain`.
 #[doc(hidden)]
@@ -60,6 +63,8 @@ pub enum Action {
     Limits(Box<LimitsArgs>),
     /// Pass the mail of unknown recipients and waiting accounts to the old server, for a move in stages.
     Split(Box<SplitArgs>),
+    /// Only send and sign a domain's mail, because its mailboxes are on another server.
+    SendOnly(Box<SendOnlyArgs>),
     /// Move all accounts, aliases and groups to another domain. The old one becomes a domain alias.
     Rename {
         /// The hosted domain.
@@ -96,6 +101,7 @@ impl Action {
             Self::Alias { action } => alias::run(action, &target).await,
             Self::Limits(arguments) => limits::run(&arguments, &target).await,
             Self::Split(arguments) => crate::split::run(&arguments, &target).await,
+            Self::SendOnly(arguments) => send_only::run(&arguments, &target).await,
             Self::Rename { old, new } => rename::run(&target, &old, &new).await,
             Self::Show { domain } => show::show(&target, &domain).await,
             Self::Dns(arguments) => records::print(*arguments, &target).await,

@@ -13,7 +13,7 @@ use crate::details::{self, optional};
 use crate::target::Target;
 use crate::{AdminError, output, pages};
 
-const FIELDS: [&str; 11] = [
+const FIELDS: [&str; 12] = [
     "domain",
     "alias_of",
     "domain_aliases",
@@ -22,6 +22,7 @@ const FIELDS: [&str; 11] = [
     "groups",
     "catch_all",
     "split",
+    "send_only",
     "administrators",
     "dkim_keys",
     "limits",
@@ -65,6 +66,7 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         "groups": groups.map(|groups| groups.len()),
         "catch_all": catch_all,
         "split": split,
+        "send_only": found.send_only,
         "administrators": administrators,
         "dkim_keys": keys.as_ref().map(|keys| Vec::from_iter(keys.iter().map(dkim::Row::from))),
     });

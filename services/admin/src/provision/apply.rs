@@ -69,9 +69,14 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     for domain in &manifest.domains {
         planned.push((line(domain), planner.domain(line(domain), domain.get_ref())));
     }
-    for domain in &manifest.split_domains {
+    let split = manifest.split_domains.iter().map(|it| (it, Change::Split));
+    let send_only = manifest
+        .send_only_domains
+        .iter()
+        .map(|it| (it, Change::SendOnly));
+    for (domain, change) in split.chain(send_only) {
         let step = planner
-            .split(line(domain), domain.get_ref(), &target)
+            .elsewhere(line(domain), domain.get_ref(), change, &target)
             .await?;
         planned.push((line(domain), step));
     }
@@ -184,11 +189,12 @@ impl Planner<'_> {
         Ok(Step::domain(line, domain.to_string(), self.inventory))
     }
 
-    /// The inner error is the entry's.
-    async fn split(
+    /// Makes a domain split or send-only, as `change` says. The inner error is the entry's.
+    async fn elsewhere(
         &self,
         line: u64,
         text: &str,
+        change: Change,
         target: &Target,
     ) -> Result<Result<Step, String>, AdminError> {
         let domain = match text.parse::<Domain>() {
@@ -196,15 +202,22 @@ impl Planner<'_> {
             Err(error) => return Ok(Err(format!("{text}: {error}"))),
         };
         let found = crate::details::lookup(target, format!("@{domain}")).await?;
+        let (is_on, subject) = match change {
+            Change::SendOnly => (found.send_only, "send-only"),
+            _ => (
+                crate::split::is_on(&found, domain.as_str()),
+                "split delivery",
+            ),
+        };
         Ok(self.require_domain(&domain).map(|()| Step {
             line,
             name: domain.to_string(),
-            change: Change::Split,
-            outcome: match crate::split::is_on(&found, domain.as_str()) {
+            change,
+            outcome: match is_on {
                 true => Outcome::Unchanged,
                 false => Outcome::Changed,
             },
-            subject: format!("split delivery for {domain}"),
+            subject: format!("{subject} for {domain}"),
         }))
     }
 

@@ -6,12 +6,12 @@ mod profile;
 use futures::StreamExt as _;
 use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
-use postino_proto::admin::v1::SetSplitRequest;
 use postino_proto::admin::v1::{
     AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, ChangeAliasRequest,
     ChangeGroupRequest, ImportDkimKeyRequest, SetAccountNameRequest, SetDisabledRequest,
     SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
+use postino_proto::admin::v1::{SetSendOnlyRequest, SetSplitRequest};
 use postino_proto::groups::MAX_CHANGES;
 use postino_proto::store::v1::{Credential, SendingLimit};
 use postino_roster::Quota;
@@ -36,6 +36,8 @@ pub(super) enum Change {
     Domain,
     /// Turns split delivery on.
     Split,
+    /// Makes a domain send-only.
+    SendOnly,
     ImportKey(ImportDkimKeyRequest),
     GenerateKey,
     DomainAlias {
@@ -179,6 +181,7 @@ impl Step {
             | Change::DomainAlias { .. }
             | Change::Name(_)
             | Change::Group { .. } => 2,
+            Change::SendOnly => 1,
             Change::Alias { .. }
             | Change::Members { .. }
             | Change::Forward { .. }
@@ -256,8 +259,10 @@ impl Writer<'_> {
                         report.skip(step.line, format!("{}: {error}", step.name));
                         // Without split delivery, new accounts would take the old server's mail. Without
                         // the declared key, they would send unsigned mail.
-                        if matches!(step.change, Change::Split | Change::ImportKey(_))
-                            || matches!(error, AdminError::Call(CallError::Unavailable(_)))
+                        if matches!(
+                            step.change,
+                            Change::Split | Change::SendOnly | Change::ImportKey(_)
+                        ) || matches!(error, AdminError::Call(CallError::Unavailable(_)))
                         {
                             return;
                         }
@@ -276,6 +281,12 @@ impl Writer<'_> {
             Change::Split => {
                 let (domain, on) = (address, true);
                 admin.set_split(SetSplitRequest { domain, on }).await?;
+            }
+            Change::SendOnly => {
+                let (domain, on) = (address, true);
+                admin
+                    .set_send_only(SetSendOnlyRequest { domain, on })
+                    .await?;
             }
             Change::ImportKey(request) => {
                 admin.import_dkim_key(request.clone()).await?;

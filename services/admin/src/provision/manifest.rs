@@ -21,6 +21,7 @@ use crate::target::Target;
 pub(super) struct Manifest {
     pub(super) domains: Vec<Spanned<String>>,
     pub(super) split_domains: Vec<Spanned<String>>,
+    pub(super) send_only_domains: Vec<Spanned<String>>,
     pub(super) generate_dkim_keys: bool,
     pub(super) dkim_keys: Vec<DkimKey>,
     pub(super) accounts: Vec<Account>,
@@ -77,7 +78,11 @@ pub(super) fn display_name(name: Option<&str>) -> Result<Option<String>, String>
 impl Manifest {
     /// Looks up the names in the file. The planner reports those that are not valid.
     pub(super) async fn inventory(&self, target: &Target) -> Result<Inventory, AdminError> {
-        let domains = self.domains.iter().chain(&self.split_domains);
+        let domains = self
+            .domains
+            .iter()
+            .chain(&self.split_domains)
+            .chain(&self.send_only_domains);
         let domains = domains.chain(self.dkim_keys.iter().map(|it| &it.domain));
         let domains = domains.filter_map(|it| it.get_ref().parse::<Domain>().ok());
         let names = self.accounts.iter().map(|it| &it.address);

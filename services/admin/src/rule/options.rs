@@ -13,7 +13,7 @@ const THEN: &str = "Actions";
 const FOOTER_FILE: u64 = 1 << 20;
 
 /// The keys that take a list.
-pub(crate) const LISTS: [&str; 11] = [
+pub(crate) const LISTS: [&str; 12] = [
     "direction",
     "sender",
     "except_sender",
@@ -25,6 +25,7 @@ pub(crate) const LISTS: [&str; 11] = [
     "attachment",
     "copy",
     "set_header",
+    "remove_header",
 ];
 
 /// The conditions and actions that are given.
@@ -84,6 +85,12 @@ pub struct RuleOptions {
     /// Add or replace a header field. Can be repeated.
     #[arg(long, value_name = "NAME: VALUE", help_heading = THEN)]
     set_header: Vec<String>,
+    /// Remove all header fields of this name. Received is removed only from the mail of hosted senders.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = THEN)]
+    remove_header: Vec<String>,
+    /// Replace the envelope sender and the address in From of a hosted sender's own mail.
+    #[arg(long, value_name = "ADDRESS", help_heading = THEN)]
+    set_sender: Option<String>,
     /// Put this text before the subject.
     #[arg(long, value_name = "TEXT", help_heading = THEN)]
     tag: Option<String>,
@@ -128,6 +135,10 @@ pub enum Part {
     Footer,
     FooterHtml,
     Stop,
+    #[doc(hidden)]
+    RemoveHeader,
+    #[doc(hidden)]
+    SetSender,
 }
 
 impl Part {
@@ -154,6 +165,8 @@ impl Part {
             Self::Quarantine => then.quarantine = None,
             Self::Copy => then.copy.clear(),
             Self::SetHeader => then.set_headers.clear(),
+            Self::RemoveHeader => then.remove_headers.clear(),
+            Self::SetSender => then.set_sender.clear(),
             Self::Tag => then.tag.clear(),
             Self::Footer => then.footer = None,
             Self::FooterHtml => then.footer.iter_mut().for_each(|it| it.html.clear()),
@@ -229,6 +242,12 @@ impl RuleOptions {
             &self.set_header,
             RuleHeader::from_line,
         );
+        replace(&mut then.remove_headers, &self.remove_header, |it| {
+            it.trim().to_owned()
+        });
+        if let Some(sender) = &self.set_sender {
+            sender.trim().clone_into(&mut then.set_sender);
+        }
         if let Some(tag) = &self.tag {
             tag.trim().clone_into(&mut then.tag);
         }

@@ -98,6 +98,8 @@ pub(super) fn object(rule: &Rule, position: usize) -> Value {
         "quarantine_days": then.quarantine.map(|it| it.days).filter(|it| *it > 0),
         "copy": texts(&then.copy),
         "set_header": fields(&then.set_headers),
+        "remove_header": then.remove_headers,
+        "set_sender": given(&then.set_sender),
         "tag": given(&then.tag),
         "footer": given(&footer.text),
         "footer_html": given(&footer.html),

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::finding::{Finding, State};
 use super::records::{self, HostArgs};
 use super::{certificates, judge, look, way_out};
-use crate::domain::dkim;
+use crate::domain::{dkim, send_only};
 use crate::target::Target;
 use crate::{AdminError, output, pages};
 
@@ -125,7 +125,10 @@ impl Check<'_> {
     /// Checks one domain in DNS.
     async fn domain(&self, domain: &str, report: &mut Report) -> Result<Plan, AdminError> {
         let keys = dkim::list(&self.admin, domain).await?;
-        let plan = Plan::new(domain, keys, &self.cluster, &self.flags).without_replaced_keys();
+        let is_send_only = send_only::is_on(self.target, domain).await?;
+        let plan = Plan::new(domain, keys, &self.cluster, &self.flags)
+            .with_send_only(is_send_only)
+            .without_replaced_keys();
         let (found, hosts) = tokio::join!(
             plan.presence(&self.resolver, plan.in_zone()),
             look::hosts(&self.resolver, &plan)

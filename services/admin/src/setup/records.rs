@@ -9,7 +9,7 @@ use postino_types::Domain;
 use serde_json::{Value, json};
 
 pub use super::check::CheckArgs;
-use crate::domain::dkim;
+use crate::domain::{dkim, send_only};
 use crate::target::Target;
 use crate::{AdminError, output};
 
@@ -103,7 +103,9 @@ pub(crate) async fn print(arguments: DnsArgs, target: &Target) -> Result<(), Adm
             return Err(AdminError::Shown);
         }
     }
-    let plan = Plan::new(domain, keys, &cluster, &arguments.hosts.into());
+    let is_send_only = send_only::is_on(target, domain).await?;
+    let plan =
+        Plan::new(domain, keys, &cluster, &arguments.hosts.into()).with_send_only(is_send_only);
     warn(&plan.includes);
     let all = plan.in_zone();
     if target.json {

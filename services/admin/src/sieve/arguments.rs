@@ -131,4 +131,7 @@ pub struct TestArgs {
     /// The spam verdict for spamtest, from 0 to 100 [default: not scanned].
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
     pub(super) spam: Option<u8>,
+    /// The server's store.sieve_max_redirects.
+    #[arg(long, value_name = "COUNT", default_value_t = 4)]
+    pub(super) max_redirects: u32,
 }

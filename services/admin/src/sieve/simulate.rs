@@ -213,7 +213,12 @@ pub(super) async fn run(arguments: TestArgs, target: &Target) -> Result<(), Admi
         .map(|(name, script)| Source { name, script })
         .collect();
     let message = Message::new(&text, sender.trim_matches(['<', '>']), &recipient);
-    let evaluation = postino_sieve::evaluate(&sources, &message, &environment, &Limits::default());
+    let evaluation = postino_sieve::evaluate(
+        &sources,
+        &message,
+        &environment,
+        &Limits::with_redirects(arguments.max_redirects),
+    );
     let mut rows = rows(&evaluation, &setting, &text);
     let suppressed = Notification::check(&message, &environment).err();
     rows.extend(evaluation.notifications.iter().map(|it| {

@@ -12,6 +12,7 @@ use super::greylist::Greylist;
 use super::milter::Milter;
 use super::reputation::Reputation;
 use super::rspamd::Rspamd;
+use super::sender_domain::SenderDomain;
 use crate::inbound::Inbound;
 use crate::spam::client_dns::ClientDns;
 use crate::spam::observer::Observer;
@@ -42,7 +43,15 @@ pub(super) fn filters(
         }),
         observer: observer.clone(),
     };
-    let mut checks = Vec::from_iter(reputation.if_configured());
+    let mut checks = Vec::<Box<dyn Check>>::new();
+    if inbound.added.reject_unknown_sender_domain {
+        checks.push(Box::new(SenderDomain {
+            allow_networks: config.spam.allow_networks.clone(),
+            dns: dns.clone(),
+            store: clients.store.clone(),
+        }));
+    }
+    checks.extend(reputation.if_configured());
     for milter in &config.milters {
         checks.push(Box::new(Arc::new(Milter {
             config: milter.clone(),

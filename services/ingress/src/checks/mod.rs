@@ -20,6 +20,7 @@ mod reports;
 mod reputation;
 mod rspamd;
 mod run;
+mod sender_domain;
 mod submission;
 
 use std::net::SocketAddr;
@@ -30,7 +31,7 @@ use bytes::Bytes;
 use postino_learning::LiveModel;
 use postino_types::{AccountId, QueueId, ReversePath};
 
-pub(crate) use authentication::{DmarcCounts, is_within};
+pub(crate) use authentication::{DmarcCounts, is_from_outsider, is_within};
 pub(crate) use edit::{Edit, NewField, edited};
 pub(crate) use feedback::may_report;
 pub(crate) use filters::protection;

@@ -235,7 +235,7 @@ fn contains(networks: &[IpNet], client: &Client) -> bool {
         .any(|network| network.contains(&address(client)))
 }
 
-fn is_postmaster(recipient: &str) -> bool {
+pub(super) fn is_postmaster(recipient: &str) -> bool {
     let local = recipient
         .rsplit_once('@')
         .map_or(recipient, |(local, _)| local);

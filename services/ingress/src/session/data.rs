@@ -150,6 +150,8 @@ impl Session {
             ingress: self.server.surroundings.hostname.to_string(),
             relay_listener: self.port == Port::Relay,
             list_signer: String::new(),
+            mailing_list: false,
+            set_domain: String::new(),
             grant: None,
         };
         Ok(Letter {

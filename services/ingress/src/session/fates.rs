@@ -30,6 +30,8 @@ pub(super) struct Message<'a> {
     pub(super) structure: &'a Structure,
     pub(super) outcome: &'a Outcome,
     pub(super) assessment: &'a Assessment,
+    /// A client of the relay listener only forwards it, so aliases and accounts pass it on as an outsider's.
+    pub(super) is_passed_on: bool,
 }
 
 /// By the domain that passes a copy on; `None` for copies that keep their sender.
@@ -176,7 +178,8 @@ impl Session {
         target: &Target,
         message: Message<'_>,
     ) -> Result<Exit, Reply> {
-        let Some(mut link) = outward_link(target).filter(|_| !self.is_trusted_to_send()) else {
+        let keeps_sender = self.is_trusted_to_send() && !message.is_passed_on;
+        let Some(mut link) = outward_link(target).filter(|_| !keeps_sender) else {
             return Ok(Exit::default());
         };
         let is_rewritten = return_path(facts.sender, link) != ReturnPath::Unchanged;

@@ -16,7 +16,7 @@ const MAX_REDIRECTED_AUTHORS: usize = 8;
 pub(super) enum Authorship {
     /// The submitter's, as far as that is checked.
     Own,
-    /// An outsider's, whose message the user or a mailing list passes on.
+    /// An outsider's, whose message the user, a mailing list or another server passes on.
     Outside,
 }
 

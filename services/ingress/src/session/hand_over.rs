@@ -104,7 +104,13 @@ impl Session {
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let (mut structure, mut part_headers) = scanner.finish_with_headers();
         let granted = self.granted_author(transaction, &structure).await?;
+        let is_passed_on = self.may_use_any_sender()
+            && Box::pin(self.is_passed_on(&transaction.reverse_path, &structure)).await?;
         let authorship = match (&granted, self.list_domain(&transaction.reverse_path)) {
+            _ if is_passed_on => {
+                letter.origin.relay_listener = false;
+                Authorship::Outside
+            }
             (Some(_), _) => Authorship::Own,
             (None, Some(list)) => {
                 Box::pin(self.mark_list_mail(list, &structure, &mut letter.origin)).await?;
@@ -117,6 +123,7 @@ impl Session {
             structure: &structure,
             outcome: &outcome,
             assessment: &assessment,
+            is_passed_on,
         };
         let mut copies = Box::pin(self.decide_copies(transaction, message)).await?;
         if copies.targets.is_empty() {

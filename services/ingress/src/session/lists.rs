@@ -63,6 +63,7 @@ impl Session {
             false => Author::of(list, &authors),
         };
         origin.relay_listener = author == Author::List;
+        origin.mailing_list = true;
         if author == Author::Doubtful {
             return Ok(());
         }

@@ -25,6 +25,7 @@ impl Session {
             structure,
             outcome,
             assessment,
+            ..
         } = message;
         let inbound = &self.server.inbound;
         let mut passage = Passage {

@@ -7,6 +7,7 @@ use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply, ReversePath};
 
 use super::from::{from_addresses, is_cut};
 use super::{Session, in_time, unavailable};
+use crate::checks::is_from_outsider;
 use crate::server::{Port, Server};
 
 /// Routing lets any account send to other domains. No account has this number.
@@ -55,9 +56,36 @@ impl Session {
         }
     }
 
+    /// Whether the client is a mail server in `ingress.relay.any_sender`.
+    pub(super) fn may_use_any_sender(&self) -> bool {
+        let networks = &self.server.config.added.relay.any_sender;
+        self.port == Port::Relay && is_within(networks, self.peer.ip())
+    }
+
+    /// Whether such a server only passes a message on. It may have accepted any sender and From from outside, so
+    /// the header counts too.
+    pub(super) async fn is_passed_on(
+        &self,
+        reverse_path: &ReversePath,
+        structure: &Structure,
+    ) -> Result<bool, Reply> {
+        if is_from_outsider(&structure.header, &self.server.inbound.config) {
+            return Ok(true);
+        }
+        if let Some(sender) = reverse_path.address()
+            && (sender.is_srs() || !self.is_sender_domain(sender.domain()).await?)
+        {
+            return Ok(true);
+        }
+        match self.check_relay_from(reverse_path, structure).await {
+            Err(reply) if reply.code() < 500 => Err(reply),
+            checked => Ok(checked.is_err()),
+        }
+    }
+
     /// Refuses an application's envelope sender outside the listed domains.
     pub(super) async fn check_relay_sender(&self, sender: &EmailAddress) -> Result<(), Reply> {
-        if self.is_sender_domain(sender.domain()).await? {
+        if self.may_use_any_sender() || self.is_sender_domain(sender.domain()).await? {
             return Ok(());
         }
         let text = "The sender's domain may not use this relay";

@@ -204,7 +204,7 @@ impl Session {
 
 /// Whether the client has named an address in a domain that is not hosted.
 fn is_foreign(target: &Target) -> bool {
-    target.is_relayed() && !target.is_hosted()
+    target.is_relayed() && !target.is_hosted() && !target.has_route
 }
 
 pub(super) fn verdict(answer: Result<ResolveResponse, CallError>) -> Result<Vec<Target>, Reply> {

@@ -142,6 +142,7 @@ fn take_local_edits(envelope: &mut Envelope) -> Option<HeaderEdits> {
     let edits = treatment.edits.as_ref()?;
     if treatment.kind() != TreatmentKind::Edit
         || !edits.footers.is_empty()
+        || !edits.sender.is_empty()
         || local.any(|other| other.treatment != first.treatment)
     {
         return None;

@@ -2,7 +2,7 @@
 
 use postino_proto::mail::v1::{Envelope, Party};
 
-use crate::prepare::Prepared;
+use crate::prepare::{Prepared, redirect_of};
 use crate::rule::Scope;
 
 /// An address that mail comes from, passes or goes to.
@@ -66,6 +66,8 @@ pub(crate) struct Sender<'a> {
     pub(crate) claimed: Vec<End<'a>>,
     pub(crate) is_author_confirmed: bool,
     pub(crate) may_be_forged: bool,
+    /// Whether a rule may set the sender: it is ours and not null, and the message is its own.
+    pub(crate) is_replaceable: bool,
     /// The place in `ends` of the address under which the message goes out.
     author: usize,
 }
@@ -82,11 +84,21 @@ impl<'a> Sender<'a> {
             is_author_confirmed: !author.is_empty()
                 && assessment.is_some_and(|it| it.authenticated),
             may_be_forged: envelope.screening.is_some_and(|it| it.may_be_forged),
+            is_replaceable: false,
             author: 0,
         };
         if !party.ours {
             return sender;
         }
+        let origin = envelope.origin.as_ref();
+        // A mail client's redirect keeps its outside author. The relay listener has checked the author.
+        let is_own_author = author.is_empty()
+            || origin.is_some_and(|it| it.relay_listener)
+            || !prepared.end(author, 0).domain().is_empty();
+        sender.is_replaceable = is_own_author
+            && !envelope.reverse_path.is_empty()
+            && redirect_of(envelope).is_none()
+            && !origin.is_some_and(|it| it.mailing_list);
         let own = prepared.end(&party.address, party.account);
         let mut others = Vec::new();
         let is_other = |address: &str| !address.eq_ignore_ascii_case(&party.address);

@@ -128,8 +128,7 @@ impl Compiled {
     }
 
     pub(crate) fn has_edits(&self) -> bool {
-        let actions = &self.actions;
-        !actions.tag.is_empty() || !actions.set_headers.is_empty() || actions.footer.is_some()
+        has_edits(&self.actions)
     }
 
     /// Whether it may match a group and spare some of its members.
@@ -208,12 +207,22 @@ fn is_in(end: &End<'_>, principal: u64, groups: &Groups) -> bool {
     end.id == principal || around.is_some_and(|it| it.contains(&principal))
 }
 
+pub(crate) fn has_edits(actions: &RuleActions) -> bool {
+    !actions.tag.is_empty()
+        || !actions.set_headers.is_empty()
+        || !actions.remove_headers.is_empty()
+        || !actions.set_sender.is_empty()
+        || actions.footer.is_some()
+}
+
 /// The names of all actions, in `RuleMatch::actions` and in the metric.
-pub(crate) const ACTIONS: [&str; 7] = [
+pub(crate) const ACTIONS: [&str; 9] = [
     "reject",
     "quarantine",
     "copy",
     "header",
+    "remove-header",
+    "sender",
     "tag",
     "footer",
     "stop",
@@ -225,6 +234,8 @@ pub(crate) fn action_names(actions: &RuleActions) -> Vec<String> {
         actions.quarantine.is_some(),
         !actions.copy.is_empty(),
         !actions.set_headers.is_empty(),
+        !actions.remove_headers.is_empty(),
+        !actions.set_sender.is_empty(),
         !actions.tag.is_empty(),
         actions.footer.is_some(),
         actions.stop,

@@ -5,12 +5,13 @@ use postino_message::text::HtmlText;
 use postino_proto::mail::v1::{
     Rule, RuleActions, RuleConditions, RuleDirection, RuleFooter, RuleHeader,
 };
+use postino_types::EmailAddress;
 
-use crate::rule::action_names;
+use crate::rule::{action_names, has_edits};
 
 /// Values of one condition.
 const MAX_VALUES: usize = 1_000;
-/// Values of the header condition, archives, and fields to set.
+/// Values of the header condition, archives, and fields to set or remove.
 const MAX_FEW: usize = 20;
 const MAX_PATTERN: usize = 256;
 const MAX_NAME: usize = 76;
@@ -48,7 +49,10 @@ pub fn validate(rule: &Rule) -> Result<(), Invalid> {
     if let Some(conditions) = &rule.conditions {
         check_conditions(conditions)?;
     }
-    check_actions(rule.actions.as_ref().unwrap_or(&RuleActions::default()))
+    let none = RuleActions::default();
+    let actions = rule.actions.as_ref().unwrap_or(&none);
+    check_actions(actions)?;
+    check_sender(&actions.set_sender, &rule.domain)
 }
 
 fn check_conditions(conditions: &RuleConditions) -> Result<(), Invalid> {
@@ -109,16 +113,15 @@ fn check_conditions(conditions: &RuleConditions) -> Result<(), Invalid> {
 
 fn check_actions(actions: &RuleActions) -> Result<(), Invalid> {
     require(!action_names(actions).is_empty(), || {
-        "the rule has no action: add reject, quarantine, copy, set-header, tag, footer or stop"
+        "the rule has no action: add reject, quarantine, copy, set-header, remove-header, set-sender, tag, footer or stop"
             .to_owned()
     })?;
     if let Some(reject) = &actions.reject {
         require(actions.quarantine.is_none(), || {
             "a rule cannot both reject and quarantine".to_owned()
         })?;
-        let edits = !actions.tag.is_empty() || !actions.set_headers.is_empty();
-        require(!edits && actions.footer.is_none(), || {
-            "a rule that rejects cannot also set a header, a tag or a footer".to_owned()
+        require(!has_edits(actions), || {
+            "a rule that rejects cannot also set a header, a tag or a footer, or change the message otherwise".to_owned()
         })?;
         check_line("the reason", &reject.reason, MAX_REASON)?;
         // RFC 5321 section 4.2.
@@ -137,6 +140,7 @@ fn check_actions(actions: &RuleActions) -> Result<(), Invalid> {
         || "the tag is blank".to_owned(),
     )?;
     check_fields(&actions.set_headers)?;
+    check_removals(actions)?;
     actions.footer.as_ref().map_or(Ok(()), check_footer)
 }
 
@@ -156,6 +160,43 @@ fn check_fields(fields: &[RuleHeader]) -> Result<(), Invalid> {
         check_line(&format!("the value of {name}"), value, MAX_VALUE)?;
     }
     Ok(())
+}
+
+fn check_removals(actions: &RuleActions) -> Result<(), Invalid> {
+    check_count("headers to remove", actions.remove_headers.len(), MAX_FEW)?;
+    for name in &actions.remove_headers {
+        check_name(name)?;
+        let lower = name.to_ascii_lowercase();
+        let is_protected = lower.starts_with("x-postino-")
+            || (lower != "received" && PROTECTED.iter().any(|it| it.eq_ignore_ascii_case(name)));
+        require(is_settable(name) && !is_protected, || {
+            format!("a rule cannot remove the header {name}")
+        })?;
+        require(!name.contains(['*', '?']), || {
+            format!("{name:?} is a pattern: name each header to remove")
+        })?;
+        let mut set = actions.set_headers.iter();
+        require(!set.any(|it| it.name.eq_ignore_ascii_case(name)), || {
+            format!("the header {name} is both set and removed")
+        })?;
+    }
+    Ok(())
+}
+
+/// `domain` is the rule's, and empty for a global one.
+fn check_sender(sender: &str, domain: &str) -> Result<(), Invalid> {
+    if sender.is_empty() {
+        return Ok(());
+    }
+    let Ok(address) = sender.parse::<EmailAddress>() else {
+        return Err(Invalid(format!("the sender {sender:?} is not an address")));
+    };
+    // Any other address would need SMTPUTF8 at every next hop.
+    require(sender.is_ascii(), || "the sender must be ASCII".to_owned())?;
+    require(
+        domain.is_empty() || address.domain().as_str() == domain,
+        || format!("a rule of {domain} can set only a sender in that domain"),
+    )
 }
 
 fn check_footer(footer: &RuleFooter) -> Result<(), Invalid> {
@@ -240,7 +281,7 @@ mod tests {
     #[test]
     fn an_invalid_rule_is_refused_with_its_cause() {
         type Change = fn(&mut RuleConditions, &mut RuleActions);
-        let cases: [(&str, Change); 18] = [
+        let cases: [(&str, Change); 30] = [
             ("", |_, _| {}),
             ("", |_, it| it.footer = footer("{name} {}", "p{color:red}")),
             ("", |_, it| it.footer = footer("", "<p>Ltd")),
@@ -259,6 +300,34 @@ mod tests {
             }),
             ("cannot set", |_, it| {
                 it.set_headers = vec![header("Content-Type", "a")]
+            }),
+            ("", |_, it| it.remove_headers = vec!["received".into()]),
+            ("cannot remove", |_, it| {
+                it.remove_headers = vec!["From".into()]
+            }),
+            ("cannot remove", |_, it| {
+                it.remove_headers = vec!["Content-Type".into()]
+            }),
+            ("cannot remove", |_, it| {
+                it.remove_headers = vec!["x-postino-loop".into()]
+            }),
+            ("pattern", |_, it| it.remove_headers = vec!["X-*".into()]),
+            ("set and removed", |_, it| {
+                it.set_headers = vec![header("X", "a")];
+                it.remove_headers = vec!["x".into()];
+            }),
+            ("", |_, it| it.set_sender = "n@a.test".into()),
+            ("in that domain", |_, it| it.set_sender = "n@b.test".into()),
+            ("in that domain", |_, it| {
+                it.set_sender = "n@x.a.test".into()
+            }),
+            ("not an address", |_, it| {
+                it.set_sender = "n@a.test\r\nBcc: x".into()
+            }),
+            ("ASCII", |_, it| it.set_sender = "é@a.test".into()),
+            ("rejects cannot", |_, it| {
+                it.reject = reject("");
+                it.set_sender = "n@a.test".into();
             }),
             ("twice", |_, it| it.set_headers = vec![header("X", "a"); 2]),
             ("{title}", |_, it| it.footer = footer("{title}", "")),
@@ -279,6 +348,7 @@ mod tests {
             };
             change(&mut conditions, &mut actions);
             let rule = Rule {
+                domain: "a.test".into(),
                 conditions: Some(conditions),
                 actions: Some(actions),
                 ..Rule::default()

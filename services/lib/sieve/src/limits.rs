@@ -25,6 +25,19 @@ pub struct Limits {
     pub variable_size: usize,
 }
 
+impl Limits {
+    /// The defaults with another number of redirects, which leave the other actions as much room.
+    #[doc(hidden)]
+    pub fn with_redirects(redirects: u32) -> Self {
+        let (usual, redirects) = (Self::default(), redirects as usize);
+        Self {
+            redirects,
+            actions: usual.actions + redirects.saturating_sub(usual.redirects),
+            ..usual
+        }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {

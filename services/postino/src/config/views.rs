@@ -11,6 +11,16 @@ use postino_telemetry::Role;
 use super::Config;
 use crate::listen::Listen;
 
+/// A key of a dotted path. The field `added` of a `Section` is not part of a setting's name.
+macro_rules! dotted {
+    (added) => {
+        ""
+    };
+    ($key:ident) => {
+        concat!(".", stringify!($key))
+    };
+}
+
 /// Declares each view with its roles, and each of its fields with its section or single setting.
 macro_rules! views {
     ($(
@@ -45,7 +55,7 @@ macro_rules! views {
         /// The roles and the dotted paths of each view.
         pub(super) const DECLARED: &[(&[Role], &[&str])] = &[$((
             &[$(Role::$role),+],
-            &[$(concat!(stringify!($section) $(, ".", stringify!($key))*)),+],
+            &[$(concat!(stringify!($section) $(, dotted!($key))*)),+],
         )),+];
     };
 }
@@ -126,7 +136,7 @@ views! {
     }
 
     ingress: IngressSettings for Ingress {
-        ingress: postino_ingress::IngressConfig = ingress,
+        ingress: postino_config::Section<postino_ingress::IngressConfig, postino_ingress::IngressAdded> = ingress,
         inbound: postino_config::Section<postino_ingress::InboundConfig, postino_ingress::InboundAdded> = inbound,
         reports: postino_config::reports::ReportsConfig = reports,
         net: postino_net::NetConfig = net,
@@ -152,6 +162,7 @@ views! {
         net: postino_net::NetConfig = net,
         plaintext: postino_config::PlaintextPolicy = auth.plaintext,
         message_size: postino_config::ByteSize = ingress.max_size,
+        sieve_redirects: u32 = store.added.sieve_max_redirects,
         listen_imap: Listen = listen.imap,
         listen_imaps: Listen = listen.imaps,
         listen_pop3: Listen = listen.pop3,

@@ -28,6 +28,7 @@ pub(crate) fn start(
     extra.memory = Some(memory);
     extra.pop3 = config.pop3_extra.clone();
     extra.imap = config.imap_extra.clone();
+    extra.sieve_redirects = Some(config.sieve_redirects);
     let clients = Clients {
         store: process.store.clone(),
         authenticator: process.authenticator()?,

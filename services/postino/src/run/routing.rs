@@ -13,6 +13,9 @@ pub(crate) fn start(
     config: &RoutingSettings,
     grpc: &mut Grpc,
 ) -> Result<()> {
+    for warning in config.routing.warnings() {
+        tracing::warn!("{warning}");
+    }
     let routing = postino_routing::routing(
         &config.routing,
         &process.hostname,

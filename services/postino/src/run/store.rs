@@ -52,6 +52,7 @@ pub(crate) async fn start(
     let in_force = process.in_force.as_ref();
     options.settings = in_force.map(|it| it.digests(&[Role::Store]));
     options.joins_only_if_listed = !config.store.added.join_unlisted;
+    options.sieve_redirects = Some(config.store.added.sieve_max_redirects);
     options.recovery = config.recovery.clone();
     options.archive = config.archive.clone();
     options.object_storage = config.object_storage.clone();

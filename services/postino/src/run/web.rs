@@ -49,7 +49,13 @@ pub(super) fn start(
     if ports.web.is_some() || ports.console.is_some() {
         let surroundings = surroundings(process, config)?;
         let egress = Egress::new(&config.web_egress).context("web.egress.ca_file")?;
-        let protocols = (config.jmap.clone(), config.dav.clone());
+        let protocols = (
+            config
+                .jmap
+                .clone()
+                .with_sieve_redirects(config.sieve_redirects),
+            config.dav.clone(),
+        );
         let config = config.web.clone();
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {

@@ -210,7 +210,9 @@ async fn with_edits(
         postino_rules::footers(edits),
     );
     let is_local = child.recipients.iter().any(|it| it.local.is_some());
-    if is_local && footers.is_empty() {
+    if !edits.sender.is_empty() {
+        set_sender(child, &edits.sender);
+    } else if is_local && footers.is_empty() {
         return spooled.edited_locally(&header).await;
     }
     child
@@ -220,6 +222,17 @@ async fn with_edits(
         .extend(&edits.rules);
     let return_path = is_local.then_some(child.reverse_path.as_str());
     spooled.changed(&header, &footers, return_path).await
+}
+
+/// Gives a child the sender that a rule has set. The rule's administrator vouches for it, so it is signed.
+fn set_sender(child: &mut Envelope, sender: &str) {
+    sender.clone_into(&mut child.reverse_path);
+    if let Some(assessment) = &mut child.assessment {
+        sender.clone_into(&mut assessment.author);
+    }
+    if let (Some(origin), Some((_, domain))) = (&mut child.origin, sender.rsplit_once('@')) {
+        domain.clone_into(&mut origin.set_domain);
+    }
 }
 
 /// The content of a child that shares its parent's.

@@ -9,7 +9,7 @@ use postino_types::{Domain, EmailAddress};
 pub(crate) enum Sender {
     /// A client that did not log in. Its mail is never signed.
     Unauthenticated,
-    /// A user, and the domain of the address that they logged in with, or send from by a grant.
+    /// A user, and the domain of the address that they logged in with, or send from by a grant or a rule.
     Account { id: u64, domain: Option<Domain> },
     /// A client of the relay listener. Ingress has checked the domain of its From field.
     Application,
@@ -27,9 +27,12 @@ impl Sender {
         if origin.authenticated_account != 0 {
             let address = origin.authenticated_address.parse::<EmailAddress>();
             let granted = origin.grant.as_ref().and_then(|it| it.domain.parse().ok());
+            let set = origin.set_domain.parse().ok();
             return Self::Account {
                 id: origin.authenticated_account,
-                domain: granted.or(address.ok().map(|address| address.domain().clone())),
+                domain: set
+                    .or(granted)
+                    .or(address.ok().map(|address| address.domain().clone())),
             };
         }
         if !origin.list_signer.is_empty() {

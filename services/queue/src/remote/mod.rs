@@ -152,6 +152,8 @@ pub(crate) struct Parcel {
     pub(crate) passage_fields: String,
     /// The fields for the old server of a split domain; empty for any other.
     split_fields: String,
+    /// The next hop that asks routing for the route of the recipient's address; empty if it has none.
+    own_route: String,
     options: Arc<SenderOptions>,
     past: admission::Past,
     pub(crate) started: Started,
@@ -186,6 +188,8 @@ impl Parcel {
             .iter()
             .filter_map(|&index| envelope.recipient(index));
         let first = with_common_way(named.clone());
+        let routed = first.as_ref().filter(|it| it.has_route);
+        let own_route = routed.map(|it| format!("{}{}", Recipient::OWN_ROUTE, it.address));
         let reverse_path = envelope.sender_for(named).parse::<ReversePath>();
         Ok(Self {
             id,
@@ -203,6 +207,7 @@ impl Parcel {
                 .map(|to| envelope.passage_fields(&to, cluster))
                 .unwrap_or_default(),
             split_fields: envelope.split_fields(recipients, &id.to_string()),
+            own_route: own_route.unwrap_or_default(),
             options: Arc::new(SenderOptions::of(envelope, recipients)),
             past: admission::Past::of(letter, recipients),
             started: Started::default(),
@@ -337,6 +342,7 @@ impl Remote {
         };
         let next_hop = match parcel.next_hop.as_str() {
             "" if !parcel.split_fields.is_empty() => split::OLD_SERVER,
+            "" => parcel.own_route.as_str(),
             next_hop => next_hop,
         };
         let routing = &self.routing;

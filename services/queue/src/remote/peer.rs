@@ -237,8 +237,10 @@ fn begin(request: &Request<'_>, tenure: &Tenure) -> Result<AttemptRequest, NoRes
     let state = states.iter().find(|state| Some(state.recipient) == first);
     // A peer of an older release would ignore the next hop and the sender's options; it refuses
     // the secured call.
-    let is_special =
-        !parcel.next_hop.is_empty() || !parcel.split_fields.is_empty() || parcel.options.are_used();
+    let is_special = !parcel.next_hop.is_empty()
+        || !parcel.split_fields.is_empty()
+        || !parcel.own_route.is_empty()
+        || parcel.options.are_used();
     Ok(AttemptRequest {
         queue_id: parcel.id.to_string(),
         recipients: parcel.recipients.iter().map(|(index, _)| *index).collect(),

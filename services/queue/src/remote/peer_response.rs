@@ -114,6 +114,7 @@ mod tests {
             prefetched: None,
             passage_fields: String::new(),
             split_fields: String::new(),
+            own_route: String::new(),
             options: Default::default(),
             past: Default::default(),
             started: Default::default(),

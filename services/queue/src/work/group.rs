@@ -169,7 +169,7 @@ pub(crate) fn groups(
 ) -> Vec<Group> {
     let mut local: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     // Addresses that need SMTPUTF8 go by themselves: a server without it would get none of the others.
-    // So do those at an old server, and those that it has returned.
+    // So do those with a route of their own, those at an old server, and those that it has returned.
     // A transaction has one envelope sender, and names only the addresses that lead to all its recipients.
     // An old server gets them together, so that it can deliver once to each mailbox.
     let mut remote: BTreeMap<_, Vec<u32>> = BTreeMap::new();
@@ -202,6 +202,7 @@ pub(crate) fn groups(
                     address.domain().clone(),
                     address.needs_smtputf8(),
                     state.next_hop.as_str(),
+                    recipient.has_route.then_some(&recipient.address),
                     recipient
                         .split
                         .map(|leg| (leg.looped, recipient.own().spam.is_empty())),
@@ -284,6 +285,7 @@ mod tests {
             split: None,
             via: Vec::new(),
             overrides: None,
+            has_route: false,
         };
         let state = |(index, &(status, next_attempt_ms)): (usize, &(RecipientStatus, u64))| {
             RecipientState {
@@ -402,6 +404,18 @@ mod tests {
             let treated: Vec<u32> = treated.flat_map(Group::recipients).copied().collect();
             assert_eq!(treated, expected, "{days} days");
         }
+    }
+
+    #[test]
+    fn an_address_with_a_route_goes_alone() {
+        let to = ["a@far.test", "b@far.test", "c@far.test", "d@far.test"].map(|it| (it, 0));
+        let mut letter = letter(&to, &[(RecipientStatus::Pending, 0); 4]);
+        for recipient in &mut letter.envelope.as_mut().unwrap().recipients[1..3] {
+            recipient.has_route = true;
+        }
+        let groups = groups(&letter, 0, 100, &BTreeSet::new());
+        let recipients: Vec<&[u32]> = groups.iter().map(Group::recipients).collect();
+        assert_eq!(recipients, [&[0, 3][..], &[1], &[2]]);
     }
 
     /// They came back with the one that a server without SMTPUTF8 cannot have.

@@ -129,6 +129,7 @@ impl MemoryStore {
                 notify: None,
                 held: Vec::new(),
                 overrides: None,
+                has_route: false,
                 split: text.ends_with("@split.example").then(SplitLeg::default),
             }
         };
@@ -637,6 +638,7 @@ impl Routing for MemoryRouting {
             split: None,
             via: Vec::new(),
             overrides: None,
+            has_route: false,
         };
         match address {
             "nobody@example.org" => Ok(Err(Reply::new(

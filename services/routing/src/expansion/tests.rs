@@ -58,6 +58,8 @@ impl Directory {
             return LookupResponse {
                 organisation: String::new(),
                 split: None,
+                send_only: false,
+                domain_senders: Vec::new(),
                 stale: false,
                 domain_is_local: true,
                 entry: oldest.map(Entry::Account),
@@ -67,6 +69,8 @@ impl Directory {
         LookupResponse {
             organisation: String::new(),
             split: None,
+            send_only: false,
+            domain_senders: Vec::new(),
             stale: false,
             domain_is_local,
             entry: self.0.get(address).cloned(),
@@ -463,5 +467,67 @@ fn an_address_that_the_old_server_refuses_is_a_dead_target() {
     ] {
         assert_eq!(resolve(to, ""), gone, "{to}");
         assert_eq!(resolve(to, gone), expected, "{to}");
+    }
+}
+
+/// As `resolve_with`, where `has_route` is shown as `*`.
+fn resolve_elsewhere(to: &str, relay: Relay, send_only: bool) -> String {
+    let routes = [
+        "bob@example.org=h:25",
+        "rt@example.org=h:25",
+        "x@far.test=h:25",
+    ];
+    let routes = Transports::parse(routes).expect("routes");
+    let (rules, directory) = (rules(), directory());
+    let mut expansion = Expansion::new(&rules, &to.parse().expect("recipient"), relay);
+    expansion.routes = Some(&routes);
+    loop {
+        match expansion.step() {
+            Step::Lookup(address) => {
+                let mut found = directory.lookup(&address);
+                found.send_only = send_only && found.domain_is_local;
+                expansion.answer(found);
+            }
+            Step::Refused(reply) => return reply.code().to_string(),
+            Step::Targets(targets) => {
+                let show = |it: &Target| match (it.local, it.has_route) {
+                    (Some(local), _) => local.account.to_string(),
+                    (None, true) => format!("{}*", it.address),
+                    (None, false) => it.address.clone(),
+                };
+                return Vec::from_iter(targets.iter().map(show)).join(" ");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_route_takes_a_hosted_address_from_anyone_and_opens_no_relay() {
+    for (to, relay, expected) in [
+        ("rt+1@example.org", Relay::Denied, "rt+1@example.org*"),
+        ("bob@example.org", Relay::Denied, "bob@example.org*"),
+        ("team@example.org", Relay::Denied, "1 bob@example.org*"),
+        ("x@far.test", Relay::Denied, "550"),
+        ("x@far.test", Relay::Allowed, "x@far.test*"),
+    ] {
+        assert_eq!(resolve_elsewhere(to, relay, false), expected, "{to}");
+    }
+}
+
+#[test]
+fn a_send_only_domain_is_a_remote_one() {
+    for (name, mark) in [
+        ("alice", ""),
+        ("team", ""),
+        ("nobody", ""),
+        ("postmaster", ""),
+        ("rt", "*"),
+    ] {
+        let to = format!("{name}@example.org");
+        assert_eq!(resolve_elsewhere(&to, Relay::Denied, true), "550", "{to}");
+        assert_eq!(
+            resolve_elsewhere(&to, Relay::Allowed, true),
+            format!("{to}{mark}")
+        );
     }
 }

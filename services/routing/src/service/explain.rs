@@ -10,7 +10,7 @@ use super::{Findings, RoutingService, Source};
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
 use crate::expansion::explanation::{Line, MAX_STEPS};
-use crate::expansion::{Expansion, Relay, Step};
+use crate::expansion::{Relay, Step};
 use crate::transport::NextHop;
 
 /// The lines of one expansion and its refusal, moved down to `depth`.
@@ -114,7 +114,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                     continue;
                 };
                 let recipient = Recipient::Address(address);
-                let mut expansion = Expansion::new(&self.rules, &recipient, Relay::Allowed);
+                let mut expansion = self.expansion(&recipient, Relay::Allowed);
                 expansion.explain(request);
                 expansion.answer(answer);
                 let (end, found) = self.finish(expansion, 0).await?;
@@ -141,7 +141,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             port: it.port,
         });
         let (hop, otherwise) = match step.kind.as_str() {
-            "remote" => (smart.as_ref().or(routes.find(domain)), "MX"),
+            "remote" => {
+                let own = routes.find_address(&address).map(|(hop, _)| hop);
+                (own.or(smart.as_ref()).or(routes.find(domain)), "MX")
+            }
             "old-server" => (self.old_server(domain), "no route"),
             _ => return None,
         };

@@ -13,7 +13,7 @@ use super::RoutingService;
 use super::blocks::Blocks;
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
-use crate::expansion::{Expansion, Relay, Step};
+use crate::expansion::{Relay, Step};
 
 /// A page ends once forwarding has raised its targets above this number.
 const PAGE_TARGETS: usize = 2_000;
@@ -69,8 +69,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             {
                 inner.set_senders(GroupSenders::Anyone);
             }
-            let mut expansion =
-                Expansion::new(&self.rules, &Recipient::Address(address), Relay::Allowed);
+            let mut expansion = self.expansion(&Recipient::Address(address), Relay::Allowed);
             expansion.set_sender(principals.clone());
             expansion.handover.clone_from(&handover);
             expansion.passage.clone_from(&passage);

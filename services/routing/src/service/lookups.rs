@@ -55,6 +55,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             }
             let missing = || DirectoryUnavailable("a lookup has no answer".to_owned());
             let mut found = answers.get(&address).cloned().ok_or_else(missing)?;
+            if expansion.is_sent_on(&found) {
+                is_stale |= found.stale;
+                expansion.answer(found);
+                continue;
+            }
             blocks.apply(&self.directory, &mut expansion, &found).await;
             let is_group = matches!(found.entry, Some(Entry::Group(_)));
             if found.stale && is_unknown(&found) && (is_group || !expansion.is_at_tag()) {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use futures::future::poll_immediate;
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, SmartHost};
-use postino_proto::mail::v1::TlsOption;
+use postino_proto::mail::v1::{Recipient, TlsOption};
 use postino_proto::routing::v1::group_expansion_server::GroupExpansionServer;
 use postino_proto::routing::v1::outbound_server::{Outbound, OutboundServer};
 use postino_proto::routing::v1::routing_server::RoutingServer;
@@ -14,7 +14,7 @@ use postino_proto::routing::v1::{
     find_route_response,
 };
 use postino_telemetry::{Registry, in_current_role};
-use postino_types::{Domain, EnhancedStatus, Flow, Reply};
+use postino_types::{Domain, EmailAddress, EnhancedStatus, Flow, Reply};
 use tonic::{Request, Response, Status};
 use tracing::Instrument as _;
 
@@ -79,6 +79,41 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             route.hops.iter_mut().for_each(|hop| hop.lmtp = true);
         }
         Ok(route)
+    }
+
+    /// The route of an address's own entry, or else that of its domain.
+    pub(super) async fn route_of(
+        &self,
+        address: &EmailAddress,
+        sender: Option<&Domain>,
+        tls: TlsOption,
+    ) -> Result<Route, Reply> {
+        let Some((hop, is_lmtp)) = self.planner.transports().find_address(address) else {
+            return self.route(address.domain(), sender, tls).await;
+        };
+        let mut route = self.route_to(address.domain(), hop, tls).await?;
+        route.hops.iter_mut().for_each(|hop| hop.lmtp = is_lmtp);
+        Ok(route)
+    }
+
+    /// The route of a recipient that had an entry when it was accepted. Without one, a hosted address waits:
+    /// its MX records would lead back here, and this process may only have the older settings.
+    async fn own_route(
+        &self,
+        address: &str,
+        sender: Option<&Domain>,
+        tls: TlsOption,
+    ) -> Result<Route, Reply> {
+        let address = address.parse::<EmailAddress>();
+        let address = address.map_err(|error| bad_address(&error.to_string()))?;
+        if self.planner.transports().find_address(&address).is_none() {
+            let found = self.directory.lookup(&address.folded()).await;
+            if !found.is_ok_and(|it| !it.domain_is_local || it.send_only) {
+                let text = format!("routing.routes has no entry for {address}");
+                return Err(Reply::new(451, EnhancedStatus::temporary(4, 4), text));
+            }
+        }
+        self.route_of(&address, sender, tls).await
     }
 
     async fn route_by_settings(
@@ -244,6 +279,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         let route = match request.domain.parse::<Domain>() {
             Ok(domain) if request.next_hop == postino_proto::split::OLD_SERVER => {
                 Box::pin(self.old_route(&domain, request.tls())).await
+            }
+            Ok(_) if request.next_hop.starts_with(Recipient::OWN_ROUTE) => {
+                let address = &request.next_hop[Recipient::OWN_ROUTE.len()..];
+                Box::pin(self.own_route(address, sender.as_ref(), request.tls())).await
             }
             Ok(domain) if !request.next_hop.is_empty() => {
                 Box::pin(self.reroute(&domain, &request.next_hop, request.tls())).await

@@ -49,12 +49,16 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             }
             _ => return self.expand(recipient, relay, sender, source).await,
         };
+        let domain = format!("@{}", address.domain());
+        if self.directory.lookup(&domain).await?.send_only {
+            return self.expand(recipient, relay, sender, source).await;
+        }
         let (step, found) = self
             .expand(recipient, Relay::Allowed, sender, source)
             .await?;
         if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed() && !t.is_hosted()))
         {
-            let route = self.route(address.domain(), None, TlsOption::Unspecified);
+            let route = self.route_of(address, None, TlsOption::Unspecified);
             let asker = self.askers.join(address.domain().as_str(), Flow::default());
             let route = asker.run(Box::pin(route));
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {

@@ -37,6 +37,8 @@ impl Directory for Entries {
         Ok(LookupResponse {
             organisation: String::new(),
             split: None,
+            send_only: false,
+            domain_senders: Vec::new(),
             stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,

@@ -147,6 +147,13 @@ impl Plan {
         plan
     }
 
+    /// The plan of a domain that may be send-only.
+    #[must_use]
+    pub fn with_send_only(mut self, is_send_only: bool) -> Self {
+        self.receives &= !is_send_only;
+        self
+    }
+
     /// Replaces the standard listeners by the cluster's. A flag keeps one that the cluster lacks.
     fn take_listeners(&mut self, deployment: Deployment, flags: &Overrides) {
         let flag = |listener: &PublicListener| match listener.name.trim_end_matches('s') {

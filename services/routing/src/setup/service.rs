@@ -70,7 +70,7 @@ impl ZoneService {
             hostname,
             ..Overrides::default()
         };
-        Ok(Plan::new(&domain, details.keys, &cluster, &flags))
+        Ok(Plan::new(&domain, details.keys, &cluster, &flags).with_send_only(details.send_only))
     }
 
     /// Each check has a new resolver, so that no cached answer hides a record that was just published.

@@ -128,12 +128,28 @@ pub struct StoreAdded {
     /// Whether an empty store asks to join although no entry of its `join` resolves to its own address
     /// and port. If false, such a store waits for `postino cluster join` or a restore.
     pub join_unlisted: bool,
+    /// Maximum redirects of one Sieve script for one message, up to 100. A script with more sends none,
+    /// and the message is kept.
+    pub sieve_max_redirects: u32,
+}
+
+impl StoreAdded {
+    /// Checks what the types cannot.
+    pub fn check(&self) -> Result<(), postino_config::SettingError> {
+        // One commit spools all of them.
+        let rule = (
+            self.sieve_max_redirects <= 100,
+            "sieve_max_redirects must be at most 100",
+        );
+        postino_config::check("store", &[rule])
+    }
 }
 
 impl Default for StoreAdded {
     fn default() -> Self {
         Self {
             join_unlisted: true,
+            sieve_max_redirects: 4,
         }
     }
 }

@@ -9,7 +9,7 @@ use postino_store_request::lookup::account_entry;
 use postino_store_request::outside;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{
-    Flow, Rows, addresses, domain_limits, groups, last_u64, organisations, split,
+    Flow, Rows, addresses, domain_limits, domain_sending, groups, last_u64, organisations, split,
 };
 use postino_types::ShardId;
 use tokio::time::Instant;
@@ -119,10 +119,9 @@ fn lookup(
         let id = oldest.as_ref().map_or(0, |entry| entry.account);
         return Ok(LookupResponse {
             organisation: organisations::of_principal(rows, space, id)?,
-            stale: false,
             domain_is_local: true,
             entry: oldest.map(Entry::Account),
-            split: None,
+            ..LookupResponse::default()
         });
     }
     let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;
@@ -160,8 +159,14 @@ fn lookup(
             None => groups::find(rows, space, account)?.map(|it| Entry::Group(it.into_answer())),
         },
     };
+    let sending = domain_sending::covering(rows, space, (domain, &alias_of))?;
     Ok(LookupResponse {
         organisation: organisations::of_domain(rows, space, domain)?,
+        send_only: sending.send_only,
+        domain_senders: match local_part {
+            "" => sending.senders,
+            _ => Vec::new(),
+        },
         stale: false,
         domain_is_local: true,
         entry,

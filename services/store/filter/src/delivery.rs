@@ -311,6 +311,7 @@ impl FilterService {
             is_spoofed,
             has_separate_replies: false,
             questions: Questions::default(),
+            limits: self.limits,
             hourly_limit: self.config.sieve_hourly_limit,
             mailbox_limit: self.config.mailbox_limit,
             now_ms: now_ms(),

@@ -69,6 +69,7 @@ pub(super) struct Delivery {
     /// Whether the shard stores each reply and notification as a body of its own.
     pub(super) has_separate_replies: bool,
     pub(super) questions: Questions,
+    pub(super) limits: Limits,
     pub(super) hourly_limit: u32,
     pub(super) mailbox_limit: u32,
     pub(super) now_ms: u64,
@@ -173,7 +174,7 @@ impl Delivery {
             sent_by.is_some_and(|it| it.account == job.account && !it.redirected_by.is_empty());
         let (mut evaluation, mut error) = match is_returned {
             true => (kept(), None),
-            false => run(job, &own, &message, &environment, pace),
+            false => run(job, &own, &message, &environment, pace, self.limits),
         };
         if pace == Pace::Quick && error.is_some() {
             return Ok(None);
@@ -185,7 +186,7 @@ impl Delivery {
                 whole: Some(&whole),
                 ..message
             };
-            (evaluation, error) = run(job, &own, &message, &environment, pace);
+            (evaluation, error) = run(job, &own, &message, &environment, pace, self.limits);
         }
         let tagged = job
             .is_tagged
@@ -255,6 +256,7 @@ fn run(
     message: &Message<'_>,
     environment: &Environment<'_>,
     pace: Pace,
+    mut limits: Limits,
 ) -> (Evaluation, Option<String>) {
     let domain = job.domain.as_deref();
     let order = [
@@ -271,7 +273,6 @@ fn run(
             })
         })
         .collect();
-    let mut limits = Limits::default();
     if pace == Pace::Quick {
         limits.steps = QUICK_STEPS;
     }
@@ -333,8 +334,14 @@ mod tests {
         own.active.push_str("main");
         let message = Message::new(b"Subject: a\r\n\r\n", "ann@remote.test", "bob@example.org");
         let environment = Environment::new(0, &NoAccount);
-        let (Evaluation { outcome, .. }, error) =
-            run(&job(), &own, &message, &environment, Pace::Slow);
+        let (Evaluation { outcome, .. }, error) = run(
+            &job(),
+            &own,
+            &message,
+            &environment,
+            Pace::Slow,
+            Limits::default(),
+        );
         let effects = outcome.actions.iter().map(|it| it.effect.to_string());
         let effects: Vec<String> = effects.collect();
         assert_eq!(effects, [r#"fileinto "Before""#, r#"fileinto "After""#]);
@@ -365,6 +372,7 @@ mod tests {
             is_spoofed: false,
             has_separate_replies: true,
             questions: Questions::default(),
+            limits: Limits::default(),
             hourly_limit: 0,
             mailbox_limit: 0,
             now_ms: 1_000,

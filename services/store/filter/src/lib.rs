@@ -72,6 +72,7 @@ pub struct FilterService {
     /// Reaches the shards that other nodes lead.
     everywhere: StoreClient,
     sieve: Arc<Library>,
+    limits: Limits,
     recorded: submission::Recorded,
     audit: UserAudit,
 }
@@ -85,8 +86,17 @@ impl FilterService {
             shards,
             everywhere,
             sieve: Arc::default(),
+            limits: Limits::default(),
             recorded: submission::recorded(),
         }
+    }
+
+    /// Sets the most redirects of a script; `None`: the default.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_redirects(mut self, redirects: Option<u32>) -> Self {
+        self.limits = redirects.map_or_else(Limits::default, Limits::with_redirects);
+        self
     }
 
     /// Adds `Scripts` and `Senders`. The admin services add `Sieve`, behind the audit log.

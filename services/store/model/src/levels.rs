@@ -152,6 +152,11 @@ const GROUP_RENAMES: u32 = 10;
 const DOMAIN_SETS: u32 = 10;
 /// The level that brings mail flow rules.
 const RULE_LISTS: u32 = 10;
+/// The level that brings send-only domains, and send-as for a whole domain.
+const DOMAIN_SENDING: u32 = 13;
+/// The level at which a rule can remove header fields and set the sender.
+#[doc(hidden)]
+pub const REWRITING_RULES: u32 = 13;
 /// The level that brings restorable groups, groups without an address, and a directory's sender policies.
 #[doc(hidden)]
 pub const SOURCE_GROUPS: u32 = 10;
@@ -527,7 +532,14 @@ fn own_level(kind: &Kind) -> u32 {
         Kind::SetSplit(_) | Kind::SwitchAccounts(_) => SPLIT_DELIVERY,
         Kind::SetAccountKind(_) => DEPARTURES,
         Kind::SetOrganisation(_) => DOMAIN_SETS,
-        Kind::SetRules(_) => RULE_LISTS,
+        Kind::SetRules(it) => {
+            let mut rules = it.list.iter().flat_map(|list| &list.rules);
+            highest(
+                RULE_LISTS,
+                &[(rules.any(|rule| rule.rewrites()), REWRITING_RULES)],
+            )
+        }
+        Kind::SetDomainSending(_) => DOMAIN_SENDING,
         Kind::SetAdoption(_) => ADOPTIONS,
         Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
         Kind::RestoreKept(_)
@@ -810,6 +822,15 @@ mod tests {
                 assert_eq!(needed(&moved), first.2.max(second.2), "{moved:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_rule_that_an_older_store_would_truncate_needs_level_13() {
+        let mut rule = postino_proto::mail::v1::Rule::default();
+        rule.actions.get_or_insert_default().set_sender = "a@b.test".to_owned();
+        let mut command = proto::SetRulesCommand::default();
+        command.list.get_or_insert_default().rules.push(rule);
+        assert_eq!(needed(&Kind::SetRules(command)), 13);
     }
 
     #[test]

@@ -92,6 +92,8 @@ impl DirectoryChanges {
         let scripts = crate::model::records::name(RecordKind::Sieve.into(), "");
         let splits = crate::model::split::record_key("");
         let splits = crate::model::records::name(RecordKind::Cluster.into(), &splits);
+        let sending = crate::model::domain_sending::record_key("");
+        let sending = crate::model::records::name(RecordKind::Cluster.into(), &sending);
         let (mut has_principals, mut written) = (false, Vec::new());
         for (key, value) in writes {
             has_principals |= matches!(key.get(skip), Some(&(ACCOUNT | GROUP)));
@@ -136,6 +138,7 @@ impl DirectoryChanges {
                 // A domain's scripts also say whether its accounts may forward to outside addresses.
                 [RECORD, name @ ..] if name.starts_with(&scripts) => all_changed = true,
                 [RECORD, name @ ..] if name.starts_with(&splits) => all_changed = true,
+                [RECORD, name @ ..] if name.starts_with(&sending) => all_changed = true,
                 [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
                 _ => {}
             }

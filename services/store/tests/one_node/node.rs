@@ -267,6 +267,7 @@ pub(crate) fn envelope(to: &[Option<Account>]) -> Envelope {
         split: None,
         via: Vec::new(),
         overrides: None,
+        has_route: false,
     };
     Envelope {
         reverse_path: "x@example.net".into(),

@@ -38,6 +38,9 @@ pub(crate) struct DomainDetails {
     /// Split delivery is on. Left out if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     split: bool,
+    /// It only sends: its mailboxes are on another server. Left out if false.
+    #[serde(rename = "sendOnly", skip_serializing_if = "std::ops::Not::not")]
+    send_only: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -231,6 +234,7 @@ pub(crate) async fn get_domain(Admin(admin): Admin, Named(name): Named) -> Reply
         keys: converted(details.keys),
         limits: details.limits.and_then(domain_limits::described),
         split: details.split,
+        send_only: details.send_only,
     }))
 }
 

@@ -54,6 +54,10 @@ pub(crate) struct MailRuleSettings {
     copy: Vec<String>,
     /// As "Name: value".
     set_headers: Vec<String>,
+    /// Names of header fields.
+    remove_headers: Vec<String>,
+    /// Replaces the envelope sender and the address in From of a hosted sender.
+    set_sender: Option<String>,
     tag: Option<String>,
     /// {name} and {address} stand for the sender's.
     footer: Option<String>,
@@ -159,6 +163,8 @@ impl From<Rule> for MailRule {
             quarantine_days: then.quarantine.map(|it| it.days).filter(|it| *it > 0),
             copy: texts(then.copy),
             set_headers: then.set_headers.iter().map(RuleHeader::line).collect(),
+            remove_headers: then.remove_headers,
+            set_sender: text(then.set_sender),
             tag: text(then.tag),
             footer: text(footer.text),
             footer_html: text(footer.html),
@@ -210,6 +216,8 @@ impl MailRuleSettings {
             quarantine: (self.quarantine || days > 0).then_some(RuleQuarantine { days }),
             copy: addresses(&self.copy),
             set_headers: headers(&self.set_headers),
+            remove_headers: self.remove_headers,
+            set_sender: self.set_sender.unwrap_or_default(),
             tag: self.tag.unwrap_or_default(),
             footer: Some(footer).filter(|it| *it != RuleFooter::default()),
             stop: self.stop,

@@ -42,6 +42,7 @@ pub(crate) struct Shared {
     pub(crate) logins: Logins,
     pub(crate) ingress: IngressClient,
     pub(crate) message_size: u64,
+    pub(crate) sieve_redirects: usize,
     pub(crate) copies: Copies,
     /// `None` if `web.egress.enabled` is false.
     pub(crate) outside: Option<Outside>,
@@ -91,6 +92,7 @@ pub fn router_with(
         logins: surroundings.logins,
         ingress: surroundings.ingress,
         message_size: surroundings.message_size,
+        sieve_redirects: config.sieve_limits().redirects,
         copies: surroundings.copies,
         indexes: Indexes::new(usize::try_from(config.index_memory.get()).unwrap_or(usize::MAX)),
         address_books: AddressBooks::default(),

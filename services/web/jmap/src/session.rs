@@ -144,7 +144,12 @@ pub(crate) async fn shared_account(
 /// which never changes.
 pub(crate) fn state(server: &Server, caller: &Caller, owners: &SharedWith) -> String {
     let version = env!("CARGO_PKG_VERSION");
-    let inputs = format!("{version} {} {}", server.message_size, caller.address());
+    let inputs = format!(
+        "{version} {} {} {}",
+        server.message_size,
+        server.sieve_redirects,
+        caller.address()
+    );
     let mut inputs = inputs.into_bytes();
     inputs.extend(owners.owners.iter().flat_map(|it| it.encode_to_vec()));
     blake3::hash(&inputs).to_hex()[..16].to_owned()
@@ -204,7 +209,7 @@ fn account_capabilities(server: &Server, caller: &Caller) -> Value {
             "maxSizeScriptName": MAX_SCRIPT_NAME * 4,
             "maxSizeScript": MAX_SCRIPT_BYTES,
             "maxNumberScripts": MAX_SCRIPTS,
-            "maxNumberRedirects": postino_sieve::Limits::default().redirects,
+            "maxNumberRedirects": server.sieve_redirects,
             "sieveExtensions": postino_sieve::EXTENSIONS,
             "notificationMethods": ["mailto"],
             "externalLists": null,

@@ -4,6 +4,7 @@ mod directory;
 mod lmtp;
 mod relay_domains;
 mod relay_listener;
+mod sending;
 
 use std::net::SocketAddr;
 

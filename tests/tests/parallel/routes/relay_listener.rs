@@ -11,16 +11,24 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::routes::{FAR, SENDER, rcpt, text};
+use crate::routes::{FAR, SENDER, rcpt, sending, text};
 
 const APP: &str = "app@example.org";
 
 #[tokio::test]
 async fn an_application_sends_signed_mail_from_the_listed_domains_only() -> Result<()> {
     let postfix = Postfix::start("remote.test").await?;
+    let tickets = Postfix::start("example.org").await?;
     let postino = Postino::builder()
         .arguments(["--route", &format!("remote.test={}", postfix.address())])
-        .set("ingress.relay.networks", "127.0.0.1/32")
+        .arguments([
+            "--route",
+            &format!("{}={}", sending::ROUTED, tickets.address()),
+        ])
+        .set("routing.relay_domains", ".test")
+        .set("ingress.relay.networks", "127.0.0.1/32,127.0.0.3/32")
+        .set("ingress.relay.any_sender", "127.0.0.2/31")
+        .set("ingress.relay.starttls", false)
         .set("ingress.lmtp.networks", "127.0.0.1/32")
         .start()
         .await?;
@@ -53,13 +61,28 @@ async fn an_application_sends_signed_mail_from_the_listed_domains_only() -> Resu
     );
     assert!(!arrived.contains("hidden@"), "{arrived}");
 
-    assert_eq!(rcpt(postino.smtp(), FAR).await?, 550);
+    assert_eq!(rcpt(postino.smtp(), "far@remote.example").await?, 550);
+    let offer = client.expect("EHLO app.test", 250).await?.text();
+    assert!(!offer.contains("STARTTLS"), "{offer}");
+    assert_ne!(client.command("STARTTLS").await?.code, 220);
+    let mut outsider = Smtp::connect(postino.smtp()).await?;
+    assert!(
+        outsider
+            .expect("EHLO far.test", 250)
+            .await?
+            .text()
+            .contains("STARTTLS")
+    );
     for listener in ["relay", "lmtp"] {
         let unlisted = Smtp::connect_from([127, 0, 0, 2].into(), postino.address(listener)).await;
         let refusal = unlisted.err().map(|error| error.to_string());
         assert!(refusal.is_some_and(|why| why.contains("554")), "{listener}");
     }
-    Ok(())
+    sending::an_old_server_hands_over_its_queue(&postino, &postfix).await?;
+    sending::an_address_has_its_own_route(&postino, &tickets).await?;
+    sending::a_send_only_domain_is_signed_and_remote(&postino, &postfix).await?;
+    sending::one_login_sends_for_a_domain(&postino, &postfix).await?;
+    sending::rules_rewrite_before_signing(&postino, &postfix).await
 }
 
 #[tokio::test]
@@ -91,6 +114,10 @@ async fn the_listeners_need_their_limits() -> Result<()> {
             "ingress.relay.sender_domains",
         ),
         (&["listen.lmtp=127.0.0.1:0"], "ingress.lmtp.networks"),
+        (
+            &["ingress.relay.any_sender=0.0.0.0/0"],
+            "ingress.relay.any_sender",
+        ),
     ] {
         let mut arguments = vec!["config", "check"];
         arguments.extend(settings.iter().flat_map(|setting| ["--set", setting]));
@@ -101,5 +128,20 @@ async fn the_listeners_need_their_limits() -> Result<()> {
             output.stderr
         );
     }
+    let twice = run(
+        &binary,
+        &[
+            "config",
+            "check",
+            "--set",
+            "routing.routes=*=a.test:25,*=b.test:25",
+        ],
+    )
+    .await?;
+    assert!(
+        twice.code == 0 && twice.stderr.contains("two entries for *"),
+        "{}",
+        twice.stderr
+    );
     Ok(())
 }

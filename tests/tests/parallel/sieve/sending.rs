@@ -135,7 +135,8 @@ async fn a_redirect_uses_srs_and_stops_at_a_loop_or_the_limit() -> Result<()> {
 
 #[tokio::test]
 async fn accounts_that_redirect_to_each_other_keep_one_copy() -> Result<()> {
-    let server = Server::start(Postino::builder().set("quota.warn_at", "[]")).await?;
+    let builder = Postino::builder().set("store.sieve_max_redirects", 5);
+    let server = Server::start(builder.set("quota.warn_at", "[]")).await?;
     server
         .activate(ALICE, &format!("redirect \"{BOB}\";"))
         .await?;
@@ -205,6 +206,20 @@ async fn spam_causes_no_reply_redirect_or_bounce() -> Result<()> {
     assert_eq!(server.subjects(BOB, "Junk").await?, ["spam"]);
     assert_eq!(server.subjects(BOB, "INBOX").await?, [""; 0]);
     assert_eq!(server.subjects(ALICE, "Junk").await?, [""; 0]);
+
+    server.activate(BOB, "keep;").await?;
+    for (count, kept) in [(5, 0), (6, 1)] {
+        let redirects = (0..count).map(|it| format!("redirect \"bob+{it}@example.org\";"));
+        server
+            .activate(ALICE, &String::from_iter(redirects))
+            .await?;
+        server
+            .send(&[ALICE], &format!("{count} redirects"), TEXT)
+            .await?;
+        assert_eq!(server.messages(ALICE, "INBOX").await?.len(), kept);
+    }
+    let subjects = server.subjects(BOB, "INBOX").await?;
+    assert_eq!(subjects.last().map(String::as_str), Some("5 redirects"));
     Ok(())
 }
 

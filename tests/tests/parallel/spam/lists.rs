@@ -107,6 +107,9 @@ async fn names_have_weights_and_lists_override_them() -> Result<()> {
         &v6,
         "mail.a.test. AAAA 2001:db8::1",
         "2.2.0.192.in-addr.arpa. PTR mail.a.test.",
+        SENDER_MX,
+        "b.test. A 192.0.2.80",
+        "null.test. MX 0 .",
     ];
     let dns = Dns::start(&[&RECORDS[..], &more].concat()).await?;
     let builder = server(&dns)
@@ -116,7 +119,8 @@ async fn names_have_weights_and_lists_override_them() -> Result<()> {
         .set("ingress.spam.allow_networks", "192.0.2.129/32")
         .set("ingress.spam.deny_networks", "192.0.2.128/25,127.0.0.0/8")
         .set("ingress.spam.allow_senders", "friend@b.test")
-        .set("ingress.spam.deny_senders", "b.test");
+        .set("ingress.spam.deny_senders", "b.test")
+        .set("inbound.reject_unknown_sender_domain", true);
     let postino = start(builder).await?;
     for (client, helo, from, subject, code) in [
         (CLIENT, HELO, SENDER, "clean", 250),
@@ -145,6 +149,18 @@ async fn names_have_weights_and_lists_override_them() -> Result<()> {
     ] {
         let reply = send(&postino, client, helo, from, subject).await?;
         assert_eq!(reply.code, code, "{subject}: {reply:?}");
+    }
+    for (client, from, to, status) in [
+        (CLIENT, "x@absent.test", ALICE, "4.1.8"),
+        (CLIENT, "x@null.test", ALICE, "4.1.8"),
+        (CLIENT, "x@absent.test", "postmaster@example.org", "2.1.5"),
+        (CLIENT, "x@example.org", ALICE, "2.1.5"),
+        ("192.0.2.129", "x@absent.test", ALICE, "2.1.5"),
+    ] {
+        let mut smtp = connect(&postino, client, HELO).await?;
+        smtp.expect(&format!("MAIL FROM:<{from}>"), 250).await?;
+        let reply = smtp.command(&format!("RCPT TO:<{to}>")).await?;
+        assert!(reply.text().contains(status), "{from} {to}: {reply:?}");
     }
     // The user's network is denied.
     let own = message(ALICE, "user", "", "Hello\r\n");

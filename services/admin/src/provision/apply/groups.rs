@@ -80,6 +80,7 @@ pub(super) struct Directory<'a> {
     planner: &'a Planner<'a>,
     /// The file's aliases.
     aliases: HashMap<String, Vec<String>>,
+    /// The domains that have mailboxes on another server.
     split: HashSet<String>,
 }
 
@@ -91,7 +92,7 @@ impl<'a> Directory<'a> {
                 Change::Alias { targets } => {
                     aliases.insert(key(&step.name), targets.clone());
                 }
-                Change::Split => {
+                Change::Split | Change::SendOnly => {
                     split.insert(step.name.clone());
                 }
                 _ => {}

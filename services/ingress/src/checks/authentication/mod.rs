@@ -28,6 +28,7 @@ use tracing::{Instrument, Span, field::Empty};
 
 pub(crate) use counts::DmarcCounts;
 pub(super) use field::FIELD;
+pub(crate) use outsider::has_sent as is_from_outsider;
 pub(super) use parse::authserv_id;
 
 use super::{Check, Client, Edit, Mail, Message, Outcome, Pending, Stages, pass};

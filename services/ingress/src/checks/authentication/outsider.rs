@@ -22,7 +22,7 @@ const LOGINS: [&str; 6] = [
     "mapi",
 ];
 
-pub(super) fn has_sent(header: &[u8], config: &InboundConfig) -> bool {
+pub(crate) fn has_sent(header: &[u8], config: &InboundConfig) -> bool {
     let values = |name: &'static str| {
         let named = fields(header).filter(move |field| field.is(name));
         named.map(|field| String::from_utf8_lossy(&field.unfolded()).to_ascii_lowercase())

@@ -129,6 +129,8 @@ impl Node {
         LookupResponse {
             organisation: String::new(),
             split: None,
+            send_only: false,
+            domain_senders: Vec::new(),
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),

@@ -44,6 +44,8 @@ fn account(state: AccountState) -> LookupResponse {
     LookupResponse {
         organisation: String::new(),
         split: None,
+        send_only: false,
+        domain_senders: Vec::new(),
         stale: false,
         domain_is_local: true,
         entry: Some(Entry::Account(entry)),

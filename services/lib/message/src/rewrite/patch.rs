@@ -105,6 +105,12 @@ pub(super) fn spliced(patches: Vec<Patch>, header: &[u8], size: u64) -> Option<V
         bytes: header,
     };
     let mut segments = segments(top.bounded(patches), size);
+    start_with_literal(&mut segments, header)?;
+    Some(segments)
+}
+
+/// Turns the first line into a literal. `None` if the header does not have that line.
+pub(super) fn start_with_literal(segments: &mut Vec<Segment>, header: &[u8]) -> Option<()> {
     if let Some(&Segment::Range(first)) = segments.first() {
         let known = clip(header, first);
         let line = known.split_inclusive(|byte| *byte == b'\n').next()?;
@@ -114,7 +120,7 @@ pub(super) fn spliced(patches: Vec<Patch>, header: &[u8], size: u64) -> Option<V
             segments.insert(1, Segment::Range(rest));
         }
     }
-    Some(segments)
+    Some(())
 }
 
 /// The bytes of the segments. Ranges end where `original` does, so its header gives the new header.

@@ -165,7 +165,8 @@ impl Prepared {
         if !edits.footers.is_empty() {
             edits.sender_name.clone_from(&self.sender_name);
             let author = sender.author().map(|end| &end.address);
-            let address = author.unwrap_or(&self.sender.address);
+            let set = Some(&edits.sender).filter(|it| !it.is_empty());
+            let address = set.or(author).unwrap_or(&self.sender.address);
             edits.sender_address.clone_from(address);
         }
         (!crate::edits::is_empty(&edits)).then_some(edits)

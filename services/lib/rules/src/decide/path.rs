@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use postino_proto::mail::v1::{Edits, JournalLine, Path, Recipient, RuleDirection, ScriptOrigin};
 
-use crate::edits::{self, Reach};
+use crate::edits::{self, Allowance, Reach};
 use crate::journal::Reports;
 use crate::legs::{Leg, legs};
 use crate::message::Reading;
@@ -134,10 +134,10 @@ impl<'a> Evaluation<'a> {
                 let edits = self.applying.edits && to.group().is_none() && rule.has_edits();
                 if edits
                     && !self.applied.contains(&id)
-                    && let Some(reach) = self.reach(scope, leg, &ends)
-                    && reach.is_used_by(rule)
+                    && let Some(allowance) = self.allowance(scope, leg, &ends)
+                    && allowance.is_used_by(rule)
                 {
-                    edits::add(&mut finding.edits, rule, reach);
+                    edits::add(&mut finding.edits, rule, allowance);
                     self.note(rule, ids);
                 }
                 if rule.actions.stop && (rule.actions.copy.is_empty() || may_copy) {
@@ -215,6 +215,20 @@ impl<'a> Evaluation<'a> {
     }
 
     /// What a rule that matches this leg may change in the target's copy.
+    fn allowance(&self, scope: &Scope, leg: &Leg<'_>, ends: &[End<'_>]) -> Option<Allowance> {
+        let (_, hops) = ends.split_last()?;
+        let is_own = self.prepared.sender.ours && leg.direction != RuleDirection::Incoming;
+        let is_forwarded = leg.is_forwarded || hops.iter().any(|it| it.is_account);
+        // A domain's rule also sees the mail that colleagues in other domains send to it.
+        let author = self.sender.author().map_or("", |end| end.domain());
+        let is_in_scope = scope.domain.is_empty() || scope.domain == author;
+        Some(Allowance {
+            reach: self.reach(scope, leg, ends)?,
+            received: is_own,
+            sender: is_own && self.sender.is_replaceable && !is_forwarded && is_in_scope,
+        })
+    }
+
     fn reach(&self, scope: &Scope, leg: &Leg<'_>, ends: &[End<'_>]) -> Option<Reach> {
         let (target, is_global) = (ends.last()?, scope.domain.is_empty());
         let is_foreign = match leg.from.first() {

@@ -62,6 +62,8 @@ fn rule(action: &str, directions: &[RuleDirection], change: fn(&mut RuleConditio
         "copy" => actions.copy = addresses("archive@far.test"),
         "tag" => actions.tag = "[T]".into(),
         "header" => actions.set_headers = vec![header("X-Rule", "yes")],
+        "remove" => actions.remove_headers = vec!["X-Rule".into(), "received".into()],
+        "sender" => actions.set_sender = "new@a.test".into(),
         "footer" => {
             actions.footer = Some(RuleFooter {
                 text: action.into(),
@@ -190,6 +192,8 @@ fn shown(envelope: &Envelope, decision: &Decision) -> String {
         for field in &edits.fields {
             text += if field.keep_existing { ":add" } else { ":set" };
         }
+        text.extend(edits.removed.iter().map(|it| format!(":-{it}")));
+        text.extend((!edits.sender.is_empty()).then_some(":sender"));
         text.extend(edits.footers.iter().map(|it| format!(":{}", it.text)));
         text
     };
@@ -230,6 +234,73 @@ fn an_outsiders_mail_is_tagged_in_local_copies_only() {
             "carl@c.test alice@a.test = alice:tag",
         ],
     );
+}
+
+#[test]
+fn received_is_removed_only_from_own_mail_and_nothing_from_a_forwarded_outsiders() {
+    check(
+        &[always("a.test/remove")],
+        &[
+            "alice@a.test x@far.test bob@a.test = x:-X-Rule:-received bob:-X-Rule:-received",
+            "x@far.test alice@a.test alice@a.test>y@far.test = alice:-X-Rule y",
+            "carl@c.test alice@a.test = alice:-X-Rule",
+        ],
+    );
+    let own = "alice@a.test x@far.test";
+    for (rules, result) in [
+        (["header", "remove"], "x:-X-Rule:-received"),
+        (["remove", "header"], "x:set:-received"),
+    ] {
+        check(&rules.map(always), &[&format!("{own} = {result}")]);
+    }
+}
+
+#[test]
+fn only_a_hosted_senders_own_mail_gets_another_sender() {
+    for scope in ["sender", "a.test/sender"] {
+        check(
+            &[always(scope)],
+            &[
+                "alice@a.test x@far.test bob@a.test carl@c.test = x:sender bob:sender carl:sender",
+                "alice@a.test info@a.test>bob@a.test info@a.test>y@far.test = bob:sender y",
+                "alice@a.test bob@a.test!>dan@b.test bob@a.test!>y@far.test = dan y",
+                "x@far.test alice@a.test alice@a.test>y@far.test = alice y",
+                "x@a.test alice@a.test y@far.test = alice y",
+            ],
+        );
+    }
+    check(
+        &[always("a.test/sender")],
+        &["dan@b.test alice@a.test = alice"],
+    );
+    fn application(it: &mut Envelope) -> &mut Origin {
+        author(it, "root@host.internal", false);
+        it.origin.insert(Origin {
+            relay_listener: true,
+            ..Origin::default()
+        })
+    }
+    type Change = fn(&mut Envelope);
+    let cases: [(&str, Change); 5] = [
+        ("x:sender", |it| application(it).mailing_list = false),
+        ("x", |it| application(it).mailing_list = true),
+        ("x", |it| it.reverse_path.clear()),
+        ("x", |it| author(it, "y@far.test", true)),
+        ("x", |it| {
+            it.script = Some(ScriptOrigin {
+                account: 2,
+                address: "bob@a.test".into(),
+                redirected_by: vec!["bob@a.test".into()],
+                ..ScriptOrigin::default()
+            });
+        }),
+    ];
+    for (number, (expected, change)) in cases.into_iter().enumerate() {
+        let mut envelope = envelope("alice@a.test", &["x@far.test"]);
+        change(&mut envelope);
+        let found = at(Stage::Arrival, &[always("sender")], &mut envelope);
+        assert_eq!(found, expected, "{number}");
+    }
 }
 
 #[test]

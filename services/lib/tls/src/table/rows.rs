@@ -248,6 +248,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Split/SetSplit", &[ADMIN, STORE]),
     ("/postino.admin.v1.Split/CheckSplit", &[ADMIN, STORE]),
     ("/postino.admin.v1.Split/SwitchAccounts", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Split/SetSendOnly", &[ADMIN, STORE]),
     ("/postino.admin.v1.Sso/AddProvider", &[ADMIN, STORE]),
     ("/postino.admin.v1.Sso/RemoveProvider", &[ADMIN, STORE]),
     ("/postino.admin.v1.Sso/ListProviders", &[ADMIN, STORE]),

@@ -43,6 +43,8 @@ impl Members {
         LookupResponse {
             organisation: String::new(),
             split: None,
+            send_only: false,
+            domain_senders: Vec::new(),
             domain_is_local: address.ends_with(".test"),
             entry,
             stale: self.stale,

@@ -1,15 +1,16 @@
-//! `Split`: operators turn split delivery on and off, and switch accounts.
+//! `Split`: operators turn split delivery on and off, switch accounts, and make domains send-only.
 
 use postino_client::Channel;
 use postino_proto::admin::v1::split_client::SplitClient;
 use postino_proto::admin::v1::split_server::Split;
 use postino_proto::admin::v1::{
-    SetSplitRequest, SetSplitResponse, SwitchAccountsRequest, SwitchAccountsResponse,
+    SetSendOnlyRequest, SetSendOnlyResponse, SetSplitRequest, SetSplitResponse,
+    SwitchAccountsRequest, SwitchAccountsResponse,
 };
 use postino_proto::routing::v1::{OldServer, ProbeOldServerRequest};
 use postino_proto::split::MAX_SWITCHED;
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{SetSplitCommand, SwitchAccountsCommand};
+use postino_proto::store::v1::{SetDomainSendingCommand, SetSplitCommand, SwitchAccountsCommand};
 use postino_store_cluster::control_or_forward;
 use postino_store_request::lookup::{existing_domain, find_account, in_force};
 use tonic::{Request, Response, Status};
@@ -53,6 +54,22 @@ impl Split for PeopleAdmin {
         self.control(&group, command).await?;
         in_force().await;
         Ok(Response::new(SetSplitResponse {}))
+    }
+
+    async fn set_send_only(
+        &self,
+        request: Request<SetSendOnlyRequest>,
+    ) -> Result<Response<SetSendOnlyResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, split_at.set_send_only);
+        let command = SetDomainSendingCommand {
+            domain: existing_domain(&self.shards, &group, &request.domain).await?,
+            send_only: Some(request.on),
+            ..SetDomainSendingCommand::default()
+        };
+        self.control(&group, Kind::SetDomainSending(command))
+            .await?;
+        in_force().await;
+        Ok(Response::new(SetSendOnlyResponse {}))
     }
 
     async fn check_split(

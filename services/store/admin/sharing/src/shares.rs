@@ -1,6 +1,7 @@
 //! `Shares`: an administrator's view of ACLs and grants to send.
 
 mod collections;
+mod domains;
 
 use std::collections::BTreeMap;
 
@@ -83,6 +84,8 @@ struct Selection {
     owners: Vec<PrincipalEntry>,
     grantee: Option<u64>,
     next: u64,
+    /// The shares of whole domains, which are on the first page.
+    of_domains: Vec<Share>,
 }
 
 /// `domains` are the only ones whose owners the caller needs; empty: all.
@@ -100,6 +103,13 @@ fn select(
         request.domain.is_empty()
             || names::address(&owner.address).is_ok_and(|it| it.domain == request.domain)
     };
+    let is_of_domain = request.owner.starts_with('@');
+    if request.after == 0 && (is_of_domain || request.owner.is_empty()) {
+        page.of_domains = domains::list(rows, space, domains, page.grantee).map_err(broken)?;
+    }
+    if is_of_domain {
+        return Ok(page);
+    }
     if !request.owner.is_empty() {
         page.owners
             .extend(Some(principal(rows, space, &request.owner)?).filter(is_in_domain));
@@ -253,6 +263,10 @@ impl Shares for SharingAdmin {
         request: Request<AddShareRequest>,
     ) -> Result<Response<AddShareResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, shares_at.add_share);
+        if let Some(domain) = request.owner.strip_prefix('@') {
+            self.share_domain(&group, domain, &request).await?;
+            return Ok(Response::new(AddShareResponse {}));
+        }
         let rights = request.rights.parse::<Rights>();
         let rights = rights.map_err(|error| Status::invalid_argument(error.to_string()))?;
         let (owner, principal) = self
@@ -318,6 +332,10 @@ impl Shares for SharingAdmin {
         request: Request<RemoveShareRequest>,
     ) -> Result<Response<RemoveShareResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, shares_at.remove_share);
+        if let Some(domain) = request.owner.strip_prefix('@') {
+            self.unshare_domain(&group, domain, &request).await?;
+            return Ok(Response::new(RemoveShareResponse {}));
+        }
         let (owner, principal) = self
             .share_parties(&group, request.owner, request.grantee)
             .await?;
@@ -378,6 +396,13 @@ impl Shares for SharingAdmin {
             request.domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
             domains = vec![request.domain.clone()];
         }
+        if let Some(owner) = request.owner.strip_prefix('@') {
+            let owner = lookup::existing_domain(&self.shards, &group, owner).await?;
+            if !domains.is_empty() && !domains.contains(&owner) {
+                return Ok(Response::new(ListSharesResponse::default()));
+            }
+            domains = vec![owner];
+        }
         let with_collections = request.collections;
         let page = self
             .shards
@@ -385,7 +410,7 @@ impl Shares for SharingAdmin {
                 select(rows, space, &request, &domains)
             })
             .await?;
-        let (mut shares, mut next) = (Vec::new(), page.next);
+        let (mut shares, mut next) = (page.of_domains, page.next);
         for owner in &page.owners {
             if shares.len() >= SHARES {
                 next = owner.id - 1;

@@ -33,7 +33,10 @@ impl Scheduler {
         domains: &[String],
     ) -> Result<Vec<CountRecipientsRequest>, CallError> {
         let found = self.everywhere.cached_lookups(domains).await?;
-        let remote = found.iter().filter(|it| !it.domain_is_local).count();
+        let remote = found
+            .iter()
+            .filter(|it| !it.domain_is_local || it.send_only)
+            .count();
         let (recipients, mut charges) = (u32::try_from(remote).unwrap_or(u32::MAX), Vec::new());
         if recipients == 0 {
             return Ok(charges);

@@ -180,6 +180,7 @@ const COMMANDS: &[&str] = &[
     "organisation",
     "script",
     "split",
+    "send-only",
     "domain alias",
     "rules",
     "group",
@@ -293,6 +294,11 @@ fn command(name: &str, replica: &Replica, operands: Operands<'_>) -> Kind {
         "split" => Kind::SetSplit(SetSplitCommand {
             domain,
             key: vec![7; if flag { 32 } else { 0 }].into(),
+        }),
+        "send-only" => Kind::SetDomainSending(postino_proto::store::v1::SetDomainSendingCommand {
+            domain,
+            send_only: Some(flag),
+            ..Default::default()
         }),
         "domain alias" => Kind::SetDomainAlias(SetDomainAliasCommand {
             domain,

@@ -974,6 +974,15 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 ba3106 0a020102 1001",
         ),
         (
+            Kind::SetDomainSending(proto::SetDomainSendingCommand {
+                domain: "d".into(),
+                send_only: Some(false),
+                grant: 1,
+                revoke: 2,
+            }),
+            "01 c23109 0a0164 1000 1801 2002",
+        ),
+        (
             Kind::WakeEmails(proto::WakeEmailsCommand {
                 account: 1,
                 due_ms: 2,

@@ -71,6 +71,8 @@ pub mod directory;
 pub mod documents;
 #[doc(hidden)]
 pub mod domain_limits;
+#[doc(hidden)]
+pub mod domain_sending;
 pub mod email;
 #[doc(hidden)]
 pub mod epoch;

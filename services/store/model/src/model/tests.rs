@@ -589,6 +589,11 @@ fn rows_of_accounts_and_mailboxes_are_golden() {
 
 #[test]
 fn rows_of_the_directory_are_golden() {
+    let sending = postino_proto::store::v1::DomainSending {
+        send_only: true,
+        senders: vec![7],
+    };
+    check(sending, b"\x01\x08\x01\x12\x01\x07");
     let mut domain = directory::DomainRow {
         addresses: 1,
         ..Default::default()

@@ -288,6 +288,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::RenameGroup(command) => directory::groups::rename(commit, command),
         Kind::SetRules(command) => directory::rules::set(commit, command),
         Kind::SetSplit(command) => directory::split::set(commit, command),
+        Kind::SetDomainSending(command) => directory::domain_sending::set(commit, &command),
         Kind::SwitchAccounts(command) => directory::split::switch(commit, &command),
         Kind::SetOrganisation(command) => directory::organisations::set(commit, command),
         Kind::DeleteGroup(command) => directory::groups::remove(commit, &command),

@@ -210,6 +210,14 @@ impl Administrator {
 
     /// Refuses an owner outside the scope, and an administrator whose grant reaches beyond it.
     async fn check_grantor(&self, owner: &str) -> Result<(), Status> {
+        // A domain has the addresses of administrators with wider rights, too.
+        if owner.starts_with('@') {
+            let why = "only a global administrator can change who sends for a whole domain";
+            return self
+                .is_global()
+                .then_some(())
+                .ok_or_else(|| Status::permission_denied(why));
+        }
         self.check_owner(owner).await?;
         let (shards, text) = (&self.shards, owner.to_owned());
         let found = shards.read(&self.group, move |snapshot, space| {

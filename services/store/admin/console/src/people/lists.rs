@@ -17,7 +17,7 @@ use postino_store_identity::administrators::Scope;
 use postino_store_request::lookup::{self, account_entry};
 use postino_store_request::names::{Folded, address, alias_address, domain};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, decode, groups, names, split};
+use postino_store_state::model::{Flow, Rows, decode, domain_sending, groups, names, split};
 use tonic::Status;
 
 use super::targets::{self, Targets};
@@ -245,6 +245,8 @@ impl Session {
             details.split = split::find(snapshot, space, &name)
                 .map_err(broken)?
                 .is_some();
+            let sending = domain_sending::covering(snapshot, space, (&name, &row.alias_of));
+            details.send_only = sending.map_err(broken)?.send_only;
             details.domain = Some(domain_entry(&scope, name, row));
             Ok(details)
         });

@@ -11,7 +11,9 @@ use crate::Session;
 impl Session {
     pub(crate) async fn list_shares(&self, request: ShareListing) -> Result<SharePage, Status> {
         let (owner, listing) = (request.owner, request.listing.unwrap_or_default());
-        if !owner.is_empty() {
+        if let Some(domain) = owner.strip_prefix('@') {
+            self.own_domain(domain)?;
+        } else if !owner.is_empty() {
             self.check_owner(&owner).await?;
         }
         let listed = self.view(&listing.domain).await?;

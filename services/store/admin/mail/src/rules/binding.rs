@@ -29,6 +29,16 @@ pub(super) fn bind(
 ) -> Result<Vec<String>, Status> {
     let conditions = rule.conditions.get_or_insert_default();
     let actions = rule.actions.get_or_insert_default();
+    let mut warnings = Vec::new();
+    if let Some((_, domain)) = actions.set_sender.rsplit_once('@') {
+        let row = rows.get(Family::Directory, directory::domain(space, domain));
+        if row.map_err(broken)?.is_none() {
+            let sender = &actions.set_sender;
+            warnings.push(format!(
+                "{domain} is not hosted, so mail from {sender} is not signed"
+            ));
+        }
+    }
     let lists = [
         (&mut conditions.senders, Purpose::Party),
         (&mut conditions.except_senders, Purpose::Party),
@@ -38,7 +48,6 @@ pub(super) fn bind(
         (&mut conditions.except_members, Purpose::Member),
         (&mut actions.copy, Purpose::Copy),
     ];
-    let mut warnings = Vec::new();
     for (list, purpose) in lists {
         for given in std::mem::take(list) {
             let mut known = old.into_iter().flat_map(|it| it.addresses());

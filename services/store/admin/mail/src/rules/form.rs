@@ -2,6 +2,7 @@
 
 use postino_proto::mail::v1::{Rule, RuleActions, RuleAddress, RuleConditions, RuleDirection};
 use postino_store_request::names;
+use postino_types::EmailAddress;
 use tonic::Status;
 
 const MAX_NAME: usize = 63;
@@ -51,6 +52,9 @@ pub(super) fn normal(mut rule: Rule, domain: &str) -> Result<Rule, Status> {
     }
     if let Some(footer) = &mut actions.footer {
         footer.html = body_content(&footer.html).to_owned();
+    }
+    if let Ok(sender) = actions.set_sender.trim().parse::<EmailAddress>() {
+        actions.set_sender = sender.to_string();
     }
     for one in rule.addresses_mut() {
         (one.text, one.gone) = (address(&one.text)?, false);

@@ -320,5 +320,8 @@ fn edits(edits: &Edits) -> Vec<String> {
     let fields = edits.fields.iter();
     let fields = fields.map(|it| format!("header {}: {}", it.name, it.value));
     let footers = edits.footers.iter().map(|_| "footer".to_owned());
-    tags.chain(fields).chain(footers).collect()
+    let removed = edits.removed.iter().map(|it| format!("remove-header {it}"));
+    let sender = (!edits.sender.is_empty()).then(|| format!("sender {}", edits.sender));
+    let header = tags.chain(fields).chain(removed).chain(sender);
+    header.chain(footers).collect()
 }

@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Space};
 use postino_store_request::names::{self, Folded};
 use postino_store_request::principals;
-use postino_store_state::model::{Rows, directory, split, targets};
+use postino_store_state::model::{Rows, directory, domain_sending, split, targets};
 use tonic::Status;
 
 /// The command that creates a group.
@@ -115,15 +115,16 @@ fn member(rows: &impl Rows, space: Space, text: &str) -> Result<GroupMember, Sta
     let name = parse(text)?;
     let domain = rows.get(Family::Directory, directory::domain(space, &name.domain));
     match domain.map_err(broken)? {
-        Some(_) if !is_at_old_server(rows, space, &name)? => id(rows, space, text).map(inside),
+        Some(_) if !is_at_other_server(rows, space, &name)? => id(rows, space, text).map(inside),
         _ => Ok(outside(name)),
     }
 }
 
-fn is_at_old_server(rows: &impl Rows, space: Space, name: &Folded) -> Result<bool, Status> {
+fn is_at_other_server(rows: &impl Rows, space: Space, name: &Folded) -> Result<bool, Status> {
     let split = split::find(rows, space, &name.domain).map_err(broken)?;
+    let sending = domain_sending::find(rows, space, &name.domain).map_err(broken)?;
     let row = directory::find_address(rows, space, &name.domain, &name.local_part);
-    Ok(split.is_some() && row.map_err(broken)?.is_none())
+    Ok((split.is_some() || sending.send_only) && row.map_err(broken)?.is_none())
 }
 
 /// The error quotes the address, which may be one of thousands.

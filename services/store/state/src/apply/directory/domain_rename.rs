@@ -66,6 +66,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     }
     super::organisations::follow(commit, to, from)?;
     super::rules::follow_domain(commit, from, to)?;
+    super::domain_sending::follow_domain(commit, from, to)?;
     let alias = |domain: &str, target: &str| SetDomainAliasCommand {
         domain: domain.into(),
         target: target.into(),

@@ -145,6 +145,7 @@ pub(in crate::apply) fn remove_domain(
     super::organisations::leave(commit, &command.domain)?;
     super::rules::forget(commit, &command.domain)?;
     super::split::forget(commit, &command.domain)?;
+    super::domain_sending::forget(commit, &command.domain)?;
     super::groups::removed::follow_domain(commit, &command.domain, None)?;
     super::acme::forget(commit, &command.domain)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;

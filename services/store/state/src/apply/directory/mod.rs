@@ -22,6 +22,7 @@ pub(super) mod bulk_audit;
 pub(super) mod by_subject;
 pub(super) mod domain_limits;
 pub(super) mod domain_rename;
+pub(super) mod domain_sending;
 pub(super) mod entries;
 pub(super) mod external;
 pub(super) mod forwards;

@@ -70,12 +70,18 @@ pub(super) fn follow_domain(commit: &mut Commit<'_>, from: &str, to: &str) -> Ou
             if rule.domain == from {
                 to.clone_into(&mut rule.domain);
             }
-            for address in rule.addresses_mut() {
-                if let Some((local_part, domain)) = address.text.rsplit_once('@')
+            let follow = |address: &mut String| {
+                if let Some((local_part, domain)) = address.rsplit_once('@')
                     && domain == from
                 {
-                    address.text = format!("{local_part}@{to}");
+                    *address = format!("{local_part}@{to}");
                 }
+            };
+            for address in rule.addresses_mut() {
+                follow(&mut address.text);
+            }
+            if let Some(actions) = &mut rule.actions {
+                follow(&mut actions.set_sender);
             }
         }
         if new != old {

@@ -31,6 +31,7 @@ pub(in crate::apply) fn set(commit: &mut Commit<'_>, command: SetSplitCommand) -
         check_none_waits(commit, &domain)?;
         forget(commit, &domain)?;
     } else if !commit.is_split(&domain)? {
+        super::domain_sending::check_receives(commit, &domain)?;
         let record = PutRecordRequest {
             kind: RecordKind::Cluster.into(),
             key: split::record_key(&domain),

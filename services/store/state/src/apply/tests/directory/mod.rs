@@ -4,6 +4,7 @@ mod account_status;
 mod aliases;
 mod auditing;
 mod by_subject;
+mod domain_sending;
 mod entries;
 mod external;
 mod forwards;
