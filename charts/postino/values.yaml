@@ -69,6 +69,8 @@ postmaster: ""
 # A Job applies these at every install and upgrade. Removing an entry deletes nothing.
 provision:
   domains: []
+  # Those of them whose mailboxes are on another server. Postino signs their mail, and routes mail for them there.
+  sendOnlyDomains: []
   # Existing DKIM keys, from Secrets. A new domain without one gets a generated key.
   dkimKeys: []
   #  - {domain: example.org, selector: mail, existingSecret: dkim, key: mail.private}

@@ -118,6 +118,7 @@ RULES = {
     "clusterDomain": NAME | {"pattern": r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "postmaster": {"type": "string", "pattern": r"^$|^[^@\s]+@[^@\s]+$"},
     "provision.domains": {"type": "array", "items": NAME, "uniqueItems": True},
+    "provision.sendOnlyDomains": {"type": "array", "items": NAME, "uniqueItems": True},
     "provision.accounts": {"type": "array", "items": {
         "type": "object", "additionalProperties": False, "required": ["address"], "dependencies": {"passwordKey": ["existingSecret"]},
         "properties": {"address": ADDRESS, "existingSecret": KEY, "passwordKey": KEY, "updatePassword": {"type": "boolean"},

@@ -111,6 +111,11 @@ class Provision(unittest.TestCase):
         self.assertEqual(declared["accounts"][0]["name"], name)
         self.assertEqual(environment(objects)["LEVEL"], "9")
 
+    def test_a_send_only_domain_waits_for_its_level(self) -> None:
+        objects = chart.rendered({"provision": {"domains": ["example.org"], "sendOnlyDomains": ["example.org"]}})
+        declared = tomllib.loads(mounted(objects, {})[environment(objects)["FILE"]])
+        self.assertEqual((declared["send_only_domains"], environment(objects)["LEVEL"]), (["example.org"], "13"))
+
     def test_an_upgrade_keeps_generated_passwords_and_starts_a_new_job(self):
         secret = chart.named(self.objects, "Secret", "-passwords")
         self.assertEqual(secret["metadata"]["annotations"], {"helm.sh/resource-policy": "keep"})

@@ -91,6 +91,7 @@ def relay(kubernetes: Kubernetes) -> None:
         pods = this.kubectl("get", "pods", "--field-selector=status.phase=Running", "-o", "name").split()
         assert len(pods) == 4, pods
 
+        assert "is send-only" in this.postino("domain", "send-only", "example.org")
         zone = this.postino("domain", "dns", "example.org")
         assert not any(word in zone for word in ("IN MX", "IN SRV", "_smtp._tls")), zone
         this.internet.publish(f"{MX}\n{tutorial.completed(zone, '')}")

@@ -5,9 +5,10 @@
 
 hostname: relay.example.org
 image: {repository: registry.example/postino}
-# Each domain gets a DKIM key.
+# Each domain gets a DKIM key. Mail and bounces for a send-only domain go to its MX, where the mailboxes are.
 provision:
   domains: [example.org]
+  sendOnlyDomains: [example.org]
 
 relay:
   enabled: true

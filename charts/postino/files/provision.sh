@@ -4,7 +4,7 @@
 # STORES   the stores' gRPC endpoints, separated by spaces
 # FILE     the input of `postino apply`
 # ADMINISTRATORS   one a line: the address, then the domains; without domains, a global administrator
-# LEVEL    the feature level that these need, up to 9; may be empty
+# LEVEL    the feature level that these need; may be empty
 set -uo pipefail
 # As process 1 it would ignore the signal, and a deleted Job could still apply its values.
 trap 'exit 143' TERM
@@ -12,7 +12,9 @@ trap 'exit 143' TERM
 # await_level STORE: a new or upgraded cluster takes a moment to reach it.
 await_level() {
     [ -n "${LEVEL:-}" ] || return 0
-    local lower="\"level\": (null|[0-$((LEVEL - 1))])[^0-9]"
+    local level lower=null
+    for ((level = 0; level < LEVEL; level++)); do lower+="|$level"; done
+    lower="\"level\": ($lower)[^0-9]"
     while [[ $(postino cluster status --json --endpoint "$1") =~ $lower ]]; do
         echo "provision: waiting for feature level $LEVEL" >&2
         sleep 2

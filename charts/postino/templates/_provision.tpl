@@ -1,6 +1,6 @@
 {{/* "yes" if the values declare anything. */}}
 {{- define "postino.provision.enabled" -}}
-{{- with .Values.provision }}{{ if or .domains .dkimKeys .accounts .groups .aliases .administrators }}yes{{ end }}{{ end -}}
+{{- with .Values.provision }}{{ if or .domains .sendOnlyDomains .dkimKeys .accounts .groups .aliases .administrators }}yes{{ end }}{{ end -}}
 {{- end -}}
 
 {{/* Not empty if they declare a DKIM key, a group or a display name. */}}
@@ -29,6 +29,9 @@
 {{/* The input of `postino apply`. JSON strings and lists of them are valid TOML. */}}
 {{- define "postino.provision.file" -}}
 domains = {{ .Values.provision.domains | default list | toJson }}
+{{- with .Values.provision.sendOnlyDomains }}
+send_only_domains = {{ toJson . }}
+{{- end }}
 {{- if not (include "postino.olderImage" .) }}
 generate_dkim_keys = true
 {{- end }}
@@ -82,6 +85,8 @@ targets = {{ toJson .targets }}
 {{- end -}}
 {{- $grants := list -}}
 {{- range .Values.provision.administrators }}{{- $grants = append $grants (prepend (.domains | default list) .address | join " ") }}{{- end -}}
+{{- $level := ternary (ternary "" "8" (empty $grants)) "9" (empty (include "postino.provision.extended" .)) -}}
+{{- if .Values.provision.sendOnlyDomains }}{{- $level = "13" }}{{- end -}}
 backoffLimit: 6
 activeDeadlineSeconds: {{ int .Values.cluster.initDeadlineSeconds }}
 template:
@@ -91,13 +96,16 @@ template:
     {{- include "postino.command" (dict "at" . "name" "provision" "restart" "Never" "inline" true "sources" $sources "env" (dict
           "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")
           "ADMINISTRATORS" (join "\n" $grants)
-          "LEVEL" (ternary (ternary "" "8" (empty $grants)) "9" (empty (include "postino.provision.extended" .)))
+          "LEVEL" $level
           "FILE" "/etc/postino/provision/provision.toml")) | nindent 4 }}
 {{- end -}}
 
 {{- define "postino.guards.provision" -}}
 {{- if and (include "postino.provision.extended" .) (include "postino.olderImage" .) -}}
 {{- fail "\n\nprovision: dkimKeys, groups and an account's name need an image of 0.5.0 or later" -}}
+{{- end -}}
+{{- if and .Values.provision.sendOnlyDomains (regexMatch "^v?0[.][1-5][.]" (toString .Values.image.tag)) -}}
+{{- fail "\n\nprovision.sendOnlyDomains needs an image of 0.6.0 or later" -}}
 {{- end -}}
 {{- $seen := dict -}}
 {{- range .Values.provision.accounts -}}

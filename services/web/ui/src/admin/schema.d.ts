@@ -518,6 +518,8 @@ export interface components {
             aliases: number;
             keys: components["schemas"]["DkimKey"][];
             limits?: components["schemas"]["LimitedDomain"] | null;
+            /** @description It only sends: its mailboxes are on another server. Left out if false. */
+            sendOnly?: boolean;
             /** @description Split delivery is on. Left out if false. */
             split?: boolean;
         };
@@ -907,6 +909,11 @@ export interface components {
              */
             reject?: string | null;
             /**
+             * @description Names of header fields.
+             * @default []
+             */
+            removeHeaders?: string[];
+            /**
              * @description Addresses, domains and patterns. In a listing, an address in another administrator's domain is empty.
              * @default []
              */
@@ -916,6 +923,11 @@ export interface components {
              * @default []
              */
             setHeaders?: string[];
+            /**
+             * @description Replaces the envelope sender and the address in From of a hosted sender.
+             * @default null
+             */
+            setSender?: string | null;
             /** @default null */
             spam?: boolean | null;
             /** @default false */

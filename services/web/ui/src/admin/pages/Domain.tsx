@@ -23,6 +23,7 @@ import { DomainLimits } from "./DomainLimits";
 import { Retention } from "./Retention";
 
 export const own = messages("domainPage", {
+  sendOnly: "This domain is send-only. Mail for it goes to its mail server, not to the accounts here.",
   records: "DNS records",
   check: "Check now",
   checking: "Checking…",
@@ -156,6 +157,7 @@ export function Domain({ name }: { name: string }): JSX.Element {
                 {text.aliasOf} <a href={href(["domains", details.aliasOf])}>{details.aliasOf}</a>
               </Notice>
             )}
+            {details.sendOnly && <Notice>{own.sendOnly}</Notice>}
             <Figures
               figures={[
                 [text.accounts, link("accounts", details.accounts)],

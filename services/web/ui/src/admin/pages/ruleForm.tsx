@@ -37,6 +37,8 @@ export const own = messages("ruleForm", {
   principals: "Hosted accounts or groups, separated by commas.",
   fields: "One on each line, as “Name: text”.",
   attachments: "Extensions or patterns with *, separated by commas.",
+  fieldNames: "Names of header fields, separated by commas.",
+  sender: "The new envelope sender and From address of a hosted sender’s own mail.",
   reason: "The reason, which the sender reads.",
   days: "Days until the message is deleted.",
   placeholders: "{name} and {address} stand for the sender’s.",
@@ -67,7 +69,12 @@ function hint(part: Part): string | undefined {
   if (/members/i.test(part)) return own.principals;
   if (KINDS[part] === "lines") return own.fields;
   if (KINDS[part] === "area") return own.placeholders;
-  const others: Partial<Record<Part, string>> = { attachments: own.attachments, reject: own.reason };
+  const others: Partial<Record<Part, string>> = {
+    attachments: own.attachments,
+    reject: own.reason,
+    removeHeaders: own.fieldNames,
+    setSender: own.sender,
+  };
   return others[part];
 }
 

@@ -30,6 +30,7 @@ export const administratorsPage: ConsoleTexts["administratorsPage"] = {
 };
 
 export const domainPage: ConsoleTexts["domainPage"] = {
+  sendOnly: "Questo dominio serve solo per l’invio. La sua posta va al suo server, non agli account di qui.",
   records: "Record DNS",
   check: "Verifica ora",
   checking: "Verifica…",
