@@ -96,6 +96,8 @@ unpacked+=(cron bsd-mailx liblockfile1 libbsd0)
 servers=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}
 # The SOCKS5 proxy of source pools.
 unpacked+=(microsocks)
+# Its fail2ban-regex checks the filter in the manual. Installed, it would change the firewall.
+unpacked+=(fail2ban)
 # A source for postino migrate.
 unpacked+=(cyrus-common cyrus-imapd)
 

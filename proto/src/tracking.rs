@@ -132,12 +132,22 @@ impl TrackingEvent {
         if self.recipients.len() <= RECIPIENTS {
             return store(self);
         }
+        let aliases = std::mem::take(&mut self.aliases);
         for recipients in std::mem::take(&mut self.recipients).chunks(RECIPIENTS) {
+            let aliases = aliases.iter();
+            let aliases = aliases.filter(|it| recipients.contains(&it.recipient));
             store(Self {
+                aliases: aliases.cloned().collect(),
                 recipients: recipients.to_vec(),
                 ..self.clone()
             });
         }
+    }
+
+    /// The addresses to which aliases and forwarding lead the recipients.
+    #[doc(hidden)]
+    pub fn targets(&self) -> impl Iterator<Item = &String> {
+        self.aliases.iter().flat_map(|alias| &alias.targets)
     }
 
     /// The event as `Accept` and `Settle` carry it.

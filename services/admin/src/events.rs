@@ -102,11 +102,13 @@ pub(crate) fn summary(event: &TrackingEvent) -> String {
         text => format!("{before}{text}{after}"),
     };
     let attempt = (event.attempt > 0).then(|| event.attempt.to_string());
+    let targets = Vec::from_iter(event.targets().map(String::as_str));
     let what = joined([
         event.kind().name().to_owned(),
         part("at ", &event.stage, ""),
         part("to <", &event.recipients.join(">, <"), ">"),
         part("(was <", &event.original_recipient, ">)"),
+        part("(for <", &targets.join(">, <"), ">)"),
         part("in ", &event.mailbox, ""),
         part("via ", &event.remote, ""),
         part("(attempt ", &attempt.unwrap_or_default(), ")"),

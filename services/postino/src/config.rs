@@ -39,7 +39,7 @@ use postino_store::{
     ArchiveConfig, BalancerConfig, BodiesConfig, EncryptionConfig, ObjectStorageConfig,
     QuotaConfig, ReadsConfig, RecoveryConfig, StoreAdded, StoreConfig, UpgradeConfig,
 };
-use postino_telemetry::{TelemetryConfig, TelemetryReadsConfig};
+use postino_telemetry::{TelemetryAdded, TelemetryConfig, TelemetryReadsConfig};
 use postino_types::Domain;
 use postino_web::acme::{AcmeAdded, AcmeConfig};
 use postino_web::{DavConfig, EgressConfig, JmapConfig, WebConfig};
@@ -100,7 +100,7 @@ pub(crate) struct Config {
     pub(crate) acme: Section<AcmeConfig, AcmeAdded>,
     pub(crate) net: NetConfig,
     pub(crate) grpc: GrpcConfig,
-    pub(crate) telemetry: TelemetryConfig,
+    pub(crate) telemetry: Section<TelemetryConfig, TelemetryAdded>,
     pub(crate) telemetry_reads: TelemetryReadsConfig,
 }
 

@@ -77,6 +77,8 @@ struct Findings {
     limited: Option<LocalTarget>,
     is_domain_full: bool,
     dead_targets: Vec<String>,
+    /// The targets of a recipient that is refused for a storage limit.
+    full_targets: Vec<String>,
     withheld: Vec<postino_proto::mail::v1::Withheld>,
     /// Whether an answer came from a replica while shard 0 had no quorum.
     is_stale: bool,
@@ -84,6 +86,15 @@ struct Findings {
     lines: Vec<Line>,
     /// Whether the old server was asked about the only target.
     has_asked_old_server: bool,
+}
+
+/// Replaces the targets of `step` with a refusal, and keeps their addresses for tracking.
+fn refused_as_full(step: Step, reply: Reply) -> (Step, Findings) {
+    let mut found = Findings::default();
+    if let Step::Targets(targets) = step {
+        found.full_targets = targets.into_iter().map(|it| it.address).collect();
+    }
+    (Step::Refused(reply), found)
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -157,12 +168,12 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         if found.is_domain_full && announced.is_some() && matches!(step, Step::Targets(_)) {
             let text = "the domain has reached its storage limit";
             let reply = Reply::new(452, EnhancedStatus::temporary(2, 2), text);
-            return (Step::Refused(reply), Findings::default());
+            return refused_as_full(step, reply);
         }
         if let (Step::Targets(_), Some(mailbox), Some(octets)) = (&step, found.limited, announced)
             && !self.directory.has_room(mailbox, octets).await
         {
-            return (Step::Refused(full()), Findings::default());
+            return refused_as_full(step, full());
         }
         (step, found)
     }
@@ -343,6 +354,7 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
         Ok(Response::new(ResolveResponse {
             verdict: Some(verdict),
             dead_targets: found.dead_targets,
+            full_targets: found.full_targets,
             withheld: found.withheld,
             has_forwarding: found.blocks.has_forwarding,
             is_author_blocked: found.blocks.is_author_blocked,

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use postino_tests::jail::unpacked;
 use postino_tests::process::binary;
 use postino_tests::program::{run, run_with};
 use postino_tests::wait::{seconds, until};
@@ -127,6 +128,85 @@ async fn enter(
     Ok((client, answer))
 }
 
+/// The addresses that the manual's filter finds in a log, by the real `fail2ban-regex`.
+async fn banned(log: &str) -> Result<Vec<String>> {
+    let manual = include_str!("../../../deploy/docs/login-log.md");
+    let filter = manual
+        .split("```")
+        .find_map(|it| it.strip_prefix("ini\n[Definition]"));
+    let (package, directory) = (unpacked("fail2ban")?, tempfile::tempdir()?);
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let (log_file, filter_file) = (path("postino.log"), path("postino.conf"));
+    std::fs::write(
+        &filter_file,
+        format!("[Definition]{}", filter.context("a filter")?),
+    )?;
+    std::fs::write(&log_file, log)?;
+    let modules = format!(
+        "PYTHONPATH={}/usr/lib/python3/dist-packages",
+        package.display()
+    );
+    let program = format!("{}/usr/bin/fail2ban-regex", package.display());
+    let arguments: [&str; 8] = [
+        &modules,
+        "python3",
+        "-B",
+        &program,
+        "-o",
+        "ip",
+        &log_file,
+        &filter_file,
+    ];
+    let found = run("env", &arguments).await?.success()?;
+    Ok(found.lines().map(str::to_owned).collect())
+}
+
+/// Every refused password gets its own client banned, and no other line or text does.
+async fn check_filter(cluster: &Cluster, submission: SocketAddr) -> Result<()> {
+    let (forger, victim) = ("198.18.0.1", "203.0.113.9");
+    let forged = format!(
+        "postino_credential::authenticator: log-in refused client.address={victim} \
+         error=authentication failed protocol=\"imap\""
+    );
+    let account = format!("\"x client.address={victim}\"@example.org");
+    cluster
+        .command(&["account", "add", &account, "--one-time"])
+        .await?
+        .success()?;
+    let names = [
+        forged.clone(),
+        format!("x\n2027-01-01T00:00:00.000000Z  INFO {forged}\n"),
+        account,
+    ];
+    for name in &names {
+        let answer = log_in(Server::Submission(submission), forger, name, "x").await?;
+        assert_ne!(answer, Answer::Welcome);
+    }
+    let mut client = Client::connect(submission, Some(forger)).await?;
+    client.say(&format!("EHLO {forged}")).await?;
+    client.say(&format!("MAIL FROM:<{forged}>")).await?;
+    client.say("QUIT").await?;
+
+    let log = ["access-1", "access-2", "ingress-1"]
+        .map(|it| cluster.log(it))
+        .concat();
+    let refusals = log.lines().filter(|it| !it.contains(" tracking: "));
+    let refusals = refusals.filter_map(|it| it.split_once("log-in refused client.address="));
+    let clients = Vec::from_iter(refusals.filter_map(|(_, rest)| rest.split(' ').next()));
+    assert!(
+        [OFFICE, forger].iter().all(|it| clients.contains(it)),
+        "{log}"
+    );
+    assert!(!clients.contains(&victim), "{log}");
+    // From the journal, each line has the time, the host and the process in front.
+    let prefixed = log
+        .lines()
+        .map(|it| format!("Jan 31 08:00:00 mx1 postino[7]: {it}\n"));
+    let all = log.clone() + &String::from_iter(prefixed);
+    assert_eq!(banned(&all).await?, clients.repeat(2));
+    Ok(())
+}
+
 #[tokio::test]
 async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
     let cluster = Cluster::builder()
@@ -201,6 +281,28 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
         }
     }
 
+    for (process, protocol) in [
+        ("access-1", "imap"),
+        ("access-2", "pop3"),
+        ("ingress-1", "smtp"),
+    ] {
+        let (log, fields) = (
+            cluster.log(process),
+            format!("protocol={protocol:?} user={ALICE:?}"),
+        );
+        for line in [
+            format!("log-in accepted client.address={HOME} {fields}\n"),
+            format!(
+                "log-in refused client.address={OFFICE} error=too many failed logins {fields}\n"
+            ),
+        ] {
+            assert!(
+                log.contains(&line) && !log.contains("nobody@"),
+                "{line}{log}"
+            );
+        }
+    }
+
     // The operator sees each protocol's attempts, and lets the office into Alice's account only.
     let is_listed = async || {
         let listed = cluster.command(&["account", "logins", ALICE, "--json"]);
@@ -228,6 +330,8 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
     let nobody = log_in(servers[0], OFFICE, "nobody@example.org", "x").await?;
     assert_eq!((alice, nobody), (Answer::Welcome, Answer::Later));
 
+    check_filter(&cluster, cluster.address("ingress-1", "submission")?).await?;
+
     // Without a store nobody knows whether a password is wrong.
     for store in ["store-1", "store-2", "store-3"] {
         cluster.kill(store).await?;
@@ -243,6 +347,26 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
             let answer = log_in(server, "203.0.113.1", ALICE, password).await?;
             assert_eq!(answer, Answer::Later, "{server:?}");
         }
+    }
+
+    // The accepted logins have outlasted the kill.
+    tokio::try_join!(
+        cluster.start("store-1"),
+        cluster.start("store-2"),
+        cluster.start("store-3")
+    )?;
+    let listed = until("the logins after a restart", seconds(60), async || {
+        let listed = cluster.command(&["account", "logins", ALICE]).await;
+        listed.ok()?.success().ok()
+    });
+    let listed = listed.await?;
+    for protocol in ["imap", "pop3", "smtp"] {
+        let is_own = |row: &str| {
+            [protocol, HOME, "accepted"]
+                .iter()
+                .all(|it| row.contains(it))
+        };
+        assert!(listed.lines().any(is_own), "{listed}");
     }
     Ok(())
 }

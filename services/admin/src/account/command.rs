@@ -10,6 +10,7 @@ use super::application::{self, API_KEYS, ReportsAction, SuppressionAction, WEBHO
 use super::archive::{self, CreateArchiveArgs};
 use super::deleted_mail::{self, RecoverArgs};
 use super::limits::{self, AccountLimitsArgs};
+use super::list::{self, ListOptions};
 use super::names::{self, ProfileArgs};
 use super::offboarding::{self, ConvertArgs, OffboardArgs};
 use super::removal::{self, RemovedArgs};
@@ -47,6 +48,8 @@ pub enum Action {
         /// List only the accounts of this domain.
         #[arg(long, value_parser = NonEmptyStringValueParser::new())]
         domain: Option<String>,
+        #[command(flatten)]
+        options: ListOptions,
     },
     /// Remove an account with all its mail. It can be restored during the recovery period.
     Remove {
@@ -309,8 +312,8 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             split::note_waiting(target, &address, "its mailbox here does not get that mail").await;
             Ok(())
         }
-        Action::List { domain } => {
-            super::list(&target.admin()?, domain.unwrap_or_default(), json).await
+        Action::List { domain, options } => {
+            list::run(&target.admin()?, &domain.unwrap_or_default(), options, json).await
         }
         Action::Remove {
             address,

@@ -9,6 +9,7 @@ mod deleted_mail;
 pub(crate) mod forward;
 mod forward_outside;
 pub(crate) mod limits;
+mod list;
 mod moves;
 pub(crate) mod names;
 mod offboarding;
@@ -39,7 +40,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::target::Target;
-use crate::{AdminError, output, pages, provision};
+use crate::{AdminError, output, provision};
 
 pub use crate::released::account::{AccountAction, run};
 #[doc(hidden)]
@@ -145,39 +146,6 @@ fn set_disabled(address: &str, disabled: bool) -> SetDisabledRequest {
 /// Tells what was done with an account.
 fn told(json: bool, sentence: &str, address: &str) {
     output::done(json, sentence, &json!({ "address": address }));
-}
-
-async fn list(admin: &AdminClient, domain: String, json: bool) -> Result<(), AdminError> {
-    let columns = [
-        "address",
-        "account",
-        "shard",
-        "state",
-        "quota_size",
-        "quota_messages",
-        "used_size",
-        "used_messages",
-        "used_percent",
-        "name",
-    ];
-    let mut printed = output::Pages::new(json, &columns);
-    let mut after = String::new();
-    loop {
-        let (entries, more) = pages::accounts_after(admin, &domain, after).await?;
-        let next = entries.last().filter(|_| more).map(|it| it.address.clone());
-        let mut rows = with_usage(admin, entries).await;
-        if !json {
-            for row in &mut rows {
-                row.state = table_state(row);
-            }
-        }
-        printed.add(&rows);
-        let Some(next) = next else {
-            printed.end();
-            return Ok(());
-        };
-        after = next;
-    }
 }
 
 /// The table lacks the fields that tell a waiting account from others.

@@ -19,13 +19,22 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The usage by account id. The accounts of a shard that does not answer are left out, with a warning.
 pub(crate) async fn of(admin: &AdminClient, all: &[AccountEntry]) -> HashMap<u64, AccountUsage> {
+    ask(admin, all, &ListUsageRequest::default()).await
+}
+
+/// The same, with the other fields of `request` in each call.
+pub(super) async fn ask(
+    admin: &AdminClient,
+    all: &[AccountEntry],
+    request: &ListUsageRequest,
+) -> HashMap<u64, AccountUsage> {
     let mut shards: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
     for entry in all {
         shards.entry(entry.shard).or_default().push(entry.account);
     }
     let asked = shards.into_iter();
-    let asked =
-        asked.map(|(shard, ids)| async move { (shard, of_shard(admin, shard, &ids).await) });
+    let asked = asked
+        .map(|(shard, ids)| async move { (shard, of_shard(admin, shard, &ids, request).await) });
     let mut answers = futures::stream::iter(asked).buffered(SHARDS);
     let (mut usage, mut failed) = (HashMap::new(), BTreeMap::<String, Vec<String>>::new());
     while let Some((shard, answer)) = answers.next().await {
@@ -45,13 +54,14 @@ async fn of_shard(
     admin: &AdminClient,
     shard: u32,
     ids: &[u64],
+    request: &ListUsageRequest,
 ) -> Result<Vec<AccountUsage>, String> {
     let mut all = Vec::with_capacity(ids.len());
     for accounts in ids.chunks(ACCOUNTS).map(<[u64]>::to_vec) {
         let asked = admin.list_usage(ListUsageRequest {
             shard,
             accounts,
-            changed_since: None,
+            ..request.clone()
         });
         match tokio::time::timeout(TIMEOUT, asked).await {
             Ok(Ok(page)) => all.extend(page.accounts),
@@ -99,6 +109,7 @@ mod tests {
             account: 1,
             octets: 1536,
             messages: 9,
+            last_login_ms: None,
         };
         let with = |quota_octets, quota_messages| {
             let entry = AccountEntry {

@@ -1,6 +1,5 @@
 //! A quarantined message in the list, and in `postino quarantine show`.
 
-use std::io::{self, Seek};
 use std::path::PathBuf;
 
 use postino_client::AdminClient;
@@ -9,10 +8,7 @@ use postino_proto::store::v1::QuarantineState;
 use postino_types::QueueId;
 use serde_json::{Value, json};
 
-use crate::archive::at;
-use crate::archive::download::spool;
-use crate::private_file::create;
-use crate::{AdminError, output};
+use crate::{AdminError, output, private_file};
 
 /// Recipients that a line of the list names.
 const NAMED: usize = 3;
@@ -72,12 +68,8 @@ pub(super) async fn show(
     let preview = admin.preview_quarantined(request.clone()).await?;
     let message = preview.message.clone().unwrap_or_default();
     if let Some(path) = &save {
-        let mut content = spool(admin.read_quarantined(request).await?, message.size).await?;
-        let saved = content
-            .rewind()
-            .and_then(|()| io::copy(&mut content, &mut create(path)?));
-        saved.map_err(|error| at(path, &error))?;
-        output::aside(&format_args!("saved to {}", path.display()));
+        let chunks = admin.read_quarantined(request).await?;
+        private_file::save(path, chunks, message.size).await?;
     }
     let attachments = preview.attachments.iter();
     let attachments = Vec::from_iter(

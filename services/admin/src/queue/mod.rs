@@ -10,7 +10,8 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{
-    ListQueueRequest, ReleaseQueueRequest, RetryQueueRequest, ShowLetterRequest,
+    ListQueueRequest, ReadQueuedMessageRequest, ReleaseQueueRequest, RetryQueueRequest,
+    ShowLetterRequest,
 };
 use postino_proto::mail::v1::{Envelope, TraceContext, Treatment, TreatmentKind};
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
@@ -46,7 +47,12 @@ pub enum Action {
     /// wait.
     Sites,
     /// Show one message with the state of each recipient.
-    Show { queue_id: String },
+    Show {
+        queue_id: String,
+        /// Also write the unchanged message to this new file. This is audited.
+        #[arg(long, value_name = "FILE")]
+        save: Option<std::path::PathBuf>,
+    },
     /// Retry the selected messages now. Without a selection: all messages.
     Retry(Selection),
     /// Remove messages from the queue without notifying anyone: by queue id, sender or domain. A
@@ -182,11 +188,16 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
         }
         Action::Suspend(scope) => control::suspend(&admin, scope, target.json).await?,
         Action::Resume(scope) => control::resume(&admin, scope, target.json).await?,
-        Action::Show { queue_id } => {
+        Action::Show { queue_id, save } => {
             let answer = admin.show_letter(ShowLetterRequest { queue_id }).await?;
-            let letter = answer.letter.map(row);
+            let letter = answer.letter;
             let letter = letter.ok_or_else(|| AdminError::Input("no such message".into()))?;
-            show(target.json, &letter);
+            if let Some(path) = save {
+                let queue_id = letter.queue_id.clone();
+                let chunks = admin.read_queued_message(ReadQueuedMessageRequest { queue_id });
+                crate::private_file::save(&path, chunks.await?, letter.size).await?;
+            }
+            show(target.json, &row(letter));
         }
         Action::Remove {
             queue_ids,

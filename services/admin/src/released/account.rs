@@ -128,7 +128,10 @@ impl From<AccountAction> for Action {
                 profile: ProfileArgs::default(),
                 one_time: false,
             },
-            AccountAction::List { domain } => Self::List { domain },
+            AccountAction::List { domain } => Self::List {
+                domain,
+                options: Default::default(),
+            },
             AccountAction::Remove { address, yes } => Self::Remove {
                 address,
                 yes,

@@ -77,7 +77,10 @@ impl From<QueueAction> for Action {
         match released {
             QueueAction::List(arguments) => Self::List(arguments),
             QueueAction::Stats(arguments) => Self::Stats(arguments),
-            QueueAction::Show { queue_id } => Self::Show { queue_id },
+            QueueAction::Show { queue_id } => Self::Show {
+                queue_id,
+                save: None,
+            },
             QueueAction::Retry { queue_id } => Self::Retry(Selection::of(queue_id)),
             QueueAction::Remove {
                 queue_ids,

@@ -6,6 +6,7 @@ mod reports;
 mod rules;
 mod search;
 mod stopped;
+mod top;
 mod treatment;
 
 use std::collections::{HashSet, VecDeque};

@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use super::outcomes::{self, RecipientOutcome};
 use super::stopped::{self, Present, Stopped};
+use super::top::{self, Source};
 use crate::events::summary;
 use crate::target::Target;
 use crate::time::{since, unix_ms};
@@ -25,7 +26,8 @@ use crate::{AdminError, output};
 #[derive(Debug, Args)]
 #[group(id = "search", multiple = true)]
 pub struct SearchArgs {
-    /// Find messages and refusals for this recipient address or domain.
+    /// Find messages and refusals for this recipient address or domain. An address includes its subaddresses
+    /// and its aliases.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     to: Option<String>,
     /// Find those with this address or domain in the envelope sender or the From field; '<>' finds DSNs.
@@ -37,6 +39,12 @@ pub struct SearchArgs {
     /// Find those from this SMTP client.
     #[arg(long, value_name = "IP")]
     client: Option<IpAddr>,
+    /// Find those that this account, or an account of this domain, has submitted, with any sender.
+    #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
+    user: Option<String>,
+    /// Count the matching messages by their source, highest count first.
+    #[arg(long, value_name = "SOURCE")]
+    top: Option<Source>,
     /// Find the message with this queue id.
     #[arg(long = "queue-id", value_name = "ID")]
     id: Option<QueueId>,
@@ -47,7 +55,7 @@ pub struct SearchArgs {
     /// Find those with an event until then.
     #[arg(long, value_name = "TIME", value_parser = since)]
     until: Option<Timestamp>,
-    /// Show the latest N matches [default: 50].
+    /// Show the latest N matches, or the top N sources [default: 50].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     limit: Option<u32>,
 }
@@ -77,6 +85,7 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
         from: arguments.from.unwrap_or_default(),
         message_id: arguments.message_id.unwrap_or_default(),
         client: client.unwrap_or_default(),
+        user: arguments.user.unwrap_or_default(),
         queue_id: arguments.id.map(|id| id.to_string()).unwrap_or_default(),
         since_ms: arguments.since.map_or(0, unix_ms),
         until_ms: arguments.until.map_or(0, |until| unix_ms(until).max(1)),
@@ -85,7 +94,15 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
     let admin = target.admin()?;
     // Lets the events of the last moment reach the history.
     tokio::time::sleep(2 * TRACKING_DELAY).await;
+    if let Some(source) = arguments.top {
+        return top::show(&admin, request, source, target.json).await;
+    }
+    let by_user = !request.user.is_empty();
     let response = admin.search_history(request).await?;
+    if by_user && !response.by_user {
+        let why = "a store of an older release cannot search by user; finish the upgrade";
+        return Err(AdminError::Stuck(why.to_owned()));
+    }
     let timelines = response.timelines.iter();
     let unfinished = timelines.filter(|timeline| is_unfinished(&timeline.events));
     let ids = unfinished.filter_map(|timeline| Some(timeline.events.first()?.queue_id.clone()));

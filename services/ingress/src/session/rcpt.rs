@@ -15,6 +15,7 @@ use tracing::Instrument;
 use super::mail::Transaction;
 use super::private::not_hosted;
 use super::reports::{self, Full};
+use super::tracking::alias_of;
 use super::{Session, probe, unavailable};
 use crate::checks::may_report;
 use crate::copies::Place;
@@ -144,6 +145,8 @@ impl Session {
         if let Ok(answer) = &answer {
             self.track_dead_targets(&recipient, &answer.dead_targets);
         }
+        let alias = answer.as_ref().ok();
+        let alias = alias.and_then(|answer| alias_of(&recipient, answer));
         let limit = self.server.config.max_targets;
         let named = Named::new(recipient.clone(), options, &answer);
         let targets = verdict(answer).and_then(|it| probe::confine(self.is_probe(), it));
@@ -172,6 +175,9 @@ impl Session {
         };
         if is_first && refusal.is_ok() {
             transaction.quota_deferral = deferral;
+        }
+        if let Some(alias) = alias {
+            self.track_alias(alias, &refusal);
         }
         self.answer_recipient(ticket, refusal);
     }

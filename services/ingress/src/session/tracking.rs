@@ -8,7 +8,9 @@ use postino_client::{Tracker, outcome_spans};
 use postino_message::{AddressItem, addresses, first_field, message_ids};
 use postino_net::{TlsError, Unserved};
 use postino_proto::mail::v1::RuleMatch;
-use postino_proto::store::v1::{AcceptResponse, TrackingEvent, TrackingKind};
+use postino_proto::routing::v1::ResolveResponse;
+use postino_proto::routing::v1::resolve_response::Verdict;
+use postino_proto::store::v1::{AcceptResponse, RecipientTargets, TrackingEvent, TrackingKind};
 use postino_smtp::server::{Action, Subject};
 use postino_types::{QueueId, Reply, ReversePath};
 use tracing::Span;
@@ -19,6 +21,8 @@ use crate::checks::Findings;
 
 /// Bytes of a From field that are parsed.
 const FROM_BYTES: usize = 4096;
+/// Refused aliases that wait for the event of their reply.
+const REFUSED_ALIASES: usize = 100;
 
 /// What is known of a transaction. It lasts until the last reply, which the transaction does not.
 pub(super) struct Tracked {
@@ -28,6 +32,9 @@ pub(super) struct Tracked {
     header_from: String,
     /// The accepted recipients, from the start of the message.
     recipients: Vec<String>,
+    /// Where the accepted recipients lead.
+    aliases: Vec<RecipientTargets>,
+    refused_aliases: Vec<RecipientTargets>,
     message_id: String,
     findings: Findings,
     rules: OnceLock<Vec<RuleMatch>>,
@@ -44,6 +51,22 @@ fn author(header: &[u8]) -> Option<String> {
         let domain = mailbox.domain.filter(|domain| !domain.is_empty())?;
         let address = [mailbox.local, domain].join(&b'@');
         Some(String::from_utf8_lossy(&address).into_owned())
+    })
+}
+
+/// The other addresses to which routing leads a recipient; `None` if there are none.
+pub(super) fn alias_of(recipient: &str, answer: &ResolveResponse) -> Option<RecipientTargets> {
+    let accepted = match &answer.verdict {
+        Some(Verdict::Targets(targets)) => targets.recipients.as_slice(),
+        _ => &[],
+    };
+    let all = accepted.iter().map(|it| &it.address);
+    let all = all.chain(&answer.full_targets);
+    let others = all.filter(|it| !it.eq_ignore_ascii_case(recipient));
+    let targets = Vec::from_iter(others.cloned());
+    (!targets.is_empty()).then(|| RecipientTargets {
+        recipient: recipient.to_owned(),
+        targets,
     })
 }
 
@@ -86,10 +109,24 @@ impl Session {
             sender: sender.to_string(),
             header_from: String::new(),
             recipients: Vec::new(),
+            aliases: Vec::new(),
+            refused_aliases: Vec::new(),
             message_id: String::new(),
             findings: Findings::default(),
             rules: OnceLock::new(),
         }));
+    }
+
+    /// Notes where a recipient leads, so that a search for a target finds mail that is not delivered.
+    pub(super) fn track_alias(&mut self, alias: RecipientTargets, verdict: &Result<(), Reply>) {
+        let Some(tracked) = &mut self.tracked else {
+            return;
+        };
+        if verdict.is_ok() {
+            tracked.aliases.push(alias);
+        } else if tracked.refused_aliases.len() < REFUSED_ALIASES {
+            tracked.refused_aliases.push(alias);
+        }
     }
 
     /// Notes the Message-ID and the author in a header block, and what the checks have found.
@@ -228,7 +265,7 @@ impl Session {
         }
     }
 
-    fn refusal(&self, subject: Subject, reply: &Reply) -> TrackingEvent {
+    fn refusal(&mut self, subject: Subject, reply: &Reply) -> TrackingEvent {
         let mut event = self.event(TrackingKind::Refused);
         let stage = match subject {
             Subject::Hello(name) => {
@@ -242,6 +279,11 @@ impl Session {
                 "mail"
             }
             Subject::Rcpt(recipient) => {
+                let is_own =
+                    |it: &mut RecipientTargets| it.recipient.eq_ignore_ascii_case(&recipient);
+                let own = self.tracked.as_mut();
+                let own = own.and_then(|it| it.refused_aliases.extract_if(.., is_own).next());
+                event.aliases = Vec::from_iter(own);
                 event.recipients = vec![recipient];
                 "rcpt"
             }
@@ -270,6 +312,9 @@ impl Session {
             event.sender = Some(tracked.sender.clone());
             event.header_from.clone_from(&tracked.header_from);
             event.recipients.clone_from(&tracked.recipients);
+            if !tracked.recipients.is_empty() {
+                event.aliases.clone_from(&tracked.aliases);
+            }
             event.message_id.clone_from(&tracked.message_id);
             event.authentication = tracked.findings.authentication.clone();
             event.spam.clone_from(&tracked.findings.spam);

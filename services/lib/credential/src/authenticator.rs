@@ -1,6 +1,7 @@
 //! Log-ins: who is it, where does the account live, is the password right.
 
 mod external;
+mod lines;
 mod reports;
 mod scram_login;
 #[cfg(test)]
@@ -158,6 +159,7 @@ pub struct Authenticator {
     protocol: LoginProtocol,
     browser: Browser,
     reports: Arc<reports::Reports>,
+    logged: lines::Logged,
 }
 
 impl Authenticator {
@@ -185,6 +187,7 @@ impl Authenticator {
             protocol: LoginProtocol::Unspecified,
             browser: Browser::default(),
             reports: Arc::new(reports::Reports::new()),
+            logged: lines::Logged::new(),
         })
     }
 
@@ -348,9 +351,11 @@ impl Authenticator {
         taken: Taken,
     ) -> BoxFuture<'a, Result<Authenticated, AuthError>> {
         Box::pin(async move {
-            let checked = self.find_and_check(login, password, client, taken).await;
-            if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
-                tracing::info!(client.address = %client, %error, "log-in refused");
+            let mut known = None;
+            let checked = self.find_and_check(login, password, client, taken, &mut known);
+            let checked = checked.await;
+            if let Err(error) = &checked {
+                self.log_refused(error, client, known.as_ref());
             }
             match (&checked, taken) {
                 // The store reports a web login once it has checked the second factor.
@@ -375,14 +380,15 @@ impl Authenticator {
         password: &Secret,
         client: IpAddr,
         taken: Taken,
+        known: &mut Option<EmailAddress>,
     ) -> Result<Authenticated, AuthError> {
-        if !client.to_canonical().is_loopback() && is_demo_password(password) {
-            return Err(AuthError::Rejected);
-        }
         // Before the claim, so that both forms of a name count as one account.
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
-        let mut found = self.find_any(login, claim).await?;
+        let mut found = self.find_any(login, claim, known).await?;
+        if !client.to_canonical().is_loopback() && is_demo_password(password) {
+            return Err(AuthError::Rejected);
+        }
         let claim = Claim {
             owner: found.as_ref().map(|(user, _)| user.owner()),
             browser: self.browser,
@@ -483,13 +489,14 @@ impl Authenticator {
     }
 
     /// The account of a log-in name, with its credential; `None` if there is none, after the same
-    /// calls.
+    /// calls. `known` gets the account's address, also if it is disabled.
     async fn find(
         &self,
         login: &str,
         claim: Claim,
+        known: &mut Option<EmailAddress>,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
-        let found = self.find_any(login, claim).await?;
+        let found = self.find_any(login, claim, known).await?;
         Ok(found.filter(|(user, _)| !user.is_shared))
     }
 
@@ -498,6 +505,7 @@ impl Authenticator {
         &self,
         login: &str,
         claim: Claim,
+        known: &mut Option<EmailAddress>,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
         let Ok(address) = login.parse::<EmailAddress>() else {
             return Ok(None);
@@ -507,6 +515,7 @@ impl Authenticator {
             let nobody = AccountId::new(claim.nobody());
             return self.backend.credential(nobody, shard).await.map(|_| None);
         };
+        *known = Some(user.address.clone());
         let credential = self.backend.credential_of(&user).await?;
         Ok(credential.map(|credential| {
             let authenticated = Authenticated {

@@ -18,6 +18,7 @@ use crate::current::span_of;
 use crate::export::{Exporters, environment};
 use crate::json::Traced;
 use crate::metrics::Registry;
+use crate::one_line::OneLine;
 use crate::recording::{Recording, UNLOGGED};
 use crate::role::Role;
 use crate::sampler::Share;
@@ -28,6 +29,9 @@ const AUDIT: &str = "audit=info";
 
 /// Whether a [`Quiet`] exists.
 static IS_QUIET: AtomicBool = AtomicBool::new(false);
+
+/// The setting `telemetry.log_addresses`.
+static LOGS_ADDRESSES: AtomicBool = AtomicBool::new(false);
 
 /// While it exists, the log has only warnings and errors. A process has at most one.
 #[doc(hidden)]
@@ -134,6 +138,28 @@ impl TelemetryConfig {
             error,
         })
     }
+}
+
+/// The settings of `[telemetry]` that `TelemetryConfig` cannot take.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TelemetryAdded {
+    /// Whether the log lines of tracking events also have the full addresses of sender, recipients and user.
+    pub log_addresses: bool,
+}
+
+impl TelemetryAdded {
+    /// Applies the settings to this process.
+    pub fn apply(&self) {
+        LOGS_ADDRESSES.store(self.log_addresses, Ordering::Relaxed);
+    }
+}
+
+/// Whether `telemetry.log_addresses` is on.
+#[doc(hidden)]
+pub fn logs_addresses() -> bool {
+    LOGS_ADDRESSES.load(Ordering::Relaxed)
 }
 
 /// Part of `[telemetry]`: traces of mailbox access, logins and periodic work.
@@ -263,7 +289,8 @@ where
     let filter = FilterExt::<S>::and(filter, logged.with_max_level_hint(Level::TRACE));
     let is_written =
         |line: &Metadata<'_>| *line.level() <= Level::WARN || !IS_QUIET.load(Ordering::Relaxed);
-    let stderr = || fmt::layer().with_writer(std::io::stderr.with_filter(is_written));
+    let writer = || OneLine(std::io::stderr());
+    let stderr = || fmt::layer().with_writer(writer.with_filter(is_written));
     Ok(match config.format {
         LogFormat::Text => {
             let colours = std::io::stderr().is_terminal();

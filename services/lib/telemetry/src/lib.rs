@@ -17,6 +17,7 @@ mod init;
 mod json;
 pub mod mark;
 mod metrics;
+mod one_line;
 mod open;
 mod packed;
 pub mod propagate;
@@ -38,6 +39,8 @@ pub use init::{
     Guard, InitError, LogFormat, Quiet, TelemetryConfig, TelemetryReadsConfig, init,
     init_with_reads,
 };
+#[doc(hidden)]
+pub use init::{TelemetryAdded, logs_addresses};
 pub use metrics::{MetricsFormat, Registry, metric};
 pub use recorder::exports;
 pub use role::{Role, current_role, in_current_role, role};

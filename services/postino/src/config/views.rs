@@ -72,7 +72,7 @@ views! {
         routing_client: postino_client::RoutingClientConfig = routing_client,
         directory: postino_client::DirectoryConfig = directory,
         drain: postino_config::Duration = net.drain,
-        telemetry: postino_telemetry::TelemetryConfig = telemetry,
+        telemetry: postino_config::Section<postino_telemetry::TelemetryConfig, postino_telemetry::TelemetryAdded> = telemetry,
         telemetry_reads: postino_telemetry::TelemetryReadsConfig = telemetry_reads,
     }
 

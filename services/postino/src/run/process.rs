@@ -97,7 +97,8 @@ impl Process {
         let in_force = InForce::new(&config, &roles);
         let mut views = Views::new(config, &roles);
         let mut config = views.process.take().context("a process needs a role")?;
-        let mut telemetry = config.telemetry.clone();
+        config.telemetry.added.apply();
+        let mut telemetry = config.telemetry.released.clone();
         telemetry.log = postino_store::raft::quiet_log_filter(&telemetry.log);
         // object_store logs every retry at this level. The store logs an outage once.
         let is_info = telemetry.log.split(',').any(|it| it.trim() == "info");

@@ -95,6 +95,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             lines: expansion.lines(),
             withheld: expansion.withheld(),
             dead_targets: expansion.into_dead_targets(),
+            full_targets: Vec::new(),
             is_stale,
             has_asked_old_server: false,
         };

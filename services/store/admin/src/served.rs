@@ -36,7 +36,7 @@ handlers! {
     sharing: crate::SharingAdmin = groups organisations shares account_collections;
     retention: crate::RetentionAdmin = deleted_mail removed_accounts retention legal_holds discovery;
     web: crate::WebAdmin = web acme;
-    quarantine: crate::QuarantineAdmin = quarantine;
+    quarantine: crate::QuarantineAdmin = quarantine queued_messages;
     identity: crate::IdentityService = administrators sso;
     ldap: crate::LdapAdmin = directories;
     filter: crate::FilterService = sieve;

@@ -8,7 +8,7 @@ pub(crate) mod record;
 
 use postino_clock::now_ms;
 use postino_proto::store::v1::known_sources_server::KnownSources;
-use postino_proto::store::v1::{Account, LastLogin, LastLoginRequest, LoginRecord};
+use postino_proto::store::v1::{Account, LastLogin, LastLoginRequest, LoginEvent, LoginRecord};
 use postino_store_request::required;
 use postino_store_state::levels;
 use postino_types::ShardId;
@@ -16,6 +16,7 @@ use tonic::{Request, Response, Status};
 
 use super::IdentityService;
 use super::last_login::{LoginRecords, is_due};
+use super::recent_logins::list;
 use record::Login;
 
 impl IdentityService {
@@ -37,26 +38,50 @@ impl LoginRecords {
         self.shards.level(ShardId::new(shard)) >= levels::KNOWN_SOURCES
     }
 
-    /// Notes the sources of a good login, and stores them if they are new.
-    pub(crate) async fn add_sources(&self, account: Account, login: Login) -> Result<(), Status> {
+    pub(crate) fn stores_logins(&self, shard: u32) -> bool {
+        self.shards.level(ShardId::new(shard)) >= levels::STORED_LOGINS
+    }
+
+    /// Notes an accepted login and its sources, and stores them if either is new.
+    pub(crate) async fn add_login(
+        &self,
+        account: Account,
+        event: &LoginEvent,
+        sources: Option<Login>,
+    ) -> Result<(), Status> {
         let seen = self.seen(account);
         let mut seen = seen.lock().await;
+        let may_be_new = list::note(&mut seen.logins, event) && self.stores_logins(account.shard);
         let (mut noted, now_ms) = (seen.clone(), now_ms());
-        if record::note(&mut noted, login, now_ms) && self.stores_sources(account.shard) {
+        let sources = sources.filter(|login| {
+            record::note(&mut noted, *login, now_ms) && self.stores_sources(account.shard)
+        });
+        if may_be_new || sources.is_some() {
             let (mut stored, version) = self.read(Some(account)).await?;
-            if self.retention.take_commit(&mut stored, login, now_ms) {
-                let at_ms = stored.at_ms;
-                if is_due(LastLogin { at_ms }, now_ms) {
-                    stored.at_ms = now_ms;
+            let mut at_ms = stored.at_ms;
+            let is_hourly = is_due(LastLogin { at_ms }, now_ms);
+            if sources.is_some_and(|login| self.retention.take_commit(&mut stored, login, now_ms))
+                || may_be_new && (is_hourly || list::take_commit(&mut stored, event))
+            {
+                if is_hourly {
+                    (at_ms, stored.at_ms) = (now_ms, now_ms);
                 }
-                self.retention.merge(&mut stored, &noted, now_ms);
-                self.write(account, &stored, Some(version)).await?;
+                self.save(account, (stored, version), &mut noted).await?;
             }
-            noted.at_ms = stored.at_ms;
+            noted.at_ms = at_ms;
         }
-        // After an error, the next report tries again.
+        // After an error, a later report tries again.
         *seen = noted;
         Ok(())
+    }
+
+    /// The account's accepted logins, stored or not.
+    pub(crate) async fn accepted(&self, account: Account) -> Result<Vec<LoginEvent>, Status> {
+        let seen = self.seen(account);
+        let seen = seen.lock().await;
+        let (mut stored, _) = self.read(Some(account)).await?;
+        list::merge(&mut stored.logins, &seen.logins);
+        Ok(stored.logins)
     }
 }
 
@@ -78,12 +103,17 @@ impl KnownSources for LoginRecords {
         self.shards.mail(account.shard)?;
         let seen = self.seen(account);
         let mut seen = seen.lock().await;
-        *seen = LoginRecord::default();
+        // Who has logged in stays on record.
+        *seen = LoginRecord {
+            logins: std::mem::take(&mut seen.logins),
+            ..LoginRecord::default()
+        };
         let (mut stored, _) = self.read(Some(account)).await?;
         if self.stores_sources(account.shard) {
             stored = LoginRecord {
                 at_ms: stored.at_ms,
                 forgotten_ms: now_ms(),
+                logins: stored.logins,
                 ..LoginRecord::default()
             };
             self.write(account, &stored, None).await?;

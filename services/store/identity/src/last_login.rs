@@ -17,25 +17,34 @@ use postino_proto::store::v1::{
     LoginRecord, WriteDocumentsCommand,
 };
 use postino_store_cluster::shards::{Shards, broken, internal};
+use postino_store_db::Space;
 use postino_store_request::accounts::{self, read_account};
 use postino_store_request::required;
-use postino_store_state::model::documents;
+use postino_store_state::model::{Rows, documents};
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
 use super::IdentityService;
 use super::known_sources::record::Retention;
+use super::recent_logins::list;
 
 /// The id of the only document of its kind.
 const ID: &str = "last";
-/// A process reports a login's time and its network at once, in the background. An account's first time
+/// A process reports a login's time and its details at once, in the background. A time that is due
 /// waits this long, so that both usually share a commit.
 const SOURCES_DELAY: Duration = Duration::from_millis(100);
 
 /// In both directions: a clock that was far ahead must not freeze the record.
 pub(crate) fn is_due(last: LastLogin, now_ms: u64) -> bool {
     now_ms.abs_diff(last.at_ms) >= LAST_LOGIN_PRECISION_MS
+}
+
+/// The stored time of an account's last login, in Unix milliseconds; 0: none.
+pub fn last_login_ms(rows: &impl Rows, space: Space, account: u64) -> Result<u64, Status> {
+    let document = documents::find(rows, space, account, DocumentKind::Login, ID);
+    let value = document.map_err(broken)?.unwrap_or_default().value;
+    Ok(LastLogin::decode(value).map_err(internal)?.at_ms)
 }
 
 /// The login documents of the accounts on this node. Clones share their state.
@@ -57,8 +66,8 @@ impl LoginRecords {
         }
     }
 
-    /// The sources of the account's logins that this node has seen, and a time that is known to be stored.
-    /// Writers of the document hold the lock.
+    /// The sources of the account's logins that this node has seen, the accepted logins that it has not stored,
+    /// and a time that is known to be stored. Writers of the document hold the lock.
     pub(crate) fn seen(&self, account: Account) -> Arc<Mutex<LoginRecord>> {
         self.seen.get_with(&account.account, Arc::default)
     }
@@ -75,6 +84,27 @@ impl LoginRecords {
         let document = read.await?.unwrap_or_default();
         let last = LoginRecord::decode(document.value).map_err(internal)?;
         Ok((last, document.version))
+    }
+
+    /// Commits a record that was read, with all that this node has seen since.
+    pub(crate) async fn save(
+        &self,
+        account: Account,
+        (mut stored, version): (LoginRecord, u64),
+        seen: &mut LoginRecord,
+    ) -> Result<(), Status> {
+        if self.stores_sources(account.shard) {
+            self.retention.merge(&mut stored, seen, now_ms());
+        }
+        let stores_logins = self.stores_logins(account.shard);
+        if stores_logins {
+            list::merge(&mut stored.logins, &seen.logins);
+        }
+        self.write(account, &stored, Some(version)).await?;
+        if stores_logins {
+            seen.logins = Vec::new();
+        }
+        Ok(())
     }
 
     pub(crate) async fn write(
@@ -140,10 +170,11 @@ impl LastLogins for LoginRecords {
         let account = required(request.into_inner().account, "the account")?;
         self.shards.mail(account.shard)?;
         let seen = self.seen(account);
-        if seen.lock().await.networks.is_empty() {
+        let at_ms = seen.lock().await.at_ms;
+        if is_due(LastLogin { at_ms }, now_ms()) {
             tokio::time::sleep(SOURCES_DELAY).await;
         }
-        let seen = seen.lock().await;
+        let mut seen = seen.lock().await;
         let known = LastLogin { at_ms: seen.at_ms };
         if !is_due(known, now_ms()) {
             return Ok(Response::new(known));
@@ -155,11 +186,9 @@ impl LastLogins for LoginRecords {
         if is_due(last, now_ms()) {
             last.at_ms = now_ms();
             stored.at_ms = last.at_ms;
-            if self.stores_sources(account.shard) {
-                self.retention.merge(&mut stored, &seen, last.at_ms);
-            }
-            self.write(account, &stored, Some(version)).await?;
+            self.save(account, (stored, version), &mut seen).await?;
         }
+        seen.at_ms = last.at_ms;
         Ok(Response::new(last))
     }
 

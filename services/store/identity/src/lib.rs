@@ -18,6 +18,8 @@ pub mod rehash;
 mod throttle;
 pub mod web_login;
 
+pub use last_login::last_login_ms;
+
 use std::sync::{Arc, OnceLock};
 
 use postino_client::{RoutingClient, StoreClient};

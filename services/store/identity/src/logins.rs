@@ -17,8 +17,8 @@ use postino_proto::store::v1::logins_client::LoginsClient;
 use postino_proto::store::v1::logins_server::Logins;
 use postino_proto::store::v1::{
     ForgiveRequest, ForgiveResponse, GetLoginEventsRequest, JudgeNetworkRequest,
-    JudgeNetworkResponse, JudgeRequest, JudgeResponse, LastLoginRequest, LoginEvents, LoginRecord,
-    PasswordState, ReportLoginRequest, ReportLoginResponse,
+    JudgeNetworkResponse, JudgeRequest, JudgeResponse, LastLoginRequest, LoginEvents, LoginOutcome,
+    LoginRecord, PasswordState, ReportLoginRequest, ReportLoginResponse,
 };
 use postino_store_cluster::shards::Shards;
 use postino_store_request::{accounts, required};
@@ -27,7 +27,7 @@ use tonic::{Request, Response, Status};
 use super::IdentityService;
 use super::known_sources::record::{self, Login};
 use super::last_login::LoginRecords;
-use super::recent_logins::Histories;
+use super::recent_logins::{self, Failures};
 use super::throttle::{self, Attempt, Password, wider};
 
 /// How long the leader of the network's shard may take. A log-in waits for it.
@@ -42,7 +42,7 @@ const RECORDS: u64 = 10_000;
 pub(crate) struct Throttle {
     shards: Shards,
     logins: Arc<throttle::Logins>,
-    recent: Histories,
+    failures: Failures,
     pub(crate) records: LoginRecords,
     /// The records of accounts on any shard, by id.
     fetched: Cache<u64, Arc<LoginRecord>>,
@@ -62,7 +62,7 @@ impl Throttle {
             everywhere,
             shards,
             logins,
-            recent: Histories::new(),
+            failures: Failures::new(),
             binds: binds::Accounts::new(identity.clone(), config.entries),
         }
     }
@@ -233,12 +233,14 @@ impl Logins for Throttle {
     ) -> Result<Response<ReportLoginResponse>, Status> {
         let request = request.into_inner();
         let (_, account) = accounts::of(&self.shards, request.account)?;
-        let event = required(request.event, "the event")?;
-        self.recent.add(account, &event, now_ms())?;
-        if let Some((account, network)) = request.account.zip(request.network) {
-            let browser = request.browser;
-            let login = Login { network, browser };
-            self.records.add_sources(account, login).await?;
+        let event = recent_logins::reported(required(request.event, "the event")?, now_ms())?;
+        match request.account {
+            Some(account) if event.outcome() == LoginOutcome::Accepted => {
+                let browser = request.browser;
+                let sources = request.network.map(|network| Login { network, browser });
+                self.records.add_login(account, &event, sources).await?;
+            }
+            _ => self.failures.add(account, &event),
         }
         Ok(Response::new(ReportLoginResponse {}))
     }
@@ -247,8 +249,11 @@ impl Logins for Throttle {
         &self,
         request: Request<GetLoginEventsRequest>,
     ) -> Result<Response<LoginEvents>, Status> {
-        let (_, account) = accounts::of(&self.shards, request.into_inner().account)?;
-        let events = self.recent.of(account);
+        let account = required(request.into_inner().account, "the account")?;
+        let (_, id) = accounts::of(&self.shards, Some(account))?;
+        let mut events = self.records.accepted(account).await?;
+        events.extend(self.failures.of(id));
+        events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
         Ok(Response::new(LoginEvents { events }))
     }
 }

@@ -1,8 +1,10 @@
 //! The recent logins and failures of accounts, and what throttles them.
 //!
-//! The leader of an account's shard keeps them in memory, so a login costs no commit and a new leader
-//! starts without any. They belong to the account's id: a rename keeps them, and a later holder of the
-//! address sees none.
+//! The leader of an account's shard keeps the failures in memory, so they cost no commit and a new leader
+//! starts without any. Accepted logins are in the account's login document, so guessing displaces none. Both
+//! belong to the account's id: a rename keeps them, and a later holder of the address sees none.
+
+pub(crate) mod list;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -22,82 +24,41 @@ use super::IdentityService;
 use super::known_sources::record::Login;
 use super::web_login::code_wait_ms;
 
-/// Accounts for which a node keeps logins. Full lists take about 2 KiB each.
+/// Accounts for which a node keeps failures. Full lists take about 1 KiB each.
 const ACCOUNTS: u64 = 50_000;
-/// Entries of an account for successes, and as many for failures, so that guessing hides no login.
-const ENTRIES: usize = 10;
-/// An account's logins are dropped after this time without another.
+/// An account's failures are dropped after this time without another.
 const IDLE: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// A [`LoginEvent`] of a fixed size.
-struct Entry {
-    protocol: LoginProtocol,
-    outcome: LoginOutcome,
-    client: IpAddr,
-    name_hash: u64,
-    network: u64,
-    at_ms: u64,
-    count: u32,
-}
-
-impl Entry {
-    fn is_success(&self) -> bool {
-        self.outcome == LoginOutcome::Accepted
-    }
-
-    fn is_repeated_by(&self, other: &Self) -> bool {
-        (self.protocol, self.outcome, self.client) == (other.protocol, other.outcome, other.client)
-    }
-}
-
-/// The recent logins on this node, by account and newest first. Clones share them.
+/// The recent failures on this node, by account and newest first. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Histories(Cache<u64, Arc<Mutex<Vec<Entry>>>>);
+pub(crate) struct Failures(Cache<u64, Arc<Mutex<Vec<LoginEvent>>>>);
 
-impl Histories {
+impl Failures {
     pub(crate) fn new() -> Self {
         Self(Cache::builder(ACCOUNTS).time_to_idle(IDLE).build())
     }
 
-    pub(crate) fn add(&self, account: u64, event: &LoginEvent, at_ms: u64) -> Result<(), Status> {
-        let mut new = Entry {
-            protocol: event.protocol(),
-            outcome: event.outcome(),
-            client: client_address(&event.client)?,
-            name_hash: event.name_hash,
-            network: event.network,
-            at_ms,
-            count: 1,
-        };
-        let entries = self.0.get_with(&account, Arc::default);
-        let mut entries = entries.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(place) = entries.iter().position(|old| old.is_repeated_by(&new)) {
-            new.count = entries.remove(place).count.saturating_add(1);
-        }
-        let mut alike = 0;
-        entries.retain(|old| {
-            let is_alike = old.is_success() == new.is_success();
-            alike += usize::from(is_alike);
-            !is_alike || alike < ENTRIES
-        });
-        entries.insert(0, new);
-        Ok(())
+    pub(crate) fn add(&self, account: u64, event: &LoginEvent) {
+        let events = self.0.get_with(&account, Arc::default);
+        let mut events = events.lock().unwrap_or_else(PoisonError::into_inner);
+        list::merge(&mut events, std::slice::from_ref(event));
     }
 
     pub(crate) fn of(&self, account: u64) -> Vec<LoginEvent> {
-        let entries = self.0.get(&account).unwrap_or_default();
-        let entries = entries.lock().unwrap_or_else(PoisonError::into_inner);
-        let event = |entry: &Entry| LoginEvent {
-            protocol: entry.protocol.into(),
-            outcome: entry.outcome.into(),
-            client: entry.client.to_string(),
-            name_hash: entry.name_hash,
-            network: entry.network,
-            at_ms: entry.at_ms,
-            count: entry.count,
-        };
-        entries.iter().map(event).collect()
+        let events = self.0.get(&account).unwrap_or_default();
+        let events = events.lock().unwrap_or_else(PoisonError::into_inner);
+        events.clone()
     }
+}
+
+/// An event as the lists keep it.
+pub(crate) fn reported(event: LoginEvent, at_ms: u64) -> Result<LoginEvent, Status> {
+    Ok(LoginEvent {
+        client: client_address(&event.client)?.to_string(),
+        at_ms,
+        count: 1,
+        ..event
+    })
 }
 
 fn client_address(text: &str) -> Result<IpAddr, Status> {
@@ -243,24 +204,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn repeats_share_an_entry_and_guessing_displaces_no_login() {
-        let histories = Histories::new();
-        let add = |outcome: LoginOutcome, host: u8| {
+    fn repeats_share_an_entry_and_the_list_is_bounded() {
+        let failures = Failures::new();
+        for (at_ms, host) in (0..).zip((1..=200).chain([195, 195])) {
             let event = LoginEvent {
-                outcome: outcome.into(),
                 client: format!("::ffff:192.0.2.{host}"),
                 ..LoginEvent::default()
             };
-            histories.add(7, &event, host.into()).unwrap();
-        };
-        add(LoginOutcome::Accepted, 1);
-        for host in (1..=200).chain([195, 195]) {
-            add(LoginOutcome::WrongPassword, host);
+            failures.add(7, &reported(event, at_ms).unwrap());
         }
-        let events = histories.of(7);
-        assert_eq!(events.len(), ENTRIES + 1);
+        let events = failures.of(7);
+        assert_eq!(events.len(), 10);
         assert_eq!((&*events[0].client, events[0].count), ("192.0.2.195", 3));
-        assert_eq!(events[ENTRIES].outcome(), LoginOutcome::Accepted);
-        assert!(histories.of(8).is_empty());
+        assert!(failures.of(8).is_empty());
     }
 }

@@ -51,6 +51,11 @@ fn second_factor<'a>(logins: &'a mut WebLogins, code: &str) -> Result<&'a mut To
     Ok(factor)
 }
 
+/// The line that the authenticator writes for other logins.
+fn log_accepted(protocol: LoginProtocol, user: &str, client: &str) {
+    tracing::info!(client.address = %client, protocol = protocol.name(), user, "log-in accepted");
+}
+
 /// What became of a login with the right password; `None` if it is not over.
 fn outcome(issued: &Result<IssuedToken, Status>) -> Option<LoginOutcome> {
     let Err(status) = issued else {
@@ -128,10 +133,13 @@ impl WebLogin for OwnAccounts {
             tracing::info!(
                 client.address = client,
                 error = status.message(),
+                protocol = LoginProtocol::Web.name(),
+                user = user.address.to_string(),
                 "log-in refused"
             );
         }
         if issued.is_ok() {
+            log_accepted(LoginProtocol::Web, &user.address.to_string(), client);
             self.context.report_login(account, user.shard.get());
         }
         Ok(Response::new(IssuedToken {

@@ -249,6 +249,12 @@ pub const BCRYPT_SHA256: u32 = 13;
 /// The level at which every store serves `DomainMail`. No command needs it.
 #[doc(hidden)]
 pub const DOMAIN_MAIL: u32 = 13;
+/// The level at which every store searches the history by user, and counts it by source. No command needs it.
+#[doc(hidden)]
+pub const SEARCH_BY_SOURCE: u32 = 13;
+/// The level at which an account's login document has its accepted logins. An older leader would drop them.
+#[doc(hidden)]
+pub const STORED_LOGINS: u32 = 13;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;

@@ -23,7 +23,7 @@ use crate::page::{Reply, converted, number};
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 #[into_params(parameter_in = Query)]
 pub(crate) struct SearchQuery {
-    /// A recipient's address or domain.
+    /// A recipient's address or domain. An address also finds its subaddresses, and the aliases that lead to it.
     to: String,
     /// An address or domain in the envelope sender or the From field; `<>` is the null sender.
     from: String,
@@ -32,6 +32,8 @@ pub(crate) struct SearchQuery {
     message_id: String,
     /// The SMTP client's IP address.
     client: String,
+    /// The address or domain of the account that has submitted the message.
+    user: String,
     queue_id: String,
     /// A recipient got this state in the period: refused, deferred, delivered, bounced, discarded or cancelled.
     /// A page then covers at most about 100,000 events.
@@ -262,12 +264,14 @@ async fn find(
     admin: &ConsoleClient,
     query: SearchQuery,
 ) -> Result<TimelinePage, Problem> {
+    let by_user = !query.user.is_empty();
     let request = SearchMessagesRequest {
         search: Some(admin::SearchHistoryRequest {
             to: query.to,
             from: query.from,
             message_id: query.message_id,
             client: query.client,
+            user: query.user,
             queue_id: query.queue_id,
             since_ms: query.since,
             until_ms: query.until,
@@ -278,6 +282,10 @@ async fn find(
         state: query.state.clone(),
     };
     let mut page = admin.search_messages(request).await?;
+    if by_user && !page.by_user {
+        let why = "A store of an older release cannot search by user. Finish the upgrade.";
+        return Err(Problem::new(StatusCode::CONFLICT, why));
+    }
     if !query.state.is_empty() {
         // A store before 0.4.0 ignores the state.
         let has_state = |event: &TrackingEvent| event.gives_state(&query.state);

@@ -108,7 +108,9 @@ impl Caller {
             let is_own =
                 token.starts_with(TOKEN_PREFIX) || logins.authenticator().sign_on_offer().is_none();
             return match is_own {
-                true => Self::by_token(logins, Secret::new(token), arrival).await,
+                true => Ok(Self::by_token(logins, Secret::new(token), arrival)
+                    .await?
+                    .logged(protocol)),
                 false => Self::by_access_token(protocol, logins, Secret::new(token), arrival).await,
             };
         }
@@ -134,6 +136,18 @@ impl Caller {
         Self::over(LoginProtocol::Dav, parts, logins)
             .await?
             .for_mail(parts)
+    }
+
+    /// Logs the use of an API token. A session has had its line at the login.
+    fn logged(self, protocol: LoginProtocol) -> Self {
+        let protocol = match self.method {
+            Method::Session => return self,
+            Method::AdminToken => API,
+            Method::Basic | Method::MailToken => protocol.name(),
+        };
+        let authenticator = self.logins.authenticator();
+        authenticator.log_request(protocol, &self.address, self.client);
+        self
     }
 
     /// Counts the request's memory against the caller's account.
@@ -213,6 +227,9 @@ impl Caller {
         }
     }
 }
+
+/// The protocol in the log for the admin API and the send API.
+pub(crate) const API: &str = "api";
 
 /// `None` for a token that makes no [`Caller`]. Only `SendCaller` accepts an API key.
 fn method_of(kind: LoginTokenKind) -> Option<Method> {

@@ -8,7 +8,7 @@ use postino_proto::login::TOKEN_PREFIX;
 use postino_proto::store::v1::{Account, LoginTokenKind};
 use postino_types::{EmailAddress, Secret};
 
-use crate::caller::authorization;
+use crate::caller::{API, authorization};
 use crate::logins::unauthenticated;
 use crate::memory::RequestMemory;
 use crate::proof::{Accepted, Proof};
@@ -42,6 +42,8 @@ impl SendCaller {
         let holder = holder.filter(|holder| holder.kind() == LoginTokenKind::Send);
         let holder = holder.ok_or_else(unauthenticated)?;
         let address = holder.address.parse::<EmailAddress>();
+        let address = address.map_err(Problem::unavailable)?;
+        logins.authenticator().log_request(API, &address, client);
         let memory = parts.extensions.get::<RequestMemory>();
         let memory = memory.cloned().unwrap_or_default();
         memory.bind(holder.account);
@@ -51,7 +53,7 @@ impl SendCaller {
                 account: holder.account,
                 shard: holder.shard,
             },
-            address: address.map_err(Problem::unavailable)?,
+            address,
             key_id: holder.token_id,
             key_name: holder.key_name.clone(),
             client,

@@ -1,5 +1,6 @@
 //! Message tracking: log lines, searches, the event stream and the webhook.
 
+mod daily;
 mod events;
 mod search;
 mod webhook;

@@ -11,10 +11,10 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufStream};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::tracking::{SENDER, json_lines, refuse, send, values};
+use crate::tracking::{SENDER, daily, json_lines, refuse, send, values};
 
 /// The timelines of a search, once there are any.
-async fn search(postino: &Postino, conditions: &[&str]) -> Result<Vec<Value>> {
+pub(super) async fn search(postino: &Postino, conditions: &[&str]) -> Result<Vec<Value>> {
     let arguments = [&["trace", "--json"], conditions].concat();
     let found = async || {
         let output = postino.done(&arguments).await.ok()?;
@@ -194,6 +194,7 @@ async fn remote_host() -> Result<SocketAddr> {
 async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
     let route = format!("remote.test={}", remote_host().await?);
     let builder = Postino::builder().arguments(["--route", &route]);
+    let builder = builder.set("telemetry.log_addresses", true);
     let postino = builder.set("telemetry.format", "json").start().await?;
     postino.until_risen().await?;
     let to = ["busy@remote.test", "nobody@remote.test", "ok@remote.test"];
@@ -244,7 +245,15 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
             assert_eq!(shown["scope"].as_str(), is_refusal.then_some("recipient"));
         }
     }
-    Ok(())
+    let accepted = &logged(&postino, 6).await?[0];
+    let addresses = ["sender", "recipient_addresses", "user", "sender_domain"];
+    assert_eq!(
+        addresses.map(|key| values([accepted], key)[0]),
+        [ALICE, &to.join(", "), ALICE, "example.org"]
+    );
+    daily::save_queued(&postino, id, &message).await?;
+    daily::find_by_any_address(&postino).await?;
+    daily::list_accounts(&postino).await
 }
 
 #[tokio::test]

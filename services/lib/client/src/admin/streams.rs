@@ -6,10 +6,11 @@ use postino_proto::admin::v1::admin_client::AdminClient as Stub;
 use postino_proto::admin::v1::deleted_mail_client::DeletedMailClient;
 use postino_proto::admin::v1::quarantine_client::QuarantineClient;
 use postino_proto::admin::v1::queue_control_client::QueueControlClient;
+use postino_proto::admin::v1::queued_messages_client::QueuedMessagesClient;
 use postino_proto::admin::v1::tracking_client::TrackingClient;
 use postino_proto::admin::v1::{
     ListQueueRequest, ListQueueResponse, QuarantinedRequest, ReadDeletedMailRequest,
-    ReadQueuedRequest, SurveyQueueRequest, SurveyQueueResponse,
+    ReadQueuedMessageRequest, ReadQueuedRequest, SurveyQueueRequest, SurveyQueueResponse,
 };
 use postino_proto::store::v1::{BodyChunk, EventPage, ReadEventsRequest};
 
@@ -53,6 +54,9 @@ streams! {
     QuarantineClient::read_quarantined(QuarantinedRequest) -> BodyChunk, None;
     /// The bytes of a queued message.
     QuarantineClient::read_queued(ReadQueuedRequest) -> BodyChunk, None;
+    /// The same with an audit record for each call.
+    #[doc(hidden)]
+    QueuedMessagesClient::read_queued_message(ReadQueuedMessageRequest) -> BodyChunk, None;
     /// Tracking events as they come. After an error, call again with the last cursor.
     TrackingClient::follow_events(ReadEventsRequest) -> EventPage, Some(SILENCE);
 }

@@ -26,6 +26,8 @@ pub struct EventJson<'a> {
     recipients: &'a [String],
     #[serde(skip_serializing_if = "str::is_empty")]
     original_recipient: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    aliases: Vec<AliasJson<'a>>,
     #[serde(skip_serializing_if = "str::is_empty")]
     message_id: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -55,6 +57,12 @@ pub struct EventJson<'a> {
     hold: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     held_until: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct AliasJson<'a> {
+    recipient: &'a str,
+    targets: &'a [String],
 }
 
 #[derive(Debug, Serialize)]
@@ -88,6 +96,10 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             header_from: &event.header_from,
             recipients: &event.recipients,
             original_recipient: &event.original_recipient,
+            aliases: Vec::from_iter(event.aliases.iter().map(|alias| AliasJson {
+                recipient: &alias.recipient,
+                targets: &alias.targets,
+            })),
             message_id: &event.message_id,
             stage: record.stage().name().unwrap_or(&event.stage),
             scope: record.scope().name(),

@@ -8,6 +8,8 @@ const NAME: usize = 320;
 const TEXT: usize = 1000;
 /// Rules in one event.
 const RULES: usize = 100;
+/// Targets of aliases in one event.
+const TARGETS: usize = 1000;
 
 /// Completes an event, and makes the texts of clients and remote hosts safe to print.
 pub(super) fn prepare(event: &mut TrackingEvent) {
@@ -16,6 +18,15 @@ pub(super) fn prepare(event: &mut TrackingEvent) {
         event.trace_id = postino_telemetry::trace_id().unwrap_or_else(|| stand_in(&event.queue_id));
     }
     event.rules.truncate(RULES);
+    let mut left = TARGETS;
+    event.aliases.retain_mut(|alias| {
+        alias.targets.truncate(left);
+        left -= alias.targets.len();
+        for name in alias.targets.iter_mut().chain([&mut alias.recipient]) {
+            clean(name, NAME);
+        }
+        !alias.targets.is_empty()
+    });
     let names = [
         &mut event.helo,
         &mut event.user,
@@ -67,7 +78,7 @@ fn given(text: &str) -> Option<&str> {
 }
 
 /// Texts are recorded as strings, which both log formats quote and escape. Of addresses, only the
-/// domain is logged.
+/// domain is logged, unless `telemetry.log_addresses` is on.
 pub(super) fn log(event: &TrackingEvent) {
     let message = match event.kind() {
         TrackingKind::Accepted => "message accepted",
@@ -84,6 +95,9 @@ pub(super) fn log(event: &TrackingEvent) {
     let retry_in_s = event.next_attempt_ms.saturating_sub(event.at_ms) / 1000;
     let accepted = event.kind() == TrackingKind::Accepted;
     let attempted = event.attempt > 0;
+    let full = postino_telemetry::logs_addresses().then_some(event);
+    let to = full.map(|it| it.recipients.join(", "));
+    let targets = full.map(|it| Vec::from_iter(it.targets().map(String::as_str)).join(", "));
     tracing::info!(
         target: "tracking",
         event = event.kind().name(),
@@ -109,13 +123,38 @@ pub(super) fn log(event: &TrackingEvent) {
         mail.recipients = accepted.then_some(recipients),
         outcome = attempted.then(|| event.kind().name()),
         reply = attempted.then_some(event.reason.as_str()),
+        sender = full.and_then(|it| it.sender.as_deref()),
+        recipient_addresses = to.as_deref().and_then(given),
+        original_recipient = full.and_then(|it| given(&it.original_recipient)),
+        targets = targets.as_deref().and_then(given),
+        user = full.and_then(|it| given(&it.user)),
         "{message}"
     );
 }
 
 #[cfg(test)]
 mod tests {
+    use postino_proto::store::v1::RecipientTargets;
+
     use super::*;
+
+    #[test]
+    fn the_targets_of_aliases_are_bounded_and_stay_with_their_recipient() {
+        let recipients = Vec::from_iter((0..150).map(|number| format!("r{number}@a.test")));
+        let alias = |number: usize| RecipientTargets {
+            recipient: recipients[number].clone(),
+            targets: vec!["t@a.test".to_owned(); 600],
+        };
+        let mut event = TrackingEvent {
+            aliases: [0, 120, 121].map(alias).into(),
+            recipients: recipients.clone(),
+            ..TrackingEvent::default()
+        };
+        prepare(&mut event);
+        let mut parts = Vec::new();
+        event.into_stored(|part| parts.push((part.aliases.len(), part.targets().count())));
+        assert_eq!(parts, [(1, 600), (1, 400)]);
+    }
 
     #[test]
     fn foreign_text_is_one_bounded_line() {

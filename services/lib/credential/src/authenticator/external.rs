@@ -125,9 +125,13 @@ impl Authenticator {
     ) -> BoxFuture<'a, Result<Authenticated, AuthError>> {
         Box::pin(async move {
             let login = login.map(|login| self.qualified(login));
-            let Some(user) = self.bearer(login, token.expose(), client).await? else {
+            let mut known = None;
+            let Some(user) = self
+                .bearer(login, token.expose(), client, &mut known)
+                .await?
+            else {
                 let error = AuthError::Rejected;
-                tracing::info!(client.address = %client, %error, "log-in refused");
+                self.log_refused(&error, client, known.as_ref());
                 return Err(error);
             };
             self.backend.record_login(user.account, user.shard);
@@ -141,6 +145,7 @@ impl Authenticator {
         login: Option<String>,
         token: &str,
         client: IpAddr,
+        known: &mut Option<EmailAddress>,
     ) -> Result<Option<Authenticated>, AuthError> {
         let Ok(address) = login.as_deref().map(str::parse::<EmailAddress>).transpose() else {
             return Ok(None);
@@ -152,12 +157,12 @@ impl Authenticator {
         };
         let login = login.unwrap_or_else(|| holder.address.clone());
         let mut found = self
-            .find(&login, self.throttle.claim(&login, client))
+            .find(&login, self.throttle.claim(&login, client), known)
             .await?;
         // The provider may know the user by an alias, or by an address from before a rename.
         if found.is_none() && !folded.is_empty() && folded == holder.claimed_address {
             let claim = self.throttle.claim(&holder.address, client);
-            found = self.find(&holder.address, claim).await?;
+            found = self.find(&holder.address, claim, known).await?;
         }
         Ok(found
             .map(|(user, _)| user)

@@ -1,4 +1,4 @@
-//! Reports logins and failures to the store, which keeps each account's recent ones in memory.
+//! Reports logins and failures to the store, which keeps each account's recent ones.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -83,6 +83,7 @@ impl Authenticator {
     }
 
     fn report_accepted(&self, user: &Authenticated, client: IpAddr, main: Option<blake3::Hash>) {
+        self.log_accepted(&user.address, client);
         let key = (user.account, self.protocol, client, main);
         if self.protocol == LoginProtocol::Unspecified || self.reports.successes.contains_key(&key)
         {

@@ -8,7 +8,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use bytes::Bytes;
 use postino_config::AuthConfig;
 use postino_proto::store::v1::Credential;
-use postino_types::Secret;
+use postino_types::{EmailAddress, Secret};
 
 use super::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD};
 use crate::Backend;
@@ -71,7 +71,7 @@ impl Authenticator {
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
         let decoy = blake3::keyed_hash(&key, &claim.nobody().to_le_bytes());
-        Ok(match self.find(login, claim).await? {
+        Ok(match self.find(login, claim, &mut None).await? {
             Some((_, found)) if found.has_scram => (found.scram_salt, found.scram_iterations),
             _ => (
                 Bytes::copy_from_slice(&decoy.as_bytes()[..SALT]),
@@ -88,9 +88,11 @@ impl Authenticator {
         proof: &[u8; 32],
         client: IpAddr,
     ) -> Result<(Authenticated, [u8; 32]), AuthError> {
-        let checked = self.check_proof(login, message, proof, client).await;
-        if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
-            tracing::info!(client.address = %client, %error, "log-in refused");
+        let mut known = None;
+        let checked = self.check_proof(login, message, proof, client, &mut known);
+        let checked = checked.await;
+        if let Err(error) = &checked {
+            self.log_refused(error, client, known.as_ref());
         }
         match &checked {
             Ok((user, _)) => self.report_main_password(user, client),
@@ -105,11 +107,12 @@ impl Authenticator {
         message: &str,
         proof: &[u8; 32],
         client: IpAddr,
+        known: &mut Option<EmailAddress>,
     ) -> Result<(Authenticated, [u8; 32]), AuthError> {
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
         // Read again: the password may have changed since the salt was sent.
-        let found = self.find(login, claim).await?;
+        let found = self.find(login, claim, known).await?;
         let claim = Claim {
             owner: found.as_ref().map(|(user, _)| user.owner()),
             scram: true,

@@ -179,7 +179,7 @@ async fn a_shared_account_takes_only_its_app_passwords_in_mail_protocols() {
         }
         // SCRAM and access tokens start here.
         let claim = logins.throttle.claim(name, client);
-        assert!(logins.find(name, claim).await.unwrap().is_none());
+        assert!(logins.find(name, claim, &mut None).await.unwrap().is_none());
     }
     assert!(process.authenticator.still_takes(&users[0]).await);
     *process.store.shared_password.lock().unwrap() = None;

@@ -148,6 +148,7 @@ impl<'a> Job<'a> {
                 shard,
                 accounts: Vec::new(),
                 changed_since: Some(self.cursors.get(&shard).copied().unwrap_or(0)),
+                last_logins: false,
             };
             calls.push(async move { (shard, source.ask(request).await) });
         }

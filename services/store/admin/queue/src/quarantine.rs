@@ -8,9 +8,11 @@ mod search;
 use futures::TryStreamExt;
 use postino_client::StoreClient;
 use postino_proto::admin::v1::quarantine_server::Quarantine;
+use postino_proto::admin::v1::queued_messages_server::QueuedMessages;
 use postino_proto::admin::v1::{
     ChangeQuarantineRequest, ListQuarantineRequest, QuarantineChanges, QuarantinePage,
-    QuarantinePreview, QuarantineQueuedRequest, QuarantinedRequest, ReadQueuedRequest,
+    QuarantinePreview, QuarantineQueuedRequest, QuarantinedRequest, ReadQueuedMessageRequest,
+    ReadQueuedRequest,
 };
 use postino_proto::store::v1::{BodyChunk, QuarantineStep, ReadLetterBodyRequest};
 use postino_store_admin_base::admin_queue::{self, QueueAdmin};
@@ -122,5 +124,19 @@ impl Quarantine for QuarantineAdmin {
     ) -> Reply<QuarantineChanges> {
         let changes = change::enter(self, request.into_inner()).await?;
         Ok(Response::new(changes))
+    }
+}
+
+#[tonic::async_trait]
+impl QueuedMessages for QuarantineAdmin {
+    type ReadQueuedMessageStream = Pages<BodyChunk>;
+
+    async fn read_queued_message(
+        &self,
+        request: Request<ReadQueuedMessageRequest>,
+    ) -> Reply<Pages<BodyChunk>> {
+        let id = request.into_inner().queue_id;
+        admin_queue::show(&self.queue, id.clone()).await?;
+        body(self, &id, 0).await.map(Response::new)
     }
 }

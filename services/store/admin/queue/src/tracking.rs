@@ -3,6 +3,7 @@
 pub mod browse;
 pub(crate) mod flow;
 mod parts;
+mod sources;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,9 @@ use std::time::Duration;
 use postino_client::{CallError, Channel, StoreClient};
 use postino_proto::admin::v1::tracking_client::TrackingClient;
 use postino_proto::admin::v1::tracking_server::Tracking;
-use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
+use postino_proto::admin::v1::{
+    CountSourcesRequest, SearchHistoryRequest, SearchHistoryResponse, SourceCounts,
+};
 use postino_proto::store::v1::{EventPage, ReadEventsRequest};
 use postino_store_admin_base::admin_queue::QueueAdmin;
 use postino_store_cluster::control_or_forward;
@@ -62,6 +65,14 @@ impl Tracking for TrackingAdmin {
     ) -> Result<Response<SearchHistoryResponse>, Status> {
         let (_, request) = control_or_forward!(self, request, tracking_at.search_history);
         self.search(request).await.map(Response::new)
+    }
+
+    async fn count_sources(
+        &self,
+        request: Request<CountSourcesRequest>,
+    ) -> Result<Response<SourceCounts>, Status> {
+        let (_, request) = control_or_forward!(self, request, tracking_at.count_sources);
+        self.top_sources(request).await.map(Response::new)
     }
 
     async fn follow_events(

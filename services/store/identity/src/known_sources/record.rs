@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use postino_proto::store::v1::{KnownSource, LoginRecord};
 
-const HOUR_MS: u64 = 3_600_000;
+pub(crate) const HOUR_MS: u64 = 3_600_000;
 /// How long a browser stays known. Its next login is often when a session of 30 days has ended.
 const BROWSER_MS: u64 = 365 * 24 * HOUR_MS;
 /// A list keeps this many sources for their latest use.
@@ -12,7 +12,7 @@ const RECENT: usize = 16;
 /// It keeps this many more for their number of visits.
 const REGULAR: usize = 16;
 /// Commits that an account can spend on new sources. It regains one per hour.
-const COMMITS: u64 = 8;
+pub(crate) const COMMITS: u64 = 8;
 
 /// The sources of a login, as in `JudgeRequest`.
 #[derive(Debug, Clone, Copy)]
@@ -71,14 +71,14 @@ pub(super) fn note(seen: &mut LoginRecord, login: Login, now_ms: u64) -> bool {
 }
 
 /// Spends one of the account's commits, unless `limit` of them are spent.
-fn spend(record: &mut LoginRecord, limit: u64, now_ms: u64) -> bool {
-    let owed_ms = record.refilled_ms.saturating_sub(now_ms);
+pub(crate) fn spend(refilled_ms: &mut u64, limit: u64, now_ms: u64) -> bool {
+    let owed_ms = refilled_ms.saturating_sub(now_ms);
     // Far more than the allowance was stored under a wrong clock.
     let owed_ms = Some(owed_ms).filter(|ms| *ms < 2 * COMMITS * HOUR_MS);
     let owed_ms = owed_ms.unwrap_or(0) + HOUR_MS;
     let is_left = owed_ms <= limit * HOUR_MS;
     if is_left {
-        record.refilled_ms = now_ms + owed_ms;
+        *refilled_ms = now_ms + owed_ms;
     }
     is_left
 }
@@ -100,12 +100,12 @@ impl Retention {
     /// Takes a commit for the login, if one is left, and if a source is not stored or its time is old.
     pub(super) fn take_commit(self, record: &mut LoginRecord, login: Login, now_ms: u64) -> bool {
         if !has(&record.networks, login.network, self.network_ms / 4, now_ms) {
-            return spend(record, COMMITS, now_ms);
+            return spend(&mut record.refilled_ms, COMMITS, now_ms);
         }
         // A script without cookies is a new browser at each login, and must leave commits for networks.
         login.browser != 0
             && !has(&record.browsers, login.browser, BROWSER_MS / 4, now_ms)
-            && spend(record, COMMITS / 2, now_ms)
+            && spend(&mut record.refilled_ms, COMMITS / 2, now_ms)
     }
 
     /// Adds the logins that a leader has seen to the stored ones, and drops expired sources.
@@ -231,6 +231,7 @@ mod tests {
             browsers: vec![source(2)],
             forgotten_ms: 3,
             refilled_ms: 4,
+            ..LoginRecord::default()
         };
         let golden: &[u8] = b"\x08\xac\x02\
             \x12\x0d\x09\x01\0\0\0\0\0\0\0\x10\x05\x18\x06\

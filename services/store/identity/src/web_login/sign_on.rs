@@ -243,9 +243,15 @@ impl SignOn for IdentityService {
         let new = new.shortened_if(request.short_session);
         let change = |stored: &Stored, logins: &mut WebLogins| {
             check_may_log_in(stored)?;
-            Ok((new.add_to(logins)?, stored.entry.shard))
+            Ok((
+                new.add_to(logins)?,
+                stored.entry.shard,
+                stored.entry.address.clone(),
+            ))
         };
-        let (issued, shard) = self.change_logins(account, change).await?;
+        let (issued, shard, user) = self.change_logins(account, change).await?;
+        let protocol = postino_proto::store::v1::LoginProtocol::Sso;
+        super::log_accepted(protocol, &user, &request.client_address);
         self.report_login(account, shard);
         let account = postino_proto::store::v1::Account { account, shard };
         self.report_sign_on(account, &request.client_address);

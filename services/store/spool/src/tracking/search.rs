@@ -158,22 +158,20 @@ fn latest(
     search: &SearchHistoryRequest,
     limit: usize,
 ) -> Result<Vec<TrackingEvent>, DbError> {
-    let wanted = terms::of_search(search);
+    let wanted = terms::Wanted::new(search);
     let until_ms = match search.until_ms {
         0 => u64::MAX,
         until_ms => until_ms,
     };
-    let (mut hits, mut seen, mut own) = (Vec::new(), HashSet::new(), Vec::new());
+    let (mut hits, mut seen) = (Vec::new(), HashSet::new());
     visit(rows, range, |entry| {
         let is_in_time = entry.latest_ms >= search.since_ms && entry.earliest_ms <= until_ms;
-        if !is_in_time || !wanted.iter().all(|term| terms::has(&entry.terms, *term)) {
+        if !is_in_time || !wanted.may_be_in(&entry.terms) {
             return Ok(Flow::Continue(()));
         }
         for event in events_of(rows, space, class, entry)?.into_iter().rev() {
-            own.clear();
-            terms::of_event(&event, &mut own);
             if (search.since_ms..=until_ms).contains(&event.at_ms)
-                && wanted.iter().all(|term| own.contains(term))
+                && wanted.matches(&event)
                 && (event.queue_id.is_empty() || seen.insert(event.queue_id.clone()))
             {
                 hits.push(event);

@@ -10,6 +10,7 @@ const FROM: u64 = 2;
 const MESSAGE_ID: u64 = 3;
 const CLIENT: u64 = 4;
 const QUEUE_ID: u64 = 5;
+const USER: u64 = 6;
 
 /// FNV-1a of a value without case and angle brackets, starting from `field`.
 fn term(field: u64, value: &str) -> u64 {
@@ -39,17 +40,42 @@ fn forms(address: &str) -> impl Iterator<Item = &str> {
     std::iter::once(address).chain(domain)
 }
 
+/// A subaddress without its `+tag`.
+fn untagged(address: &str) -> Option<String> {
+    let (base, rest) = address.split_once('+')?;
+    let (_, domain) = rest.rsplit_once('@')?;
+    (!base.is_empty()).then(|| format!("{base}@{domain}"))
+}
+
+/// The term of every batch that indexes users. Those from before 0.6.0 do not.
+fn users_mark() -> u64 {
+    term(USER, "")
+}
+
 /// Adds the terms of an event.
 pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     let original = Some(&event.original_recipient).filter(|address| !address.is_empty());
-    let recipients = || event.recipients.iter().chain(original);
+    let named = || {
+        event
+            .recipients
+            .iter()
+            .chain(original)
+            .chain(event.targets())
+    };
+    let bases = Vec::from_iter(named().filter_map(|to| untagged(to)));
+    let recipients = || named().chain(&bases);
     terms.extend(recipients().flat_map(|to| forms(to)).map(|to| term(TO, to)));
     let author = Some(&event.header_from).filter(|address| !address.is_empty());
     for sender in event.sender.iter().chain(author) {
-        terms.extend(forms(sender).map(|from| term(FROM, from)));
-        // A busy sender and a busy recipient are in every batch, but seldom in one event.
-        let from = term(FROM, sender);
-        terms.extend(recipients().map(|to| term(from, to)));
+        for sender in std::iter::once(sender).chain(&untagged(sender)) {
+            terms.extend(forms(sender).map(|from| term(FROM, from)));
+            // A busy sender and a busy recipient are in every batch, but seldom in one event.
+            let from = term(FROM, sender);
+            terms.extend(recipients().map(|to| term(from, to)));
+        }
+    }
+    if !event.user.is_empty() {
+        terms.extend(forms(&event.user).map(|user| term(USER, user)));
     }
     let others = [
         (MESSAGE_ID, &event.message_id),
@@ -61,8 +87,41 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     terms.extend(others.map(|(field, value)| term(field, value)));
 }
 
-/// The terms that an event must all have.
-pub fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
+/// The conditions of a search, but for its period.
+pub struct Wanted {
+    terms: Vec<u64>,
+    user: Option<u64>,
+}
+
+impl Wanted {
+    /// The conditions of a request.
+    pub fn new(search: &SearchHistoryRequest) -> Self {
+        let user = search.user.strip_prefix('@').unwrap_or(&search.user);
+        Self {
+            terms: of_search(search),
+            user: (!search.user.is_empty()).then(|| term(USER, user)),
+        }
+    }
+
+    /// Whether a batch with this index may have a matching event.
+    pub fn may_be_in(&self, index: &[u8]) -> bool {
+        let may_have = |user| has(index, user) || !has(index, users_mark());
+        self.terms.iter().all(|term| has(index, *term)) && self.user.is_none_or(may_have)
+    }
+
+    /// Whether an event meets all conditions.
+    pub fn matches(&self, event: &TrackingEvent) -> bool {
+        let mut own = Vec::new();
+        let mut wanted = self.terms.iter().chain(&self.user).peekable();
+        if wanted.peek().is_some() {
+            of_event(event, &mut own);
+        }
+        wanted.all(|term| own.contains(term))
+    }
+}
+
+/// The terms that an event must all have, other than its user's.
+fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
     let [to, from] = [&search.to, &search.from].map(|it| it.strip_prefix('@').unwrap_or(it));
     let given = [
         (TO, to),
@@ -88,6 +147,7 @@ pub(crate) fn short(term: u64) -> [u8; 4] {
 /// The index of a batch.
 pub(crate) fn index(events: &[TrackingEvent]) -> Bytes {
     let mut terms = Vec::with_capacity(events.len() * 8);
+    terms.push(users_mark());
     for event in events {
         of_event(event, &mut terms);
     }
@@ -115,6 +175,56 @@ mod tests {
             queue_id: "Q".into(),
             ..TrackingEvent::default()
         };
-        assert_eq!(index(&[event])[..], [0xbc, 0xfd, 0x42, 0xe4]);
+        assert_eq!(
+            index(&[event])[..],
+            [0x29, 0x62, 0x0f, 0x35, 0xbc, 0xfd, 0x42, 0xe4]
+        );
+    }
+
+    fn wanted(to: &str, from: &str, user: &str) -> Wanted {
+        Wanted::new(&SearchHistoryRequest {
+            to: to.into(),
+            from: from.into(),
+            user: user.into(),
+            ..SearchHistoryRequest::default()
+        })
+    }
+
+    #[test]
+    fn subaddresses_targets_and_users_are_found() {
+        let events = [TrackingEvent {
+            sender: Some("sales+42@a.test".into()),
+            user: "Ann@u.test".into(),
+            recipients: vec!["Bob+shop+x@b.test".into(), "info@b.test".into()],
+            aliases: vec![postino_proto::store::v1::RecipientTargets {
+                recipient: "info@b.test".into(),
+                targets: vec!["cy+info@c.test".into()],
+            }],
+            ..TrackingEvent::default()
+        }];
+        for (to, from, user, is_found) in [
+            ("bob@b.test", "", "", true),
+            ("bob+shop+x@b.test", "sales@a.test", "", true),
+            ("bob+other@b.test", "", "", false),
+            ("cy@c.test", "sales@a.test", "ann@u.test", true),
+            ("c.test", "sales+42@a.test", "@u.test", true),
+            ("", "ann@u.test", "", false),
+            ("", "", "sales@a.test", false),
+        ] {
+            let wanted = wanted(to, from, user);
+            let found = [
+                wanted.may_be_in(&index(&events)),
+                wanted.matches(&events[0]),
+            ];
+            assert_eq!(found, [is_found; 2], "{to} {from} {user}");
+        }
+    }
+
+    #[test]
+    fn a_batch_of_an_earlier_release_may_have_any_user() {
+        let released = [0xbc, 0xfd, 0x42, 0xe4];
+        assert!(has(&released, of_queue_id("Q")));
+        assert!(wanted("", "", "ann@u.test").may_be_in(&released));
+        assert!(!wanted("bob@b.test", "", "ann@u.test").may_be_in(&released));
     }
 }

@@ -165,7 +165,7 @@ fn report(error: &CallError, client: std::net::IpAddr) -> &'static str {
             return "provider-unavailable";
         }
     };
-    tracing::info!(client.address = %client, %error, "log-in refused");
+    tracing::info!(client.address = %client, %error, protocol = "sso", "log-in refused");
     reason
 }
 

@@ -40,6 +40,13 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
         api.column(&from_alice, "state").await?,
         ["deferred", "delivered"]
     );
+    let by_alice = format!("/messages?user={ALICE}");
+    assert_eq!(
+        api.column(&by_alice, "state").await?,
+        ["deferred", "delivered"]
+    );
+    let deferred = format!("{by_alice}&state=deferred");
+    assert_eq!(api.column(&deferred, "state").await?, ["deferred"]);
     let refused = api.column("/messages?to=nobody@example.org", "state");
     assert_eq!(refused.await?, ["refused"]);
     for (state, count) in [

@@ -481,6 +481,8 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
         ("x@remote.test&state=deferred", 1),
         ("x@remote.test&state=delivered", 0),
         ("secret@remote.test&state=deferred", 0),
+        ("remote.test&user=other.test", 1),
+        ("remote.test&user=example.org", 0),
     ] {
         let path = format!("/messages?to={to}");
         assert_eq!(olga.column(&path, "queueId").await?.len(), found, "{to}");

@@ -36,6 +36,22 @@ async fn each_credential_opens_only_its_own_routes() -> Result<()> {
         }
     }
     assert_eq!(login(web, ALICE, &secret, "").await?.status, 401);
+    for (event, protocol) in [
+        ("accepted", "web"),
+        ("accepted", "jmap"),
+        ("accepted", "api"),
+        ("refused", "web"),
+    ] {
+        let (start, end) = (
+            format!("log-in {event}"),
+            format!("protocol={protocol:?} user={ALICE:?}"),
+        );
+        let log = postino.output();
+        let has_line = log
+            .lines()
+            .any(|it| it.contains(&start) && it.ends_with(&end));
+        assert!(has_line, "{start} {end}: {log}");
+    }
     assert_eq!(mail.get(SESSION).await?.json()["admin"], Value::Null);
 
     let new = |password: &str, days: u32| json!({"password": password, "name": "n", "scope": "mail", "expiresInDays": days});

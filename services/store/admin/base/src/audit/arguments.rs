@@ -228,6 +228,12 @@ impl Shown for Option<QuarantineFilter> {
     }
 }
 
+impl Shown for Option<SearchHistoryRequest> {
+    fn shown(&self) -> String {
+        conditions(self.as_ref())
+    }
+}
+
 /// The conditions of a filter that are set.
 fn conditions(filter: Option<&impl Arguments>) -> String {
     let conditions = filter.into_iter().flat_map(Arguments::arguments);

@@ -222,6 +222,11 @@ impl View {
         if event.recipients.is_empty() && (had_recipients || sender != Side::Own) {
             return None;
         }
+        event.aliases.retain_mut(|alias| {
+            let recipient = &alias.recipient;
+            alias.targets.retain(|to| self.shows(sender, to, recipient));
+            !alias.targets.is_empty() && self.shows(sender, recipient, original)
+        });
         if let (Some(record), Some(account)) = (&mut event.record, event.recipients.first()) {
             record.withheld.retain(|to| self.shows(sender, to, account));
         }
@@ -406,6 +411,26 @@ mod tests {
             assert_eq!(queued.letter.recipients.is_empty(), !is_shown, "{case}");
             assert_eq!(queued.is_shared, !is_shown, "{case}");
         }
+    }
+
+    #[test]
+    fn an_alias_shows_only_the_targets_that_a_delivery_would() {
+        let targets = ["a@own.test", "b@other.test", "y@far.test"].map(String::from);
+        let recipients = ["info@own.test", "info@other.test"].map(String::from);
+        let alias = |recipient| postino_proto::store::v1::RecipientTargets {
+            recipient,
+            targets: targets.to_vec(),
+        };
+        let event = TrackingEvent {
+            sender: Some("x@far.test".into()),
+            recipients: recipients.to_vec(),
+            aliases: recipients.map(alias).into(),
+            ..TrackingEvent::default()
+        };
+        let shown = view().event(event).unwrap();
+        assert_eq!(shown.aliases.len(), 1);
+        assert_eq!(shown.aliases[0].recipient, "info@own.test");
+        assert_eq!(shown.aliases[0].targets, ["a@own.test", "y@far.test"]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use postino_proto::admin::v1::usage_client::UsageClient;
 use postino_proto::admin::v1::{AccountUsage, ListUsageRequest, ListUsageResponse, UsageChanges};
 use postino_store_cluster::shards::{Shards, broken};
+use postino_store_identity::last_login_ms;
 use postino_store_raft::Group;
 use postino_store_state::model::account;
 use postino_store_state::row_changes::{Table, Watch};
@@ -46,16 +47,19 @@ impl UsageSource {
         group: &Group,
         request: ListUsageRequest,
     ) -> Result<ListUsageResponse, Status> {
-        let ids = request.accounts;
+        let (ids, last_logins) = (request.accounts, request.last_logins);
         let read = self.shards.read(group, move |snapshot, space| {
             let mut accounts = Vec::with_capacity(ids.len());
             for id in ids {
                 let row = account::row(snapshot, space, id).map_err(broken)?;
                 let row = row.filter(|row| !row.gone && row.coming == 0);
+                let last_login_ms = last_logins.then(|| last_login_ms(snapshot, space, id));
+                let last_login_ms = last_login_ms.transpose()?;
                 accounts.extend(row.map(|row| AccountUsage {
                     account: id,
                     octets: row.octets,
                     messages: row.messages,
+                    last_login_ms,
                 }));
             }
             Ok(accounts)

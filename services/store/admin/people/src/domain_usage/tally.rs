@@ -134,6 +134,7 @@ impl<'a> Tally<'a> {
                     shard: *shard,
                     accounts: ids.to_vec(),
                     changed_since: None,
+                    last_logins: false,
                 };
                 calls.push(async move { (ids, source.ask(request).await) });
             }

@@ -178,7 +178,7 @@ fn search(
         let has_domain = match class {
             _ if batch.first >= start => false,
             Class::Mail => wanted.iter().any(|term| terms::has(&entry.terms, *term)),
-            // A refusal may be visible by its user alone, which is not a term.
+            // A refusal may be visible by its user alone, which older batches do not index.
             Class::Refusals => events_of(rows, space, class, entry)?.iter().any(has_key),
         };
         found.extend(has_domain.then_some(batch));

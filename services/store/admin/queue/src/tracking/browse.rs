@@ -55,7 +55,9 @@ impl Position {
 /// One search.
 pub(crate) struct Browse {
     view: View,
-    terms: Vec<u64>,
+    wanted: terms::Wanted,
+    /// Only the events of ingress name the user, so another event of the message may then give the state.
+    by_user: bool,
     parts: Option<Parts>,
     /// Empty: any state.
     state: String,
@@ -78,7 +80,8 @@ struct Parts {
 impl Parts {
     fn matches(&self, event: &TrackingEvent) -> bool {
         let has = |address: &String, part: &str| address.to_lowercase().contains(part);
-        let mut recipients = event.recipients.iter().chain([&event.original_recipient]);
+        let named = event.recipients.iter().chain([&event.original_recipient]);
+        let mut recipients = named.chain(event.targets());
         let has_sender = match self.from.as_str() {
             "" => true,
             "<>" => event.sender.as_deref() == Some(""),
@@ -137,7 +140,8 @@ impl Browse {
         Ok(Self {
             domain_terms: view.domains().map(of_domains),
             view,
-            terms: terms::of_search(&search),
+            wanted: terms::Wanted::new(&search),
+            by_user: !search.user.is_empty(),
             parts,
             state: request.state,
             budget,
@@ -245,11 +249,13 @@ impl Browse {
             page.next = format!("{at_ms}-{id}");
             let was_listed =
                 |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
-            if !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
+            let has_state = !self.by_user || timeline.events.iter().any(|it| self.has_state(it));
+            if has_state && !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
                 timeline.events.iter_mut().for_each(|it| it.cursor = 0);
                 page.timelines.push(timeline);
             }
         }
+        page.by_user = self.by_user;
         if !has_more {
             page.next = match found.horizon_ms {
                 0 => String::new(),
@@ -261,23 +267,23 @@ impl Browse {
 
     pub(crate) fn may_match(&self, entry: &BatchEntry, class: Class) -> bool {
         let has = |term: &u64| terms::has(&entry.terms, *term);
-        // A refusal may be visible by its user alone, which is not a term.
+        // A refusal may be visible by its user alone, which older batches do not index.
         let domains = self.domain_terms.as_ref();
         let domains = domains.filter(|_| matches!(class, Class::Mail));
         entry.latest_ms >= self.since_ms
             && entry.earliest_ms <= self.until_ms.min(self.before.0)
-            && self.terms.iter().all(has)
+            && self.wanted.may_be_in(&entry.terms)
             && domains.is_none_or(|terms| terms.iter().any(has))
     }
 
+    fn has_state(&self, event: &TrackingEvent) -> bool {
+        self.state.is_empty() || event.gives_state(&self.state)
+    }
+
     fn matches(&self, event: &TrackingEvent) -> bool {
-        let mut own = Vec::new();
-        if !self.terms.is_empty() {
-            terms::of_event(event, &mut own);
-        }
         (self.since_ms..=self.until_ms).contains(&event.at_ms)
-            && (self.state.is_empty() || event.gives_state(&self.state))
-            && self.terms.iter().all(|term| own.contains(term))
+            && (self.by_user || self.has_state(event))
+            && self.wanted.matches(event)
             && self.parts.as_ref().is_none_or(|parts| parts.matches(event))
     }
 }

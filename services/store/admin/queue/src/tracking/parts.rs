@@ -6,13 +6,15 @@ use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 
 use postino_clock::now_ms;
-use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
+use postino_proto::admin::v1::{
+    CountSourcesRequest, SearchHistoryRequest, SearchHistoryResponse, SourceCounts, SourceKind,
+};
 use postino_proto::console::v1::domain_mail_request::Question;
 use postino_proto::console::v1::shard_history_client::ShardHistoryClient;
 use postino_proto::console::v1::shard_history_server::ShardHistory;
 use postino_proto::console::v1::{
-    BrowseEventsRequest, CountEventsRequest, FindEventsRequest, Flow, FoundEvents,
-    SearchMessagesRequest, TimelinePage,
+    BrowseEventsRequest, CountEventsRequest, CountShardSourcesRequest, FindEventsRequest, Flow,
+    FoundEvents, SearchMessagesRequest, TimelinePage,
 };
 use postino_proto::store::v1::ReadTimelinesRequest;
 use postino_store_admin_base::console::View;
@@ -21,20 +23,65 @@ use postino_store_cluster::shards::broken;
 use postino_store_spool::lead_or_forward;
 use postino_store_spool::tracking::gather::{SEARCH_TIMEOUT, gather};
 use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
+use postino_store_state::levels::SEARCH_BY_SOURCE;
 use postino_types::ShardId;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use super::browse::Browse;
-use super::{TrackingAdmin, flow};
+use super::{TrackingAdmin, flow, sources};
 use crate::stopped;
 
 impl TrackingAdmin {
+    /// Refuses what the leader of some shard may not know yet.
+    fn require_sources(&self, what: &str) -> Result<(), Status> {
+        if self.shards.level(ShardId::CONTROL) >= SEARCH_BY_SOURCE {
+            return Ok(());
+        }
+        let why = format!("{what} needs feature level {SEARCH_BY_SOURCE}; finish the upgrade");
+        Err(Status::failed_precondition(why))
+    }
+
+    fn check_search(&self, search: &SearchHistoryRequest) -> Result<(), Status> {
+        match search.user.is_empty() {
+            true => Ok(()),
+            false => self.require_sources("a search by user"),
+        }
+    }
+
+    /// The sources with the most matching messages.
+    pub(super) async fn top_sources(
+        &self,
+        count: CountSourcesRequest,
+    ) -> Result<SourceCounts, Status> {
+        self.require_sources("counting by source")?;
+        if count.kind() == SourceKind::Unspecified {
+            return Err(Status::invalid_argument("the kind of source is missing"));
+        }
+        let shards = self.history.parts()?;
+        let limit = sources::share(shards.len());
+        let call = |shard: ShardId| {
+            self.count_shard_sources(Request::new(CountShardSourcesRequest {
+                shard: shard.get(),
+                count: Some(count.clone()),
+                limit,
+            }))
+        };
+        let found = gather(shards, SEARCH_TIMEOUT, &call).await;
+        let parts = found.answers.into_iter().map(|(_, part)| part);
+        let shown = search::limit(&count.search.clone().unwrap_or_default());
+        Ok(SourceCounts {
+            unavailable_shards: found.unavailable,
+            ..sources::sum(parts, shown)
+        })
+    }
+
     /// The timelines of the latest messages that match.
     pub(super) async fn search(
         &self,
         search: SearchHistoryRequest,
     ) -> Result<SearchHistoryResponse, Status> {
+        self.check_search(&search)?;
         let call = |shard: ShardId| {
             let (shard, search) = (shard.get(), Some(search.clone()));
             self.find_events(Request::new(FindEventsRequest { shard, search }))
@@ -59,6 +106,7 @@ impl TrackingAdmin {
         Ok(SearchHistoryResponse {
             timelines,
             more,
+            by_user: !search.user.is_empty(),
             unavailable_shards,
         })
     }
@@ -71,6 +119,9 @@ impl TrackingAdmin {
         request: SearchMessagesRequest,
         budget: u64,
     ) -> Result<TimelinePage, Status> {
+        if let Some(search) = &request.search {
+            self.check_search(search)?;
+        }
         let shards = self.history.parts()?;
         // A shard's share must be several batches, or the pages hardly advance.
         let budget = budget / shards.len().clamp(1, 20) as u64;
@@ -220,6 +271,20 @@ impl ShardHistory for TrackingAdmin {
         });
         let (events, horizon_ms) = (search::shortened(hits.await?), 0);
         Ok(Response::new(FoundEvents { events, horizon_ms }))
+    }
+
+    async fn count_shard_sources(
+        &self,
+        request: Request<CountShardSourcesRequest>,
+    ) -> Result<Response<SourceCounts>, Status> {
+        let (group, request) =
+            lead_or_forward!(self.shards, request, ShardHistoryClient.count_shard_sources);
+        self.history.catch_up(&group).await;
+        let (count, limit) = (request.count.unwrap_or_default(), request.limit as usize);
+        let counts = self.shards.read(&group, move |snapshot, space| {
+            sources::count(snapshot, space, &count, limit).map_err(broken)
+        });
+        counts.await.map(Response::new)
     }
 
     async fn browse_events(

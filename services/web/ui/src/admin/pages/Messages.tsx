@@ -18,6 +18,7 @@ export const own = messages("messagesPage", {
   from: "From (address or part)",
   to: "To (address or part)",
   client: "Client IP address",
+  user: "Submitted by (login)",
   queueId: "Queue id",
   anyState: "Any",
   first: "First day",
@@ -108,10 +109,10 @@ function PartialMatches({ query }: { query: Query }): JSX.Element {
 }
 
 export function Messages(): JSX.Element {
-  const { from, to, messageId, client, queueId, state, first, last } = filters();
+  const { from, to, messageId, client, user, queueId, state, first, last } = filters();
   const hasDays = Boolean(first || last);
   const times = hasDays ? between(first, last) : { since: since(period(DAYS)) };
-  const query = { from, to, messageId, client, queueId, state, ...times };
+  const query = { from, to, messageId, client, user, queueId, state, ...times };
   // No index has the state, so that search does not refresh itself.
   const list = useRefresh(usePaged<Timeline>(["messages"], query), state ? undefined : 2);
   const states = { "": own.anyState, ...Object.fromEntries(STATES.map((name) => [name, labels[name]])) };
@@ -119,7 +120,14 @@ export function Messages(): JSX.Element {
   return (
     <Page title={text.messages} actions={!hasDays && <Period choices={DAYS} />} least="read-only" source={list}>
       <Filters
-        fields={{ from: own.from, to: own.to, messageId: "Message-ID", client: own.client, queueId: own.queueId }}
+        fields={{
+          from: own.from,
+          to: own.to,
+          messageId: "Message-ID",
+          client: own.client,
+          user: own.user,
+          queueId: own.queueId,
+        }}
       >
         <Select label={text.state} name="state" value={state} options={states} />
         {(["first", "last"] as const).map((name) => (

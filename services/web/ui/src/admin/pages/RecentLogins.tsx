@@ -14,7 +14,7 @@ import type { Schemas } from "../types";
 
 export const own = messages("recentLoginsPage", {
   title: "Recent attempts",
-  none: "No attempts are known. The list starts anew when the account’s shard changes its leader.",
+  none: "No attempts are known. Failed ones are forgotten when the account’s shard changes its leader.",
   protocol: "Protocol",
   client: "Client address",
   attempts: "Attempts",

@@ -107,7 +107,7 @@ export const accountsPage: ConsoleTexts["accountsPage"] = {
 
 export const recentLoginsPage: ConsoleTexts["recentLoginsPage"] = {
   title: "Tentativi recenti",
-  none: "Nessun tentativo noto. L’elenco ricomincia quando lo shard dell’account cambia leader.",
+  none: "Nessun tentativo noto. Quelli falliti vengono dimenticati quando lo shard dell’account cambia leader.",
   protocol: "Protocollo",
   client: "Indirizzo del client",
   attempts: "Tentativi",

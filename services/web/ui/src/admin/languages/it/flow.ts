@@ -23,6 +23,7 @@ export const messagesPage: ConsoleTexts["messagesPage"] = {
   from: "Da (indirizzo o parte)",
   to: "A (indirizzo o parte)",
   client: "Indirizzo IP del client",
+  user: "Inviato da (login)",
   queueId: "ID di coda",
   anyState: "Qualsiasi",
   first: "Primo giorno",

@@ -1,0 +1,148 @@
+//! `postino account list`.
+
+mod sorted;
+
+use clap::{Args, ValueEnum};
+use jiff::Timestamp;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AccountUsage, ListUsageRequest};
+use postino_proto::store::v1::AccountEntry;
+use serde_json::{Value, json};
+
+use super::{row, table_state, usage};
+use crate::time::{since, unix_ms};
+use crate::{AdminError, output, pages};
+use sorted::Sorted;
+
+const COLUMNS: [&str; 10] = [
+    "address",
+    "account",
+    "shard",
+    "state",
+    "quota_size",
+    "quota_messages",
+    "used_size",
+    "used_messages",
+    "used_percent",
+    "name",
+];
+/// Rows that a sorted list holds in memory.
+const IN_MEMORY: usize = 50_000;
+/// Rows of a sorted list that are printed together.
+const PAGE: usize = 1000;
+
+/// Which accounts are listed, and in which order.
+#[doc(hidden)]
+#[derive(Debug, Default, Args)]
+pub struct ListOptions {
+    /// List only the accounts without a login since then: a duration such as 90d, or a date. Includes those
+    /// that have never logged in.
+    #[arg(long, value_name = "TIME", value_parser = inactive_since)]
+    inactive: Option<Timestamp>,
+    /// The order of the list [default: address].
+    #[arg(long, value_name = "ORDER")]
+    sort: Option<Order>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Order {
+    /// By address.
+    Address,
+    /// By stored bytes, largest first.
+    Size,
+}
+
+fn inactive_since(text: &str) -> Result<Timestamp, String> {
+    match text.strip_suffix('m').map(|it| it.trim().parse::<u32>()) {
+        Some(Ok(months)) => Err(format!(
+            "m means minutes; for months, write {}d",
+            u64::from(months) * 30
+        )),
+        _ => since(text),
+    }
+}
+
+pub(super) async fn run(
+    admin: &AdminClient,
+    domain: &str,
+    options: ListOptions,
+    json: bool,
+) -> Result<(), AdminError> {
+    let inactive_ms = options.inactive.map(unix_ms);
+    let mut columns = COLUMNS.to_vec();
+    if inactive_ms.is_some() {
+        columns.insert(COLUMNS.len() - 1, "last_login");
+    }
+    let request = ListUsageRequest {
+        last_logins: inactive_ms.is_some(),
+        ..ListUsageRequest::default()
+    };
+    let mut printed = output::Pages::new(json, &columns);
+    let mut sorted = (options.sort == Some(Order::Size)).then(|| Sorted::new(IN_MEMORY));
+    let (mut after, mut unknown) = (Some(String::new()), 0);
+    while let Some(address) = after {
+        let (entries, more) = pages::accounts_after(admin, domain, address).await?;
+        after = entries.last().filter(|_| more).map(|it| it.address.clone());
+        let (found, mut rows) = (usage::ask(admin, &entries, &request).await, Vec::new());
+        for entry in entries {
+            let usage = found.get(&entry.account).copied();
+            match (inactive_ms, usage.and_then(|it| it.last_login_ms)) {
+                (Some(_), None) => unknown += 1,
+                (Some(since_ms), Some(last_ms)) if last_ms >= since_ms.max(1) => {}
+                _ => {
+                    let row = shown(usage, entry, json);
+                    match &mut sorted {
+                        Some(sorted) => sorted
+                            .add(usage.map(|it| it.octets), &row)
+                            .map_err(unsorted)?,
+                        None => rows.push(row),
+                    }
+                }
+            }
+        }
+        if !rows.is_empty() {
+            printed.add(&rows);
+        }
+    }
+    let mut rows = Vec::new();
+    if let Some(sorted) = sorted {
+        let each = |row| {
+            if rows.len() == PAGE {
+                printed.add(&std::mem::take(&mut rows));
+            }
+            rows.push(row);
+        };
+        sorted.finish(each).map_err(unsorted)?;
+    }
+    // An empty list has its heading too.
+    printed.add(&rows);
+    printed.end();
+    match unknown {
+        0 => Ok(()),
+        _ => Err(AdminError::Stuck(format!(
+            "the list leaves out {} whose last login is unknown: a shard does not answer, or runs an older release",
+            output::counted(unknown, "account", "accounts")
+        ))),
+    }
+}
+
+fn unsorted(error: std::io::Error) -> AdminError {
+    AdminError::Stuck(format!(
+        "cannot sort in a temporary file: {error}; set TMPDIR"
+    ))
+}
+
+fn shown(usage: Option<AccountUsage>, entry: AccountEntry, json: bool) -> Value {
+    let mut row = row(usage, entry);
+    if !json {
+        row.state = table_state(&row);
+    }
+    let mut row = json!(row);
+    match usage.and_then(|it| it.last_login_ms) {
+        Some(0) if json => row["last_login"] = Value::Null,
+        Some(0) => row["last_login"] = json!("never"),
+        Some(at_ms) => row["last_login"] = json!(output::time(at_ms)),
+        None => {}
+    }
+    row
+}
