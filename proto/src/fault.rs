@@ -5,6 +5,8 @@ use postino_types::ShardId;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
+use crate::store::v1::CallFailure;
+
 /// The header with a fault's kind.
 #[doc(hidden)]
 pub const KIND: &str = "postino-fault";
@@ -166,6 +168,26 @@ impl From<Fault> for Status {
                 .insert(SHARD, MetadataValue::from(shard.get()));
         }
         status
+    }
+}
+
+impl From<Status> for CallFailure {
+    fn from(status: Status) -> Self {
+        let fault = Fault::of(&status).map_or("", |fault| fault.kind.wire().0);
+        Self {
+            code: status.code().into(),
+            message: status.message().to_owned(),
+            fault: fault.to_owned(),
+        }
+    }
+}
+
+impl From<CallFailure> for Status {
+    fn from(failure: CallFailure) -> Self {
+        match FaultKind::by_name(&failure.fault) {
+            Some(kind) => Fault::new(kind, failure.message).into(),
+            None => Self::new(failure.code.into(), failure.message),
+        }
     }
 }
 

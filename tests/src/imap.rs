@@ -117,7 +117,26 @@ impl Imap {
 
     /// Reads the responses up to the tagged one of the last command.
     pub async fn finish(&mut self) -> Result<Response> {
-        let tag = format!("a{} ", self.tag);
+        self.responses_to(self.tag).await
+    }
+
+    /// Sends commands in one write, and reads the responses to each. They must complete in order.
+    pub async fn pipeline(&mut self, commands: &[String]) -> Result<Vec<Response>> {
+        let (first, mut text) = (self.tag + 1, String::new());
+        for command in commands {
+            self.tag += 1;
+            text += &format!("a{} {command}\r\n", self.tag);
+        }
+        self.send(text.as_bytes()).await?;
+        let mut responses = Vec::new();
+        for tag in first..=self.tag {
+            responses.push(self.responses_to(tag).await?);
+        }
+        Ok(responses)
+    }
+
+    async fn responses_to(&mut self, tag: u32) -> Result<Response> {
+        let tag = format!("a{tag} ");
         let mut untagged = Vec::new();
         loop {
             let line = self.line().await?;

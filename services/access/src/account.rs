@@ -4,6 +4,7 @@
 //! account's shard, and what to do when it changes, is the client crate's matter.
 
 mod details;
+mod pipeline;
 mod scripts;
 mod search;
 mod sharing;

@@ -8,8 +8,9 @@
 //! are never reused within a cluster, and a process serves only one cluster.
 //!
 //! After the stores' volumes went back in time, no delta undoes the lost changes. So rows are dropped when a
-//! mailbox opens without a delta, and everything when the change stream reports a jump.
+//! mailbox opens without a delta, and those of an account's selected mailboxes when its change stream reports a jump.
 
+mod ahead;
 mod delta;
 mod loads;
 mod mailbox;
@@ -27,6 +28,7 @@ use moka::policy::EvictionPolicy;
 use postino_config::ByteSize;
 use postino_types::AccountId;
 
+pub(crate) use ahead::ReadAhead;
 pub(crate) use delta::{Delta, runs};
 use loads::Loads;
 pub(crate) use loads::{Load, in_task};
@@ -109,7 +111,14 @@ impl Cache {
         self.entries.invalidate(&key);
     }
 
+    /// Evicts the rows and the UIDs of a mailbox.
+    pub(crate) fn forget(&self, account: AccountId, id: u64, uid_validity: u32) {
+        self.remove::<rows::Rows>(account, Subject::Mailbox { id, uid_validity });
+        self.remove::<open::Uids>(account, Subject::Mailbox { id, uid_validity });
+    }
+
     /// Evicts everything.
+    #[cfg(test)]
     pub(crate) fn clear(&self) {
         self.entries.invalidate_all();
     }

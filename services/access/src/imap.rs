@@ -16,6 +16,7 @@ mod link;
 mod metrics;
 mod notify;
 mod object_id;
+mod pipeline;
 mod recent;
 mod resync;
 mod server;

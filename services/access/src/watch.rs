@@ -31,9 +31,6 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The same, if the store has as many of them as it may: meanwhile the sessions look for changes this
 /// often.
 const POLL: Duration = Duration::from_secs(10);
-/// A move to another shard can change an account's epoch too. It is told from a jump by a mod-sequence that has
-/// risen by at most this.
-const MOVE_CHANGES: u64 = 32;
 
 /// What was heard of an account's changes. If it is not what it was before, something may have
 /// changed.
@@ -119,6 +116,14 @@ impl AccountWatch {
         std::mem::replace(known, last.max(*known)).saturating_add(1)
     }
 
+    /// Has the mailbox evicted from the cache if the account goes back in time.
+    pub(crate) fn selects(&self, mailbox: u64, uid_validity: u32) {
+        let mut selected = lock(&self.follower.feed.selected);
+        if !selected.contains(&(mailbox, uid_validity)) {
+            selected.push((mailbox, uid_validity));
+        }
+    }
+
     /// The first UID after those of [`Self::claim_recent`].
     pub(crate) fn first_unclaimed(&self, mailbox: u64) -> u32 {
         self.follower.first_unclaimed(mailbox)
@@ -171,28 +176,33 @@ struct Feed {
     traces: Mutex<Traces>,
     touches: Mutex<Touches>,
     /// That of the last event.
-    epoch: Mutex<Option<u64>>,
-    /// Cleared at a jump, since a session may have filled it from its outdated view.
-    cache: Option<Cache>,
+    jump: Mutex<Option<u64>>,
+    /// The ids and UIDVALIDITYs of the mailboxes that sessions have selected. They are evicted at a jump, since a
+    /// session may have cached its outdated view.
+    selected: Mutex<Vec<(u64, u32)>>,
+    cache: Option<(Cache, AccountId)>,
 }
 
 impl Feed {
-    fn is_jump(&self, event: &WatchEvent) -> bool {
-        let before = lock(&self.epoch).replace(event.epoch);
-        let risen = event.mod_seq.checked_sub(self.heard.borrow().mod_seq);
-        before.is_some_and(|epoch| epoch != event.epoch)
-            && risen.is_none_or(|risen| risen > MOVE_CHANGES)
+    fn evict(&self) {
+        if let Some((cache, account)) = &self.cache {
+            for &(mailbox, uid_validity) in lock(&self.selected).iter() {
+                cache.forget(*account, mailbox, uid_validity);
+            }
+        }
     }
 
     fn record(&self, event: &WatchEvent, is_first: bool) {
         // Before the sessions wake, who link to them.
         let letters = remember(&mut lock(&self.traces), event);
         let count = lock(&self.touches).record(event, is_first);
-        let is_jump = self.is_jump(event);
+        let before = lock(&self.jump).replace(event.jump);
+        let is_jump = before.is_some_and(|jump| jump != event.jump);
         self.heard.send_if_modified(|heard| {
             if is_jump {
                 heard.jumps += 1;
-                self.cache.iter().for_each(Cache::clear);
+                heard.gaps += 1;
+                self.evict();
             }
             let news = is_jump || count != heard.events || letters != heard.letters;
             heard.mod_seq = heard.mod_seq.max(event.mod_seq);
@@ -222,8 +232,8 @@ pub(crate) struct Watches {
 }
 
 impl Watches {
-    /// Watches that clear `cache` when an account goes back in time.
-    pub(crate) fn clearing(cache: Cache) -> Self {
+    /// Watches that evict an account's mailboxes from `cache` when it goes back in time.
+    pub(crate) fn evicting(cache: Cache) -> Self {
         Self {
             cache: Some(cache),
             ..Self::default()
@@ -248,7 +258,7 @@ impl Watches {
                 followers.reserve(live);
             }
             let feed = Arc::new(Feed {
-                cache: self.cache.clone(),
+                cache: self.cache.clone().map(|cache| (cache, account.id())),
                 ..Feed::default()
             });
             let task = tokio::spawn(postino_telemetry::in_current_role(follow(
@@ -352,21 +362,22 @@ mod tests {
     }
 
     #[test]
-    fn a_new_epoch_is_a_jump_unless_the_mod_sequence_continues() {
+    fn only_the_store_says_that_an_account_has_jumped() {
         let feed = Feed::default();
-        for (epoch, mod_seq, jumps) in [
-            (7, 100, 0),
-            (7, 900, 0),
-            // A move.
-            (8, 901, 0),
-            // An old volume before its jump, and while other accounts jump.
-            (8, 500, 0),
-            (9, 500, 1),
-            (9, 4_000_000, 1),
-            (10, 8_000_000, 2),
+        for (epoch, jump, mod_seq, jumps) in [
+            (7, 7, 100, 0),
+            // A move, with many changes during the gap.
+            (8, 7, 900, 0),
+            // An old volume, while other accounts jump.
+            (9, 7, 500, 0),
+            // A jump that lands just above what was heard.
+            (9, 9, 901, 1),
+            // A volume from before that jump.
+            (8, 7, 500, 2),
         ] {
             feed.first(&WatchEvent {
                 epoch,
+                jump,
                 mod_seq,
                 ..WatchEvent::default()
             });

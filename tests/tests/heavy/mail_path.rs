@@ -28,6 +28,15 @@ async fn settled(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
+async fn until_level(cluster: &Cluster, level: u64) -> Result<()> {
+    let has_risen = |status: &Value| {
+        let shards = status["shards"].as_array().map_or(&[][..], Vec::as_slice);
+        shards.iter().all(|it| it["level"].as_u64() >= Some(level))
+    };
+    until_status(cluster, "store-1", "the level has risen", has_risen).await?;
+    Ok(())
+}
+
 /// The calls that all stores have answered with OK, of the services and methods that contain `part`.
 async fn calls(cluster: &Cluster, part: &str) -> Result<u64> {
     let mut sum = 0;
@@ -138,6 +147,42 @@ async fn idle_and_fan_out_miss_nothing_when_an_account_or_a_leader_moves() -> Re
     cluster.down().await
 }
 
+/// The selected INBOX has UID 1.
+async fn pipelines_share_calls_and_entries(cluster: &Cluster, imap: &mut Imap) -> Result<()> {
+    const COMMANDS: u64 = 60;
+    until_level(cluster, 13).await?;
+    let counts = async || {
+        let mut commits = 0;
+        for node in cluster.nodes()?.iter().filter(|node| node.is_store()) {
+            let (_, page) = get(cluster.address(&node.name, "http")?, "/metrics").await?;
+            let counted = "postino_store_commit_duration_seconds_count";
+            for line in page.lines().filter(|line| line.starts_with(counted)) {
+                commits += line.rsplit_once(' ').context("a value")?.1.parse::<u64>()?;
+            }
+        }
+        anyhow::Ok((calls(cluster, "postino.store.v1.Mail").await?, commits))
+    };
+    for command in [
+        "APPEND INBOX {1+}\r\nx",
+        r"UID STORE @ +FLAGS.SILENT (\Flagged)",
+        "UID FETCH @ (BODY.PEEK[])",
+        "STATUS INBOX (MESSAGES UNSEEN)",
+    ] {
+        let uids = 1..=COMMANDS;
+        let commands = Vec::from_iter(uids.map(|uid| command.replace('@', &uid.to_string())));
+        let before = counts().await?;
+        for response in imap.pipeline(&commands).await? {
+            ensure!(response.tagged.starts_with("OK"), "{}", response.tagged);
+        }
+        let after = counts().await?;
+        let (calls, commits) = (after.0 - before.0, after.1 - before.1);
+        println!("{COMMANDS} times {command:?}: {calls} calls, {commits} commits");
+        // Logins, leases and other background work add some.
+        ensure!(calls.max(commits) < COMMANDS / 2, "{command}");
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_take_one_store_call_and_an_idle_queue_wakes() -> Result<()> {
     const TIMES: u64 = 20;
@@ -180,6 +225,8 @@ async fn commands_take_one_store_call_and_an_idle_queue_wakes() -> Result<()> {
             "{method}: {named} of {all}"
         );
     }
+
+    pipelines_share_calls_and_entries(&cluster, &mut bob).await?;
 
     let is_open = async || {
         bob.ok("STATUS INBOX (MESSAGES)").await.ok()?;

@@ -263,8 +263,8 @@ impl Mailbox {
 
     /// Evicts the rows and the UIDs.
     pub(crate) fn forget(&self) {
-        self.cache.remove::<Rows>(self.account.id(), self.subject());
-        self.cache.remove::<Uids>(self.account.id(), self.subject());
+        self.cache
+            .forget(self.account.id(), self.id, self.uid_validity);
     }
 
     /// Lets a view use the cached UID set if it is the same, and caches the view's set if it is newer.

@@ -53,11 +53,29 @@ pub(crate) struct Messages(Source);
 enum Source {
     Cache(Box<Cached>),
     Store(Box<Pages>),
+    Read(Option<Box<Page>>),
 }
 
 impl Messages {
     pub(super) fn of_store(mailbox: Mailbox, uids: RoaringBitmap, want: Want) -> Self {
         Self(Source::Store(Box::new(Pages::new(mailbox, uids, want, 0))))
+    }
+
+    /// The same, with the bodies of up to `max_body` octets only.
+    pub(super) fn with_small_bodies(
+        mailbox: Mailbox,
+        uids: RoaringBitmap,
+        want: Want,
+        max_body: u64,
+    ) -> Self {
+        let mut pages = Box::new(Pages::new(mailbox, uids, want, 0));
+        pages.max_body = max_body;
+        Self(Source::Store(pages))
+    }
+
+    pub(super) fn of_page(page: Page) -> Self {
+        let page = (!page.rows.is_empty()).then(|| Box::new(page));
+        Self(Source::Read(page))
     }
 
     /// `want` must not ask for bodies or sent dates.
@@ -83,6 +101,7 @@ impl Messages {
         match &mut self.0 {
             Source::Cache(cached) => cached.next().await,
             Source::Store(pages) => pages.next().await,
+            Source::Read(page) => Ok(page.take().map(|page| *page)),
         }
     }
 
@@ -101,6 +120,7 @@ impl Messages {
         match &mut self.0 {
             Source::Cache(cached) => cached.misses.iter_mut().for_each(|m| m.pages.pause()),
             Source::Store(pages) => pages.pause(),
+            Source::Read(_) => {}
         }
     }
 }

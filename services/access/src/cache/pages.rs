@@ -21,6 +21,8 @@ const FEW_RECORDS: u64 = 100;
 pub(super) struct Pages {
     mailbox: Mailbox,
     want: Want,
+    /// Octets of the largest message that comes with its row.
+    pub(super) max_body: u64,
     /// Not read yet.
     uids: RoaringBitmap,
     /// The open call, and the last UID that it covers.
@@ -39,6 +41,7 @@ impl Pages {
             budget: (mailbox.cache.limit / 2).saturating_sub(used),
             mailbox,
             want,
+            max_body: INLINE_BODY,
             uids,
             call: None,
             reach: u32::MAX,
@@ -98,7 +101,7 @@ impl Pages {
             content: self.want.records || self.want.sent_dates,
             only_sent_dates: self.want.sent_dates,
             max_header: if self.want.records { SHORT_HEADER } else { 0 },
-            max_body: if self.want.bodies { INLINE_BODY } else { 0 },
+            max_body: if self.want.bodies { self.max_body } else { 0 },
             ..FetchRequest::default()
         };
         self.last_span = None;

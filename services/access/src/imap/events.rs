@@ -221,7 +221,7 @@ async fn push_selected(session: &mut Session, expunges: Expunges) -> Result<(), 
         vanished: false,
         window: None,
     };
-    Box::pin(fetch::run(session, Numbering::Uid, request)).await?;
+    Box::pin(fetch::run(session, Numbering::Uid, request, None)).await?;
     if let Some(events) = &mut session.events {
         events.unfetched = None;
     }

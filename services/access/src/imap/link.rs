@@ -1,5 +1,7 @@
 //! The two directions of a connection: events in, buffered responses out.
 
+mod ahead;
+
 use std::borrow::Cow;
 use std::io;
 use std::sync::Arc;
@@ -11,6 +13,8 @@ use postino_imap::{Event, Limits, Receiver};
 use postino_net::{Connection, TlsAcceptor, TlsError, TlsInfo, Wire};
 use tokio::time::timeout;
 
+use self::ahead::Ahead;
+pub(super) use self::ahead::Lookahead;
 use super::ImapConfig;
 use super::deflate::{self, Deflate};
 use crate::account::Pass;
@@ -70,6 +74,10 @@ pub(super) struct Link {
     /// `None` during a TLS handshake, after a failed one, and after a revoked login.
     wire: Option<Wire>,
     receiver: Receiver,
+    /// What the receiver has yielded too early.
+    ahead: Option<Box<Ahead>>,
+    /// Why a [`Lookahead`] could not read on. The commands before that are still answered.
+    broken: Option<io::Error>,
     /// Set after COMPRESS.
     deflate: Option<Box<Deflate>>,
     out: Vec<u8>,
@@ -88,6 +96,8 @@ impl Link {
         Self {
             wire: Some(Wire::new(connection)),
             receiver: Receiver::new(config.limits_before_login()),
+            ahead: None,
+            broken: None,
             deflate: None,
             out: Vec::new(),
             sent: 0,
@@ -166,7 +176,18 @@ impl Link {
 
     /// The next event, if it is here already.
     pub(super) fn ready_event(&mut self) -> Option<Event<AnyRequest>> {
-        self.receiver.next_any_request()
+        // Steps that are left belong to a command that has failed.
+        let Some((event, steps)) = self.ahead.take().and_then(|ahead| ahead.next) else {
+            return self.receiver.next_any_request();
+        };
+        if !steps.is_empty() {
+            self.ahead.get_or_insert_default().steps = steps.into();
+        }
+        Some(event)
+    }
+
+    fn step_put_back(&mut self) -> Option<AppendStep> {
+        self.ahead.as_mut()?.steps.pop_front()
     }
 
     /// The next event, within a time of silence. If nothing is left to be sent, the wait can be
@@ -180,6 +201,9 @@ impl Link {
 
     /// The next step of an append, within a time of silence.
     pub(super) async fn append_step(&mut self, silence: Duration) -> Result<AppendStep, Closed> {
+        if let Some(step) = self.step_put_back() {
+            return Ok(step);
+        }
         self.receive(silence, Receiver::next_append_step).await
     }
 
@@ -191,6 +215,12 @@ impl Link {
         loop {
             if let Some(event) = next(&mut self.receiver) {
                 return Ok(event);
+            }
+            if self.broken.is_some() {
+                self.flush().await?;
+            }
+            if let Some(error) = self.broken.take() {
+                return Err(error.into());
             }
             if let Some(deflate) = &mut self.deflate {
                 match deflate.inflate(self.receiver.input())? {
@@ -222,13 +252,19 @@ impl Link {
             if filled? == 0 {
                 return Err(Closed::ByClient);
             }
-            let input = wire.input().split();
-            match &mut self.deflate {
-                Some(deflate) => deflate.receive(input),
-                None => self.receiver.input().unsplit(input),
-            }
+            self.pass_input()?;
             self.all_sent = Instant::now();
         }
+    }
+
+    /// Passes on what was read from the wire.
+    fn pass_input(&mut self) -> io::Result<()> {
+        let input = self.wire()?.input().split();
+        match &mut self.deflate {
+            Some(deflate) => deflate.receive(input),
+            None => self.receiver.input().unsplit(input),
+        }
+        Ok(())
     }
 
     /// Sends what was written.

@@ -3,7 +3,7 @@
 use postino_imap::request::EventKind;
 use postino_imap::response::{self, Condition, FetchWriter, ResponseCode, Vanished};
 use postino_imap::{Changes, Expunges, UidRuns, Update};
-use postino_types::ModSeq;
+use postino_types::{ModSeq, Uid};
 use roaring::RoaringBitmap;
 
 use super::failure::Failure;
@@ -12,7 +12,7 @@ use super::recent::{self, Claim};
 use super::session::{CondStore, Selected, Session, Stage};
 use super::sharing::selected::refresh;
 use crate::cache::{Delta, Messages, Row, Want, runs};
-use crate::watch::{Heard, News};
+use crate::watch::News;
 
 /// Ranges in one VANISHED response, which keeps its line under 8 KiB (RFC 7162 section 4).
 const VANISHED_RANGES: usize = 350;
@@ -20,13 +20,15 @@ const VANISHED_RANGES: usize = 350;
 /// The text of the BYE after a jump.
 pub(super) const RESTORED: &str = "the mailbox was restored to an earlier state; connect again";
 
-/// Fails if the account has gone back in time. IMAP cannot tell of an expunged message that is back.
-pub(super) fn check_history(selected: &Selected, heard: Heard) -> Result<(), Failure> {
-    if !heard.has_jumped_since(selected.heard) {
-        return Ok(());
+/// Whether the account has gone back in time. The session must then end before it runs a command or tells a
+/// change, because IMAP cannot tell of an expunged message that is back.
+pub(super) fn has_jumped(selected: &Selected) -> bool {
+    let has_jumped = selected.watch.heard().has_jumped_since(selected.heard);
+    if has_jumped {
+        // The session may have cached its view since the watch evicted it.
+        selected.cache.forget();
     }
-    selected.cache.forget();
-    Err(Failure::Bye(None, RESTORED))
+    has_jumped
 }
 
 /// At the end of a command: tells the changes that the change stream or the command itself has shown.
@@ -35,15 +37,33 @@ pub(super) async fn at_command_end(
     expunges: Expunges,
 ) -> Result<(), Failure> {
     let told = tell_news(session, expunges).await;
+    limit_resumption(session);
     if let Stage::Selected(_, selected) = &mut session.stage {
-        // The client resumes from the highest MODSEQ that it saw, unless it is given a value. It must
-        // not skip a change that it has not been told (RFC 7162 section 6).
-        let shown = std::mem::take(&mut selected.shown);
-        if session.enabled.qresync && shown > selected.complete.get() {
-            put_highest(session.link.out(), selected.complete);
-        }
+        selected.shown = 0;
     }
     told
+}
+
+/// At the end of a command whose commit has later commands too. Changes wait for the last of them: they would
+/// include theirs, and newer flags than those that they show.
+pub(super) fn within_commit(session: &mut Session) {
+    limit_resumption(session);
+    if let Stage::Selected(_, selected) = &mut session.stage
+        && selected.shown <= selected.view.mod_seq().get()
+    {
+        selected.shown = 0;
+    }
+}
+
+/// The client resumes from the highest MODSEQ that it saw, unless it is given a value. It must not skip a change
+/// that it has not been told (RFC 7162 section 6).
+fn limit_resumption(session: &mut Session) {
+    if let Stage::Selected(_, selected) = &session.stage
+        && session.enabled.qresync
+        && selected.shown > selected.complete.get()
+    {
+        put_highest(session.link.out(), selected.complete);
+    }
 }
 
 /// Calls the store only if the selected mailbox has changes that the change stream did not carry.
@@ -53,7 +73,6 @@ pub(super) async fn tell_news(session: &mut Session, expunges: Expunges) -> Resu
     };
     let known = selected.view.mod_seq().get();
     let (heard, news) = selected.watch.news(selected.heard, selected.mailbox, known);
-    check_history(selected, heard)?;
     match news {
         // Older flags must not follow those that a command has shown.
         News::Changes(delta) if delta.highest >= selected.shown => {
@@ -91,9 +110,8 @@ async fn read_changes(
 ) -> Result<(), Failure> {
     // Boxed, so that a waiting session does not hold room for it.
     Box::pin(async move {
-        let heard = session.selected()?.watch.heard();
         let selected = session.selected()?;
-        check_history(selected, heard)?;
+        let heard = selected.watch.heard();
         let since = selected.view.mod_seq().get();
         let delta = selected.cache.changes(since).await?;
         tell(session, &delta, expunges, claim).await?;
@@ -119,6 +137,9 @@ async fn tell(
     expunges: Expunges,
     claim: Claim,
 ) -> Result<(), Failure> {
+    if has_jumped(session.selected()?) {
+        return Err(Failure::Bye(None, RESTORED));
+    }
     let is_empty = delta.changed.is_empty() && delta.expunged.is_empty() && !delta.gone;
     if session.stage.is_shared() && !is_empty {
         Box::pin(refresh(session)).await?;
@@ -187,6 +208,27 @@ pub(super) async fn own_expunge(
     }
     let complete = session.selected()?.complete;
     Ok(has_code.then_some(ResponseCode::HighestModSeq(complete)))
+}
+
+/// Tells the new messages of a delta up to the UID `last`, for an APPEND whose commit has later ones too. The view
+/// keeps its mod-sequence, so the next read tells the other changes.
+pub(super) async fn own_arrivals(session: &mut Session, delta: &Delta, last: u32) {
+    let (Stage::Selected(_, selected), Ok(highest)) =
+        (&mut session.stage, ModSeq::new(delta.highest))
+    else {
+        return;
+    };
+    let mut arrived = delta.changed.clone();
+    arrived.remove_range(..=selected.last_uid);
+    arrived.remove_range(last.saturating_add(1)..);
+    // That read must not take them for messages with other flags.
+    for uid in arrived.iter().filter_map(|uid| Uid::new(uid).ok()) {
+        selected.own.insert(uid, highest);
+    }
+    if let Some(last) = arrived.max() {
+        recent::take_arrivals(session, last, Claim::InProcess).await;
+    }
+    tell_arrivals(session, &arrived);
 }
 
 /// Records the session's own change of flags, so that it is not told again.

@@ -53,7 +53,7 @@ impl Server {
             extensions: capabilities::EXTENSIONS.to_vec(),
             // Capabilities are static texts, and a process has one server.
             append_limit: format!("APPENDLIMIT={}", config.max_append.get()).leak(),
-            watches: Watches::clearing(cache.clone()),
+            watches: Watches::evicting(cache.clone()),
             cache,
             config,
             memory,

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -22,6 +22,7 @@ use super::events::{self, Events};
 use super::failure::{Done, Failure, Outcome, Told, told_of_store};
 use super::link::{Closed, Link};
 use super::notify;
+use super::pipeline;
 use super::recent;
 use super::sharing::selected::{self, Share};
 use super::span;
@@ -234,8 +235,10 @@ impl Session {
         match event {
             Event::Command(tag, command) => {
                 self.bad_commands = 0;
-                let span = span::of_command(self, command.name());
-                Box::pin(self.command(tag, command).instrument(span)).await
+                match pipeline::may_begin(self, &command) {
+                    true => Box::pin(pipeline::run(self, tag, command)).await,
+                    false => self.alone(tag, command).await,
+                }
             }
             Event::Continue => {
                 response::put_continuation(self.link.out(), "ready for literal data");
@@ -268,11 +271,31 @@ impl Session {
         }
     }
 
+    /// Runs a command that shares nothing with others.
+    pub(super) fn alone(
+        &mut self,
+        tag: Tag,
+        command: AnyRequest,
+    ) -> Pin<Box<impl Future<Output = Result<(), Closed>>>> {
+        let span = span::of_command(self, command.name());
+        Box::pin(self.command(tag, command).instrument(span))
+    }
+
+    /// What [`Self::turn`] does before a command, for one that was read ahead. False: the session has ended.
+    pub(super) async fn next_turn(&mut self) -> Result<bool, Closed> {
+        if matches!(self.stage, Stage::Logout) {
+            return Ok(false);
+        }
+        self.link.pace().await?;
+        self.began = Instant::now();
+        Ok(self.admitted(()).await.is_some())
+    }
+
     /// Gives an event back, unless the password of the user is void by now, or the selected mailbox has gone back
     /// in time: then the session ends.
-    async fn admitted(&mut self, event: Event<AnyRequest>) -> Option<Event<AnyRequest>> {
+    async fn admitted<E>(&mut self, event: E) -> Option<E> {
         if let Stage::Selected(_, selected) = &self.stage
-            && notify::check_history(selected, selected.watch.heard()).is_err()
+            && notify::has_jumped(selected)
         {
             self.say_bye(None, notify::RESTORED).await;
             return None;
@@ -355,6 +378,16 @@ impl Session {
             // What could not be read now is read at the end of the next command.
             Ok(()) | Err(_) => outcome,
         };
+        self.conclude(tag, name, outcome).await
+    }
+
+    /// Tells how the command ended.
+    pub(super) async fn conclude(
+        &mut self,
+        tag: &Tag,
+        name: &'static str,
+        outcome: Outcome,
+    ) -> Result<(), Closed> {
         let took = self.began.elapsed();
         self.server.metrics.command(name, &outcome, took);
         let told: Told = match outcome {
@@ -436,7 +469,7 @@ impl Session {
                 Box::pin(c::search::run(self, tag, numbering, search)).await
             }
             Request::Fetch(numbering, fetch) => {
-                Box::pin(c::fetch::run(self, numbering, fetch)).await
+                Box::pin(c::fetch::run(self, numbering, fetch, None)).await
             }
             Request::Store(numbering, store) => {
                 Box::pin(c::store::run(self, numbering, store)).await

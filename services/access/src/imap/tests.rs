@@ -9,6 +9,7 @@
 
 mod histories;
 mod loads;
+mod pipelines;
 mod searches;
 
 mod appending;

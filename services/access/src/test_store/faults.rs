@@ -10,7 +10,8 @@ use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response};
 use postino_client::StoreClient;
 use postino_proto::store::v1::{
-    Account, ChangePage, ExpungeRequest, FetchPage, FetchRequest, ReadMessageRequest, UidRange,
+    Account, ChangePage, ExpungeRequest, FetchPage, FetchRequest, FlagOperation,
+    ReadMessageRequest, StoreEachRequest, StoreFlagsRequest, UidRange,
 };
 use postino_proto::{Fault, FaultKind, uid_set};
 use prost::Message;
@@ -48,7 +49,7 @@ pub(crate) enum Trouble {
     Expunged,
     /// The last changed message is listed again, as if it had changed between two pages.
     Repeated,
-    /// The store is of a release without `MailboxReads`, `MailAppend` and `AccountWatch`.
+    /// The store is of a release without `MailboxReads`, `MailAppend`, `MailPipeline` and `AccountWatch`.
     OldStore,
     /// The store is of a release without `SearchIndex`.
     NoIndex,
@@ -56,6 +57,10 @@ pub(crate) enum Trouble {
     SilentWatch,
     /// A `Fetch` of all messages ends with OK after UID 1.
     Truncated,
+    /// Calls of `MailPipeline` are done, but their answers are lost.
+    LostAnswers,
+    /// Another client answers the message of the second change just before a `StoreEach`.
+    Answered,
 }
 
 #[derive(Default)]
@@ -63,6 +68,7 @@ struct State {
     trouble: Option<Trouble>,
     reads: BTreeMap<String, usize>,
     streams: Vec<String>,
+    pipelines: Vec<String>,
 }
 
 /// The layer; clones share its state.
@@ -100,6 +106,11 @@ impl Faults {
         self.lock().streams.clone()
     }
 
+    /// Returns and resets the methods of all calls of `MailPipeline`.
+    pub(crate) fn pipelines(&self) -> Vec<String> {
+        std::mem::take(&mut self.lock().pipelines)
+    }
+
     /// Passes one gRPC call to `store`, unless the injected fault refuses it.
     pub(super) async fn call(
         self,
@@ -113,6 +124,9 @@ impl Faults {
         // Faults are injected and reads are counted per call.
         if path.contains(".ReadStream/") {
             return Ok(Status::unimplemented("injected").into_http());
+        }
+        if let Some(method) = path.strip_prefix("/postino.store.v1.MailPipeline/") {
+            return self.pipeline(store, request, method).await;
         }
         let reads = path.strip_prefix("/postino.store.v1.MailboxReads/");
         let watch = path.strip_prefix("/postino.store.v1.AccountWatch/");
@@ -149,6 +163,49 @@ impl Faults {
             (Some(trouble), "Fetch") => self.fetch(store, request, trouble).await,
             _ => store.oneshot(request).await,
         }
+    }
+
+    /// Passes a call of `MailPipeline` to `store`, with the injected fault.
+    async fn pipeline(
+        &self,
+        store: Routes,
+        mut request: Request<Body>,
+        method: &str,
+    ) -> Result<Response<Body>, Infallible> {
+        self.lock().pipelines.push(method.to_owned());
+        let trouble = self.lock().trouble;
+        match (trouble, method) {
+            (Some(Trouble::OldStore), _) => {
+                return Ok(Status::unimplemented("injected").into_http());
+            }
+            (Some(Trouble::Disk), "StoreEach" | "AppendEach") => return Ok(overloaded()),
+            (Some(Trouble::Answered), "StoreEach") => request = self.answer(request).await,
+            _ => {}
+        }
+        let response = store.oneshot(request).await?;
+        if trouble != Some(Trouble::LostAnswers) {
+            return Ok(response);
+        }
+        // The next attempt meets an older store.
+        self.inject(Some(Trouble::OldStore));
+        Ok(Status::from(Fault::new(FaultKind::Unknown, "injected")).into_http())
+    }
+
+    /// Sets `\Answered` on the messages of the second change of a `StoreEach` call, and returns the call.
+    async fn answer(&self, request: Request<Body>) -> Request<Body> {
+        let (head, body) = request.into_parts();
+        let body = body.collect().await.expect("a request").to_bytes();
+        let each = decode::<StoreEachRequest>(body.clone()).remove(0);
+        let change = StoreFlagsRequest {
+            account: each.account,
+            mailbox: each.mailbox,
+            uids: each.changes[1].uids.clone(),
+            operation: FlagOperation::Add.into(),
+            system_flags: 2,
+            ..StoreFlagsRequest::default()
+        };
+        self.client.store_flags(change).await.expect("stored");
+        Request::from_parts(head, Body::new(Full::new(body)))
     }
 
     /// Passes a `Fetch` call to `store`, with a fault.

@@ -12,7 +12,7 @@ use postino_proto::store::v1::shards_client::ShardsClient;
 use postino_proto::store::v1::{ProposeRequest, ReadIndexRequest, RefusalKind, Refused};
 use postino_proto::{Fault, FaultKind};
 use postino_store_db::{Db, DbError, ShareId, Snapshot, Space};
-use postino_store_raft::{Group, Proposal, RaftNode, applied_index};
+use postino_store_raft::{Applied, Group, Proposal, ProposeError, RaftNode, applied_index};
 use postino_store_state::command;
 use postino_store_state::levels;
 use postino_store_state::notify::Notifier;
@@ -21,6 +21,7 @@ use postino_telemetry::{Role, mark};
 use postino_types::{Opaque, ShardId};
 use tokio::time::Instant;
 use tonic::{Request, Status};
+use tracing::{Instrument, Span};
 
 use crate::Cluster;
 use crate::announce::Announced;
@@ -243,6 +244,30 @@ impl Shards {
             Answer::Refused(refused) => Err(refusal(refused)),
             answer => Ok(Committed { answer }),
         }
+    }
+
+    /// Commits commands of one account in one entry, in order. Each has its own answer, which may be a refusal.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn propose_each(
+        &self,
+        group: &Group,
+        commands: Vec<(Kind, Option<Bytes>)>,
+    ) -> Result<Vec<Answer>, Status> {
+        let mut proposals = Vec::with_capacity(commands.len());
+        for (kind, body) in commands {
+            self.check_level(group.shard(), &kind)?;
+            self.check_open(group, &kind)?;
+            proposals.push(proposal(kind, body));
+        }
+        let span = commit_span(group);
+        let applied = group.propose_together(proposals).instrument(span.clone());
+        let applied = applied.await.map_err(|error| not_committed(&span, error))?;
+        if let Some(first) = applied.first() {
+            record_commit(&span, first);
+        }
+        let answer = |applied: Applied| command::decode_answer(applied.answer).map_err(internal);
+        applied.into_iter().map(answer).collect()
     }
 
     /// Has a command done by a group that this node led when the call came in; if another node has
@@ -575,11 +600,21 @@ async fn commit(
     proposal: Proposal,
     share: Option<ShareId>,
 ) -> Result<Bytes, Status> {
-    use tracing::Instrument;
+    let span = commit_span(group);
+    let applied = group
+        .propose_shared(proposal, share)
+        .instrument(span.clone())
+        .await;
+    let applied = applied.map_err(|error| not_committed(&span, error))?;
+    record_commit(&span, &applied);
+    Ok(applied.answer)
+}
+
+fn commit_span(group: &Group) -> Span {
     use tracing::field::Empty;
     // What the store does for itself is no trace.
-    let span = match tracing::Span::current().is_disabled() {
-        true => tracing::Span::none(),
+    match Span::current().is_disabled() {
+        true => Span::none(),
         false => tracing::info_span!(
             "raft.commit",
             raft.group = group.shard().get(),
@@ -587,25 +622,24 @@ async fn commit(
             raft.index = Empty,
             raft.fsync_us = Empty,
         ),
-    };
-    let applied = group
-        .propose_shared(proposal, share)
-        .instrument(span.clone())
-        .await;
-    let applied = applied.map_err(|error| {
-        let fault = Fault::from(error);
-        if fault.kind == FaultKind::Unknown {
-            mark::failed(&span, "outcome unknown");
-        }
-        fault
-    })?;
+    }
+}
+
+fn not_committed(span: &Span, error: ProposeError) -> Status {
+    let fault = Fault::from(error);
+    if fault.kind == FaultKind::Unknown {
+        mark::failed(span, "outcome unknown");
+    }
+    fault.into()
+}
+
+fn record_commit(span: &Span, applied: &Applied) {
     span.record("raft.term", applied.term);
     span.record("raft.index", applied.index);
     if let Some(fsync) = applied.fsync {
         let micros = u64::try_from(fsync.as_micros()).unwrap_or(u64::MAX);
         span.record("raft.fsync_us", micros);
     }
-    Ok(applied.answer)
 }
 
 /// The fault of a call that came to the wrong node.

@@ -5,7 +5,7 @@
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
-use postino_store_state::model::mailbox;
+use postino_store_state::model::mailbox::{self, MailboxRow};
 use tonic::Status;
 
 use super::MailboxService;
@@ -22,6 +22,19 @@ impl MailboxService {
         if keywords.is_empty() {
             return Ok(keywords);
         }
+        Ok(match self.keyword_row(group, account, which).await? {
+            Some(row) => row.spelled(keywords),
+            None => keywords,
+        })
+    }
+
+    /// The row that has the mailbox's keywords.
+    pub(crate) async fn keyword_row(
+        &self,
+        group: &Group,
+        account: u64,
+        which: Which,
+    ) -> Result<Option<MailboxRow>, Status> {
         let read = self.shards.read_small(group, move |snapshot, space| {
             let id = match which {
                 Which::Mailbox(id) => Some(id),
@@ -29,14 +42,10 @@ impl MailboxService {
                     mailbox::find_named(snapshot, space, account, &name).map_err(broken)?
                 }
             };
-            let row = match id {
-                Some(id) => mailbox::find(snapshot, space, account, id).map_err(broken)?,
-                None => None,
-            };
-            Ok(match row {
-                Some(row) => row.spelled(keywords),
-                None => keywords,
-            })
+            match id {
+                Some(id) => mailbox::find(snapshot, space, account, id).map_err(broken),
+                None => Ok(None),
+            }
         });
         read.await
     }

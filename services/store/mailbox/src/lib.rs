@@ -18,6 +18,7 @@ mod local;
 mod mailboxes;
 mod mailstore;
 mod messages;
+mod pipeline;
 mod push;
 mod read_stream;
 mod reads;
@@ -41,6 +42,7 @@ use postino_proto::store::v1::documents_server::DocumentsServer;
 use postino_proto::store::v1::local_deliveries_server::LocalDeliveriesServer;
 use postino_proto::store::v1::mail_append_server::MailAppendServer;
 use postino_proto::store::v1::mail_import_server::MailImportServer;
+use postino_proto::store::v1::mail_pipeline_server::MailPipelineServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::mailbox_details_server::MailboxDetailsServer;
 use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
@@ -128,6 +130,7 @@ impl MailboxService {
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
         add_routes!(router, *self => MailAppendServer, MailImportServer, ReadStreamServer);
+        add_routes!(router, *self => MailPipelineServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer, SharingServer);
         add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer, RecoveryServer);
         add_routes!(router, *self => LocalDeliveriesServer);

@@ -165,8 +165,8 @@ impl Subscriptions {
             let read = reported.read(shards, &self.group, account, &waiting.mailboxes);
             let kind = Some(match read.await {
                 Ok((mod_seq, touched)) => {
-                    let epoch = reported.epoch();
-                    Kind::Changed(event(self.term, epoch, mod_seq, touched, waiting))
+                    let history = reported.history();
+                    Kind::Changed(event(self.term, history, mod_seq, touched, waiting))
                 }
                 Err(status) => {
                     self.by_id.remove(&id);

@@ -67,7 +67,7 @@ pub(crate) fn watch(
                 }
             };
             mod_seq = Some(known);
-            let event = event(term, reported.epoch(), known, touched, waiting);
+            let event = event(term, reported.history(), known, touched, waiting);
             pages.send(event).await?;
         }
     }))
@@ -87,7 +87,7 @@ impl MailboxService {
 /// The event that reports `waiting`.
 pub(crate) fn event(
     term: u64,
-    epoch: u64,
+    (epoch, jump): (u64, u64),
     mod_seq: u64,
     touched: Vec<TouchedMailbox>,
     waiting: Waiting,
@@ -96,6 +96,7 @@ pub(crate) fn event(
     WatchEvent {
         term,
         epoch,
+        jump,
         touched,
         mod_seq,
         mailboxes: waiting.mailboxes.into_iter().collect(),

@@ -233,6 +233,9 @@ pub const SEQUENCES: u32 = 12;
 /// The level at which an account's login document has its known networks and browsers.
 #[doc(hidden)]
 pub const KNOWN_SOURCES: u32 = 12;
+/// The level at which pipelined IMAP commands share a log entry. No command needs it.
+#[doc(hidden)]
+pub const PIPELINES: u32 = 13;
 /// The level at which a new account gets an archive mailbox.
 #[doc(hidden)]
 pub const DEFAULT_ARCHIVE: u32 = 12;

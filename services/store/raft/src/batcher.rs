@@ -25,16 +25,22 @@ use super::round::{Rounds, Ticket};
 use super::settings::RaftSettings;
 use super::types::{Batch, Body, Command, Config, Raft};
 
-/// A proposal that waits for its turn.
+/// Proposals that wait for their turn, and go into one entry.
 pub(crate) struct Pending {
-    pub proposal: Proposal,
-    /// Names its body, if other shards may have it too.
+    pub proposals: Vec<Proposal>,
+    /// Names the body of a single proposal, if other shards may have it too.
     pub share: Option<ShareId>,
-    pub answer: oneshot::Sender<Result<Applied, ProposeError>>,
+    pub answer: oneshot::Sender<Result<Vec<Applied>, ProposeError>>,
     /// Set by the batcher when it submits the proposal, or by the caller when it withdraws it.
     pub claimed: Arc<AtomicBool>,
     /// Its bytes of the shard's budget, and of its account's share; given back when it is answered.
     pub(crate) budget: (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>),
+}
+
+impl Pending {
+    fn size(&self) -> usize {
+        self.proposals.iter().map(Proposal::size).sum()
+    }
 }
 
 pub(crate) struct Batcher {
@@ -108,14 +114,15 @@ impl Batcher {
         first: Pending,
         queue: &mut mpsc::UnboundedReceiver<Pending>,
     ) -> (Vec<Pending>, Option<Pending>) {
-        let mut bytes = first.proposal.size();
+        let (mut bytes, mut commands) = (first.size(), first.proposals.len());
         let mut batch = vec![first];
-        while batch.len() < self.settings.entry_commands {
+        while commands < self.settings.entry_commands {
             let Ok(next) = queue.try_recv() else { break };
-            if bytes + next.proposal.size() > self.settings.entry_bytes {
+            bytes += next.size();
+            commands += next.proposals.len();
+            if bytes > self.settings.entry_bytes || commands > self.settings.entry_commands {
                 return (batch, Some(next));
             }
-            bytes += next.proposal.size();
             batch.push(next);
         }
         (batch, None)
@@ -134,15 +141,17 @@ impl Batcher {
             if pending.claimed.swap(true, Ordering::Relaxed) {
                 continue;
             }
-            largest = pending.proposal.size().max(largest);
-            commands.push(Command {
-                command: pending.proposal.command,
-                body: match pending.proposal.body {
-                    Some(body) if !body.is_empty() => Body::of(body, pending.share),
-                    _ => Body::None,
-                },
-            });
-            waiting.push((pending.answer, pending.budget));
+            largest = pending.size().max(largest);
+            waiting.push((pending.answer, pending.proposals.len(), pending.budget));
+            for proposal in pending.proposals {
+                commands.push(Command {
+                    command: proposal.command,
+                    body: match proposal.body {
+                        Some(body) if !body.is_empty() => Body::of(body, pending.share),
+                        _ => Body::None,
+                    },
+                });
+            }
         }
         if commands.is_empty() {
             return None;
@@ -158,7 +167,7 @@ impl Batcher {
             .await
             .is_err()
         {
-            for (answer, _) in waiting {
+            for (answer, ..) in waiting {
                 // Nobody may be waiting any more; that is their choice.
                 let _ = answer.send(Err(ProposeError::Stopped));
             }
@@ -178,12 +187,13 @@ impl Batcher {
             drop(ticket);
             match outcome {
                 Ok(applied) => {
-                    for ((answer, _), applied) in waiting.into_iter().zip(applied) {
-                        let _ = answer.send(Ok(applied));
+                    let mut applied = applied.into_iter();
+                    for (answer, count, _) in waiting {
+                        let _ = answer.send(Ok(applied.by_ref().take(count).collect()));
                     }
                 }
                 Err(error) => {
-                    for (answer, _) in waiting {
+                    for (answer, ..) in waiting {
                         let _ = answer.send(Err(error.clone()));
                     }
                 }

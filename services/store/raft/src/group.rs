@@ -339,7 +339,23 @@ impl Group {
         shared: Option<ShareId>,
     ) -> Result<Applied, ProposeError> {
         let began = Instant::now();
-        let outcome = self.submit(proposal, shared).await;
+        let outcome = self.submit(vec![proposal], shared).await;
+        self.inner.counters.proposed(&outcome, began);
+        outcome?.pop().ok_or(ProposeError::Unknown)
+    }
+
+    /// As [`Group::propose`] for commands of one account. They go into one entry, in order, so all are
+    /// committed or none. The limits of one proposal apply to their sum.
+    #[doc(hidden)]
+    pub async fn propose_together(
+        &self,
+        proposals: Vec<Proposal>,
+    ) -> Result<Vec<Applied>, ProposeError> {
+        if proposals.is_empty() {
+            return Ok(Vec::new());
+        }
+        let began = Instant::now();
+        let outcome = self.submit(proposals, None).await;
         self.inner.counters.proposed(&outcome, began);
         outcome
     }
@@ -356,14 +372,15 @@ impl Group {
 
     async fn submit(
         &self,
-        proposal: Proposal,
+        proposals: Vec<Proposal>,
         shared: Option<ShareId>,
-    ) -> Result<Applied, ProposeError> {
+    ) -> Result<Vec<Applied>, ProposeError> {
         let room = *self.inner.room.borrow();
-        if !(room.is_ample() || proposal.urgent && room == Room::Low) {
+        let is_urgent = proposals.iter().all(|proposal| proposal.urgent);
+        if !(room.is_ample() || is_urgent && room == Room::Low) {
             return Err(ProposeError::DiskFull);
         }
-        let size = proposal.size();
+        let size: usize = proposals.iter().map(Proposal::size).sum();
         let limit = self.inner.settings.proposal_bytes;
         if size > limit {
             return Err(ProposeError::TooLarge { size, limit });
@@ -377,11 +394,12 @@ impl Group {
         if is_disconnected || self.is_cut_off() {
             return Err(ProposeError::NotLeader { leader: None });
         }
-        let needed = size.saturating_add(OVERHEAD);
+        let needed = size.saturating_add(OVERHEAD * proposals.len());
         let permits = u32::try_from(needed.min(self.inner.settings.queued_bytes));
         let permits = permits.map_err(|_| ProposeError::TooLarge { size, limit })?;
         let take = |account| self.inner.shares.try_take(account, needed);
-        let share = match proposal.account.map(take) {
+        let account = proposals.first().and_then(|proposal| proposal.account);
+        let share = match account.map(take) {
             Some(None) => return Err(ProposeError::Overloaded),
             share => share.flatten(),
         };
@@ -392,7 +410,7 @@ impl Group {
         let (answer, answered) = oneshot::channel();
         let claimed = Arc::new(AtomicBool::new(false));
         let pending = Pending {
-            proposal,
+            proposals,
             share: shared,
             answer,
             claimed: Arc::clone(&claimed),

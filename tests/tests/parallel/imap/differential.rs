@@ -10,6 +10,8 @@ use crate::imap::servers::Servers;
 
 const SEEDS: u64 = 6;
 const STEPS: usize = 120;
+/// Pipelines at the end of each sequence.
+const PIPELINES: usize = 3;
 const FLAGS: [&str; 6] = [
     "\\Seen",
     "\\Flagged",
@@ -97,6 +99,9 @@ impl Sequence {
                 _ => self.mailboxes().await?,
             }
         }
+        for _ in 0..PIPELINES {
+            self.pipeline().await?;
+        }
         for mailbox in 0..2 {
             self.compare(&format!("EXAMINE {}", self.name(mailbox)))
                 .await?;
@@ -145,13 +150,49 @@ impl Sequence {
         Ok(())
     }
 
+    /// Postino gets the commands in one write. Dovecot gets them one by one, or it would mix their responses.
+    async fn pipeline(&mut self) -> Result<()> {
+        let mut commands = Vec::new();
+        for _ in 0..6 {
+            let (kind, mailbox) = (self.random.u32(..4), self.random.usize(..2));
+            for _ in 0..self.random.u32(2..6) {
+                let uid = self.random.u32(1..=self.highest / 2);
+                commands.push(match kind {
+                    0 => self.append_command(mailbox),
+                    1 => {
+                        let action = self.one_of(&["+FLAGS", "+FLAGS.SILENT", "-FLAGS", "FLAGS"]);
+                        format!("UID STORE {uid} {action} {}", self.flags())
+                    }
+                    2 => format!("UID FETCH {uid} (FLAGS BODY.PEEK[])"),
+                    _ => format!("STATUS {} (MESSAGES UNSEEN UIDNEXT)", self.name(mailbox)),
+                });
+            }
+        }
+        let responses = self.sides[0].imap.pipeline(&commands).await?;
+        for (command, ours) in commands.into_iter().zip(responses) {
+            let theirs = self.sides[1].imap.command(&command).await?;
+            let form = |response: &Response| match command.starts_with("UID STORE") {
+                true => vec![completion(&response.tagged)],
+                false => normal_form(response),
+            };
+            let (ours, theirs) = (form(&ours), form(&theirs));
+            self.history.push(command);
+            ensure!(ours == theirs, "Postino: {ours:?}\nDovecot: {theirs:?}");
+        }
+        Ok(())
+    }
+
     async fn append(&mut self, mailbox: usize) -> Result<()> {
+        let command = self.append_command(mailbox);
+        self.compare(&command).await
+    }
+
+    fn append_command(&mut self, mailbox: usize) -> String {
         self.highest += 1;
         let padding = "x".repeat(self.random.usize(..60));
         let message = format!("Subject: {}\r\n\r\n{padding}\r\n", self.highest);
         let (name, flags, size) = (self.name(mailbox), self.flags(), message.len());
-        self.compare(&format!("APPEND {name} {flags} {{{size}+}}\r\n{message}"))
-            .await
+        format!("APPEND {name} {flags} {{{size}+}}\r\n{message}")
     }
 
     async fn store(&mut self) -> Result<()> {

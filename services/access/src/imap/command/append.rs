@@ -18,6 +18,7 @@ use postino_proto::store::v1::AppendResponse;
 use postino_types::{Uid, UidValidity};
 
 use self::message::Message;
+pub(in crate::imap) use self::message::whole_message;
 pub(super) use self::transfer::upload_id;
 use self::transfer::{Replaced, Transfer};
 use super::copy::{find_target, read_back, try_create};
@@ -155,13 +156,13 @@ fn go_ahead(session: &mut Session) {
     response::put_continuation(session.link.out(), "ready for literal data");
 }
 
-fn no_memory() -> Failure {
+pub(in crate::imap) fn no_memory() -> Failure {
     tracing::warn!("no memory is left for appended messages");
     Failure::no(ResponseCode::Unavailable, "server busy, try again later")
 }
 
 /// APPENDUID of `count` messages with consecutive UIDs (RFC 4315 section 3).
-fn code(appended: &AppendResponse, count: u32) -> Result<Code, StoreError> {
+pub(in crate::imap) fn code(appended: &AppendResponse, count: u32) -> Result<Code, StoreError> {
     let broken = || StoreError::Broken("an append has no valid UID".to_owned());
     let validity = UidValidity::new(appended.uid_validity).map_err(|_| broken())?;
     let first = Uid::new(appended.uid).map_err(|_| broken())?;

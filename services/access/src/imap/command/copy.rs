@@ -97,7 +97,7 @@ pub(super) async fn find_target(session: &mut Session, name: &Mailbox) -> Result
 }
 
 /// A target that does not exist could be created (RFC 3501 section 6.4.7).
-pub(super) fn try_create(error: StoreError) -> Failure {
+pub(in crate::imap) fn try_create(error: StoreError) -> Failure {
     match error {
         StoreError::NotFound => Failure::no(ResponseCode::TryCreate, "no such mailbox"),
         error => Failure::Store(error),
@@ -115,7 +115,10 @@ pub(super) fn code(target: &Place, validity: u32, pairs: &[UidPair]) -> Option<R
 
 /// A copy into the selected mailbox is told at once, if it can be read. It is there in any case: after a
 /// `NO`, the client would make another.
-pub(super) async fn read_back(session: &mut Session, target: &Place) -> Result<(), Failure> {
+pub(in crate::imap) async fn read_back(
+    session: &mut Session,
+    target: &Place,
+) -> Result<(), Failure> {
     match target.is_selected(&session.stage) {
         true => notify::catch_up(session, Expunges::Tell).await,
         false => Ok(()),

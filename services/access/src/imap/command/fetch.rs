@@ -24,7 +24,7 @@ use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{FlagOperation, MessageDetails};
 use postino_types::{Flag, FlagSet};
 
-use crate::cache::{Delta, Messages, Page, Record, Row};
+use crate::cache::{Delta, Messages, Page, Record, Row, Want};
 use crate::imap::failure::{Done, Failure, LOST, Outcome};
 use crate::imap::session::{CondStore, Session, Stage};
 use crate::imap::{notify, resync, sets};
@@ -65,10 +65,18 @@ struct Progress {
     details: Vec<MessageDetails>,
 }
 
+/// What a UID FETCH of these items reads, if it sets no flag. `None` if the view alone answers it.
+pub(in crate::imap) fn want(items: &[Item]) -> Option<Want> {
+    let plan = Plan::new(items.to_vec(), Numbering::Uid, Access::ReadOnly);
+    (!plan.is_only_uid()).then_some(plan.want)
+}
+
+/// `read_ahead` has the command's messages, if they were read with those of other commands.
 pub(in crate::imap) async fn run(
     session: &mut Session,
     numbering: Numbering,
     mut fetch: Fetch,
+    read_ahead: Option<Messages>,
 ) -> Outcome {
     if fetch.vanished {
         session.require_qresync()?;
@@ -96,7 +104,10 @@ pub(in crate::imap) async fn run(
     if plan.is_only_uid() {
         return put_uids(session, &selection).await;
     }
-    let mut messages = read(session, &fetch, &selection, count, &plan).await?;
+    let mut messages = match read_ahead {
+        Some(messages) => messages,
+        None => read(session, &fetch, &selection, count, &plan).await?,
+    };
     let mut progress = Progress {
         plan,
         numbers,

@@ -84,6 +84,7 @@ async fn open(
     };
     let (cache, state, uids) = session.server.cache.open(store, &name, purpose).await?;
     place.confirm(&state)?;
+    watch.selects(state.mailbox, state.uid_validity);
     let mod_seq = ModSeq::new(state.highest_mod_seq).unwrap_or(ModSeq::MIN);
     let last_uid = uids.last().unwrap_or(0);
     let last_uid = last_uid.max(state.uid_next.saturating_sub(1));

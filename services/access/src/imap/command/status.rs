@@ -34,7 +34,7 @@ pub(super) async fn put_place(
 }
 
 /// Writes a STATUS response. `owner` is set for a shared mailbox.
-pub(super) async fn put(
+pub(in crate::imap) async fn put(
     session: &mut Session,
     owner: Option<&MailAccount>,
     state: &MailboxState,

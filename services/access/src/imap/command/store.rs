@@ -8,8 +8,9 @@ use postino_imap::command::{FlagOperation, Numbering, Reporting};
 use postino_imap::request::Store;
 use postino_imap::response::{Code, FetchWriter, UidSet};
 use postino_imap::{Expunges, Selection};
+use postino_proto::convert;
 use postino_proto::sharing::Rights;
-use postino_proto::store::v1::{self, UidRange};
+use postino_proto::store::v1::{self, StoreFlagsRequest, StoreFlagsResponse, UidRange};
 use postino_types::{Flag, Uid};
 
 use crate::cache::{Delta, Row};
@@ -32,25 +33,15 @@ pub(in crate::imap) async fn run(
     let selected = session.selected()?;
     let selection = selected.choose(numbering, &store.set)?;
     let batches = selected.view.batches(&selection, BATCH_OF_ROWS);
-    let condition = store.unchanged_since;
-    if condition.is_some() {
+    if store.unchanged_since.is_some() {
         session.enable_cond_store()?;
     }
-    let change = Change { numbering, store };
+    let change = Change::new(numbering, store);
     let mut modified = Selection::default();
     for batch in batches {
-        let mut uids = sets::to_ranges(&batch.uids);
-        let mut reporting = change.store.reporting;
-        if change.hides() && condition.is_none() {
-            uids = change.silently(session, &batch, uids).await?;
-            // Others do not stop changing what is left: the client is told what comes out.
-            reporting = Reporting::Full;
-        }
-        // No ranges would mean all messages.
-        if !uids.is_empty() {
-            let left = change.make(session, uids, condition, reporting).await?;
-            modified.uids.extend(sets::from_ranges(&left));
-        }
+        let uids = sets::to_ranges(&batch.uids);
+        let left = change.apply(session, &batch, uids).await?;
+        modified.uids.extend(sets::from_ranges(&left));
     }
     if modified.uids.is_empty() {
         return Ok(Done::new("stored"));
@@ -67,12 +58,60 @@ pub(in crate::imap) async fn run(
 }
 
 /// What is done to each batch of messages.
-struct Change {
+pub(in crate::imap) struct Change {
     numbering: Numbering,
     store: Store,
 }
 
 impl Change {
+    pub(in crate::imap) fn new(numbering: Numbering, store: Store) -> Self {
+        Self { numbering, store }
+    }
+
+    pub(in crate::imap) fn reporting(&self) -> Reporting {
+        self.store.reporting
+    }
+
+    /// The condition of the first attempt, for a command without one of its own.
+    pub(in crate::imap) fn first_condition(
+        &self,
+        selected: &Selected,
+        batch: &Selection,
+    ) -> Option<u64> {
+        self.hides().then(|| known(selected, batch))
+    }
+
+    /// Changes the messages that have failed the condition of the first attempt.
+    pub(in crate::imap) async fn repeat(
+        &self,
+        session: &mut Session,
+        batch: &Selection,
+        uids: Vec<UidRange>,
+    ) -> Result<Vec<UidRange>, Failure> {
+        notify::catch_up(session, Expunges::Hold).await?;
+        self.apply(session, batch, uids).await
+    }
+
+    /// Changes these messages of a batch. Returns those that fail the command's condition.
+    async fn apply(
+        &self,
+        session: &mut Session,
+        batch: &Selection,
+        mut uids: Vec<UidRange>,
+    ) -> Result<Vec<UidRange>, Failure> {
+        let (condition, mut reporting) = (self.store.unchanged_since, self.store.reporting);
+        if self.hides() && condition.is_none() {
+            uids = self.silently(session, batch, uids).await?;
+            // Others do not stop changing what is left: the client is told what comes out.
+            reporting = Reporting::Full;
+        }
+        // No ranges would mean all messages.
+        match uids.is_empty() {
+            true => Ok(uids),
+            false => self.make(session, uids, condition, reporting).await,
+        }
+    }
+
     /// Whether it could hide an earlier change. Of flags that are replaced the client knows what comes out.
     fn hides(&self) -> bool {
         self.store.reporting == Reporting::Silent && self.store.operation != FlagOperation::Replace
@@ -105,19 +144,49 @@ impl Change {
         session: &mut Session,
         uids: Vec<UidRange>,
         unchanged_since: Option<u64>,
+        reporting: Reporting,
+    ) -> Result<Vec<UidRange>, Failure> {
+        let (mailbox, account) = (session.selected()?.mailbox, session.selected_store()?);
+        let (operation, flags) = (self.operation(), &self.store.flags);
+        let storing = account.store_flags(mailbox, uids, operation, flags, unchanged_since);
+        let stored = session.link.during(storing).await??;
+        self.tell(session, stored, reporting).await
+    }
+
+    fn operation(&self) -> v1::FlagOperation {
+        match self.store.operation {
+            FlagOperation::Replace => v1::FlagOperation::Replace,
+            FlagOperation::Add => v1::FlagOperation::Add,
+            FlagOperation::Remove => v1::FlagOperation::Remove,
+        }
+    }
+
+    /// The change as a part of a call that names the account and the mailbox.
+    pub(in crate::imap) fn request(
+        &self,
+        uids: Vec<UidRange>,
+        unchanged_since: Option<u64>,
+    ) -> StoreFlagsRequest {
+        StoreFlagsRequest {
+            uids,
+            operation: self.operation().into(),
+            system_flags: convert::system_flag_bits(&self.store.flags),
+            keywords: convert::keywords(&self.store.flags),
+            unchanged_since,
+            ..StoreFlagsRequest::default()
+        }
+    }
+
+    /// Tells what the store has done. Returns the messages that have failed the condition.
+    pub(in crate::imap) async fn tell(
+        &self,
+        session: &mut Session,
+        stored: StoreFlagsResponse,
         mut reporting: Reporting,
     ) -> Result<Vec<UidRange>, Failure> {
         let mailbox = session.selected()?.mailbox;
         let may_answer = session.selected()?.may(Rights::WRITE);
-        let account = session.selected_store()?;
-        let operation = match self.store.operation {
-            FlagOperation::Replace => v1::FlagOperation::Replace,
-            FlagOperation::Add => v1::FlagOperation::Add,
-            FlagOperation::Remove => v1::FlagOperation::Remove,
-        };
-        let flags = &self.store.flags;
-        let storing = account.store_flags(mailbox, uids, operation, flags, unchanged_since);
-        let stored = session.link.during(storing).await??;
+        let (account, flags) = (session.selected_store()?, &self.store.flags);
         if let Some(trainer) = &session.server.trainer
             && self.store.operation != FlagOperation::Remove
             && flags.contains(&Flag::Answered)

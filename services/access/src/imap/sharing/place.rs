@@ -29,7 +29,7 @@ pub(in crate::imap) struct Place {
 }
 
 impl Place {
-    fn personal(user: &MailAccount, name: MailboxName) -> Self {
+    pub(in crate::imap) fn personal(user: &MailAccount, name: MailboxName) -> Self {
         Self {
             account: user.clone(),
             name,
@@ -37,6 +37,12 @@ impl Place {
             root: None,
             checked: None,
         }
+    }
+
+    /// The name, if it is valid and can only be a personal one.
+    pub(in crate::imap) fn personal_name(mailbox: &Mailbox) -> Option<MailboxName> {
+        let is_personal = namespace::split(mailbox.as_str()).is_none();
+        mailbox.name().ok().filter(|_| is_personal)
     }
 
     /// The mailbox of a name, if the user has the `needed` rights. A personal one need not exist.

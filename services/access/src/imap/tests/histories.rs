@@ -208,7 +208,7 @@ async fn stored(store: &TestStore, mailbox: u64) -> Vec<(u32, Flags)> {
     messages
 }
 
-async fn serve(store: &TestStore, cache: ByteSize) -> (Arc<Server>, SocketAddr) {
+pub(super) async fn serve(store: &TestStore, cache: ByteSize) -> (Arc<Server>, SocketAddr) {
     let config = ImapConfig { cache, ..config() };
     let shutdown = Shutdown::new(DEADLINE);
     let server = server(store, config, PlaintextPolicy::Loopback, None, shutdown);

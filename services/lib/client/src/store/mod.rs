@@ -23,6 +23,7 @@ mod last_logins;
 mod logins;
 mod mailbox;
 mod outbox;
+mod pipeline;
 mod process;
 mod push;
 mod rates;
@@ -115,6 +116,7 @@ struct Inner {
     /// When was last said that stores of another cluster answer.
     foreign: Mutex<Option<Instant>>,
     reads_missing: reads::Missing,
+    pipeline_missing: reads::Missing,
     read_streams: read_stream::ReadStreams,
     directory: cached::State,
 }
@@ -167,6 +169,7 @@ impl StoreClient {
             refreshed: tokio::sync::Mutex::default(),
             foreign: Mutex::default(),
             reads_missing: reads::Missing::default(),
+            pipeline_missing: reads::Missing::default(),
             read_streams: read_stream::ReadStreams::default(),
         };
         Self(Opaque::new(inner), Caller::Process(Lane::Calls))

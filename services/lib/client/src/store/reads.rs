@@ -33,11 +33,11 @@ impl Missing {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn is_recent(&self) -> bool {
+    pub(super) fn is_recent(&self) -> bool {
         self.lock().is_some_and(|at| at.elapsed() < RETRY_AFTER)
     }
 
-    fn record(&self) {
+    pub(super) fn record(&self) {
         *self.lock() = Some(Instant::now());
     }
 }

@@ -7,7 +7,7 @@ use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::DbError;
 use postino_store_raft::Group;
 use postino_store_request::accounts::standing;
-use postino_store_state::model::epoch;
+use postino_store_state::model::{epoch, jump};
 use tonic::Status;
 
 use super::changes;
@@ -22,15 +22,16 @@ const DELTA_ROWS: usize = 32;
 #[derive(Default)]
 pub(crate) struct Reported {
     mod_seqs: BTreeMap<u64, u64>,
-    /// The shard's epoch, as of the last read. A jump changes it.
-    epoch: Option<u64>,
+    /// The shard's epoch and the account's last jump, as of the last read.
+    history: Option<(u64, u64)>,
     /// The account's mod-sequence then. A jump raises it by more than one.
     mod_seq: u64,
 }
 
 impl Reported {
-    pub(crate) fn epoch(&self) -> u64 {
-        self.epoch.unwrap_or(0)
+    /// The shard's epoch and the account's last jump.
+    pub(crate) fn history(&self) -> (u64, u64) {
+        self.history.unwrap_or_default()
     }
 
     /// The account's mod-sequence and the state of some of these mailboxes, from one snapshot.
@@ -45,7 +46,7 @@ impl Reported {
         let asked: Vec<_> = asked
             .map(|id| (*id, self.mod_seqs.get(id).copied()))
             .collect();
-        let (known, before) = (self.epoch, self.mod_seq);
+        let (known, before) = (self.history, self.mod_seq);
         let read = shards.look_small(group.shard(), move |snapshot, space| {
             let mod_seq = standing(snapshot, space, account)?.highest_mod_seq;
             let mut touched = Vec::with_capacity(asked.len());
@@ -56,12 +57,17 @@ impl Reported {
                     touched.push(describe(&mailbox, since).map_err(broken)?);
                 }
             }
-            let known = known.filter(|_| mod_seq <= before + 1);
-            let epoch = known.map_or_else(|| epoch::of(snapshot, space), Ok);
-            Ok((mod_seq, touched, epoch.map_err(broken)?))
+            let history = match known.filter(|_| mod_seq <= before + 1) {
+                Some(known) => known,
+                None => (
+                    epoch::of(snapshot, space).map_err(broken)?,
+                    jump::last_of(snapshot, space, account).map_err(broken)?,
+                ),
+            };
+            Ok((mod_seq, touched, history))
         });
-        let (mod_seq, touched, epoch) = read.await?;
-        (self.epoch, self.mod_seq) = (Some(epoch), mod_seq);
+        let (mod_seq, touched, history) = read.await?;
+        (self.history, self.mod_seq) = (Some(history), mod_seq);
         for mailbox in &touched {
             self.mod_seqs
                 .insert(mailbox.mailbox, mailbox.highest_mod_seq);

@@ -6,12 +6,13 @@
 //! several jumps in the lost time stay below the next restore too. A copy from a history that an earlier
 //! restore has abandoned is younger than that restore's copy, and lands below it.
 
-use postino_proto::store::v1::JumpState;
-use postino_store_db::{DbError, Family, Space};
+use bytes::Bytes;
+use postino_proto::store::v1::{Document, DocumentKind, JumpState};
+use postino_store_db::{DbError, Family, Key, Space};
 
-use super::Rows;
 use super::renewal::Skip;
 use super::spool::{self, ShardExtension};
+use super::{Rows, documents, last_u64};
 
 /// The text of the temporary refusal of a write.
 pub const WAIT: &str =
@@ -25,6 +26,25 @@ const MARGIN: u64 = 1 << 20;
 const OLDEST_MS: u64 = 365 * 86_400_000;
 /// Mod-sequences for each UID.
 const CHANGES: u64 = 4;
+
+/// The id of the document with the epoch of an account's last jump. It moves with the account.
+const LAST: &str = "jump";
+
+/// The epoch of the account's last jump, or 0.
+pub fn last_of(rows: &impl Rows, space: Space, account: u64) -> Result<u64, DbError> {
+    let found = documents::find(rows, space, account, DocumentKind::Sequences, LAST)?;
+    found.map_or(Ok(0), |document| last_u64(&document.value))
+}
+
+/// The row that [`last_of`] reads.
+pub fn last_row(space: Space, account: u64, epoch: u64) -> (Key, Document) {
+    let document = Document {
+        value: Bytes::copy_from_slice(&epoch.to_be_bytes()),
+        ..Document::default()
+    };
+    let key = documents::document(space, account, DocumentKind::Sequences, LAST);
+    (key, document)
+}
 
 /// The shard's state, which is empty if it has never seen an old volume.
 pub fn state(rows: &impl Rows, space: Space) -> Result<JumpState, DbError> {
@@ -120,6 +140,14 @@ mod tests {
         assert!((0..2000).map(move_of).sum::<u64>() < 1 << 31);
         assert_eq!(distance(START_MS, START_MS, 0).uids, 1 << 20);
         assert!(distance(0, START_MS, u64::MAX).uids < 1 << 30);
+    }
+
+    #[test]
+    fn the_last_jump_of_an_account_is_golden() {
+        let (key, row) = last_row(Space::new(postino_types::ShardId::new(1), 1), 7, 9);
+        assert!(key.as_slice().ends_with(b"\x07\x20\x46jump"));
+        let golden = b"\x01\x12\x08\0\0\0\0\0\0\0\x09";
+        assert_eq!(&crate::model::encode(&row)[..], golden);
     }
 
     #[test]

@@ -2,17 +2,17 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use postino_imap::request::{AppendOptions, LiteralContent};
 use postino_imap::response::{Code, ResponseCode};
 use postino_message::{Limits, Scanner, keep};
 use postino_proto::convert;
 use postino_proto::mail::v1::EmailContent;
-use postino_proto::store::v1::AppendFinish;
+use postino_proto::store::v1::{AppendFinish, BatchMessage};
 
 use super::binary::{self, Piece};
 use super::line_ends::LineEnds;
-use super::transfer::Transfer;
+use super::transfer::{Transfer, upload_id};
 use crate::imap::failure::Failure;
 use crate::imap::session::Session;
 
@@ -117,19 +117,40 @@ impl Message {
                 self.pass_on(block, transfer).await?;
             }
         }
-        let date = self.options.internal_date.map_or_else(now, |date| {
-            (date.unix().saturating_mul(1000), date.offset_minutes())
-        });
-        let finish = AppendFinish {
-            origin: None,
-            system_flags: convert::system_flag_bits(&self.options.flags),
-            keywords: convert::keywords(&self.options.flags),
-            internal_date_ms: date.0,
-            internal_date_offset: date.1,
-            email: Some(EmailContent::from(keep(self.scanner.finish()))),
-            sequence: None,
-        };
+        let finish = attributes(&self.options, self.scanner);
         transfer.end_message(finish).await
+    }
+}
+
+/// A message of text that is here in full, with a new upload id.
+pub(in crate::imap) fn whole_message(options: &AppendOptions, chunks: &[Bytes]) -> BatchMessage {
+    let mut whole = BytesMut::with_capacity(chunks.iter().map(Bytes::len).sum());
+    for chunk in chunks {
+        whole.extend_from_slice(chunk);
+    }
+    let content = LineEnds::default().convert(whole.freeze());
+    let mut scanner = Scanner::new(Limits::default());
+    scanner.feed(&content);
+    BatchMessage {
+        upload_id: upload_id(),
+        content,
+        finish: Some(attributes(options, scanner)),
+    }
+}
+
+/// What is stored beside a message that `scanner` has read.
+fn attributes(options: &AppendOptions, scanner: Scanner) -> AppendFinish {
+    let date = options.internal_date.map_or_else(now, |date| {
+        (date.unix().saturating_mul(1000), date.offset_minutes())
+    });
+    AppendFinish {
+        origin: None,
+        system_flags: convert::system_flag_bits(&options.flags),
+        keywords: convert::keywords(&options.flags),
+        internal_date_ms: date.0,
+        internal_date_offset: date.1,
+        email: Some(EmailContent::from(keep(scanner.finish()))),
+        sequence: None,
     }
 }
 

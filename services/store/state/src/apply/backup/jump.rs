@@ -150,6 +150,8 @@ fn renew_account(commit: &mut Commit<'_>, ids: &mut Ids, id: u64) -> Result<usiz
                 .put(Family::Mailbox, Key::new().bytes(&key), new);
         }
     }
+    let (key, last) = crate::model::jump::last_row(space, id, ids.epoch);
+    commit.put(Family::Mailbox, key, &last);
     commit.written_accounts.push(id);
     Ok(read)
 }

@@ -49,6 +49,8 @@ fn no_write_is_taken_before_the_last_page_and_old_uids_stay() {
     bench.done(page(1));
     let uid_next = |bench: &Bench| [1, 2].map(|id| bench.mailbox(id, INBOX).uid_next);
     assert_eq!(uid_next(&bench), [103, 1]);
+    let last = [1, 2].map(|id| jump::last_of(&bench.db, bench.space, id).unwrap());
+    assert_eq!(last, [EPOCH + 1, 0]);
     assert_eq!(bench.refused(expunge_first(1)), RefusalKind::Held);
     // As after a lost answer.
     for repeated in [begin(1, 100), page(1000), begin(1, 100), page(1000)] {
