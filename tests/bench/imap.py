@@ -9,8 +9,11 @@ restart    the rows once each, in order, right after a restart of both; the page
 idle       Postino's memory per connection in IDLE on that mailbox, without TLS
 mixed      `load imap` with 20 and 200 clients
 replicas   the rows with three stores and mTLS
-baseline   the same beside the postino in --baseline instead of Dovecot, in alternating rounds, with CPU time;
-           also first-sort, right after access restarts. With --baseline, it is the default part.
+pipelined  200 UID STOREs, 333 UID FETCHes, 100 STATUS and 200 APPENDs, each in one write, and the real mbsync; three
+           stores with mTLS, and syncs 2 ms slower on both sides. It prints its targets, and the stores' calls and
+           commits per round; those of mbsync include filling the mailbox.
+baseline   the rows of replicas beside the postino in --baseline instead of Dovecot, in alternating rounds, with CPU
+           time; also first-sort, right after access restarts. With --baseline, it is the default part.
 
 Targets, as ratios to Dovecot: 2 for the mean, and 1.5 for mixed. One node: 1 for each read, 0.5 for each write, and
 20 for SEARCH BODY beside a scan. Three stores: 0.6 for SELECT, STATUS and opening a message, 0.5 for deleting, and
@@ -29,15 +32,19 @@ import time
 import urllib.request
 from pathlib import Path
 
+import imap_pipelined
 import servers
 from deployment import CpuMeter, Deployment
 from imap_workload import MAILBOX, Client, Workload
 from lab import TOP, Lab, listens, run, until
 from mail import Round
 from rounds import alternate
+from slow_sync import SlowSync
 
-PARTS = ("node", "xapian", "restart", "idle", "mixed", "replicas", "baseline")
+PARTS = ("node", "xapian", "restart", "idle", "mixed", "replicas", "pipelined", "baseline")
 ROUNDS = 3
+# The feature level at which pipelined commands share a commit.
+PIPELINES = 13
 # Postino answers these rows from its full-text index, while Dovecot scans.
 INDEXED = ("search-subject", "search-body")
 # The last messages are appended one by one, and timed. MULTIAPPEND brings the others.
@@ -217,6 +224,24 @@ def replicas(lab: Lab, bench: Bench) -> None:
     bench.measure("replicas", clients, ROUNDS, bench.fill(clients))
 
 
+def pipelined(lab: Lab, workload: Workload, rows: list[str]) -> None:
+    ours, theirs = (SlowSync(lab, name, 2000) for name in ("postino", "dovecot"))
+    cluster = Deployment(lab, servers.flags([servers.CHEAP_HASHES]), environment=[ours.variable])
+    servers.add_accounts(lab, *cluster.target)
+    cluster.settle()
+
+    def has_risen() -> bool:
+        return all(shard["level"] >= PIPELINES for shard in cluster.ask("cluster", "status")["shards"])
+
+    until("the feature level has risen", has_risen)
+    peer = Dovecot(lab, 2443, f"\nimport_environment = TZ {theirs.variable}\n")
+    clients = [connect(cluster.address("access", "imap")), connect(peer.address)]
+    bench = imap_pipelined.Pipelined(lab, cluster, workload, clients)
+    if not (ours.count() and theirs.count()):
+        raise SystemExit("the syncs of one side are not delayed")
+    bench.measure(rows)
+
+
 class Side:
     """Three stores of one build, with the mailbox. A round counts commands."""
 
@@ -286,7 +311,7 @@ def main() -> None:
     parser.add_argument("programs", type=Path, help="the directory with postino and load")
     parser.add_argument("parts", nargs="*", metavar="PART")
     parser.add_argument("--messages", type=int, default=6000, help="before a third is expunged")
-    rows = [*Workload(0).rows(), *STEPS]
+    rows = list(dict.fromkeys([*Workload(0).rows(), *STEPS, *imap_pipelined.TARGETS, "mbsync"]))
     parser.add_argument("--row", action="append", default=[], choices=rows, help="only these rows")
     parser.add_argument("--baseline", type=Path, metavar="DIR", help="the directory with another postino")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="of each row beside the baseline")
@@ -305,12 +330,15 @@ def main() -> None:
     with Lab(arguments.programs) as network:
         network.make_network()
         bench = Bench(Workload(arguments.messages), arguments.row)
-        if set(parts) - {"replicas", "baseline"}:
+        if set(parts) - {"replicas", "pipelined", "baseline"}:
             with Lab(arguments.programs) as lab:
                 one_node(lab, bench, parts, arguments.seconds)
         if "replicas" in parts:
             with Lab(arguments.programs) as lab:
                 replicas(lab, bench)
+        if "pipelined" in parts:
+            with Lab(arguments.programs) as lab:
+                pipelined(lab, bench.workload, arguments.row)
         if "baseline" in parts:
             beside_baseline(arguments.programs, arguments.baseline.resolve(), bench, arguments.row, arguments.rounds)
 

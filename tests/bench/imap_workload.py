@@ -8,6 +8,8 @@ import time
 from collections.abc import Iterable
 
 MAILBOX = "Bench"
+# Empty mailboxes that the pipelined rows need.
+FOLDERS = [f"Folder{number}" for number in range(100)]
 TAGGED = re.compile(rb"\n#1 ([^\n]*)\n$")
 
 
@@ -43,6 +45,22 @@ class Client:
         for command in commands:
             self.run(command)
         return time.perf_counter() - start
+
+    def pipelined(self, commands: list[str]) -> float:
+        """Sends all commands at once, and returns the seconds until each has its response, in any order."""
+        text = "".join(f"#{tag} {command}\r\n" for tag, command in enumerate(commands)).encode()
+        parts, tagged, start = [b""], 0, time.perf_counter()
+        self.socket.sendall(text)
+        # No message or mailbox name has this character.
+        while tagged < len(commands) or not parts[-1].endswith(b"\n"):
+            parts.append(self.socket.recv(1 << 18))
+            if not parts[-1]:
+                raise SystemExit(f"{commands[0][:60]}: the server closed the connection")
+            tagged += parts[-1].count(b"#")
+        seconds = time.perf_counter() - start
+        if failed := re.search(rb"#\d+ (?!OK).*", b"".join(parts)):
+            raise SystemExit(f"{commands[0][:60]}: {failed[0].decode()}")
+        return seconds
 
     def fill(self, mailbox: str, literals: list[str]) -> None:
         for first in range(0, len(literals), 100):
@@ -82,6 +100,17 @@ class Workload:
         pages = (self.expunged[first : first + 500] for first in range(0, len(self.expunged), 500))
         stores = [f"UID STORE {','.join(map(str, page))} +FLAGS.SILENT (\\Deleted)" for page in pages]
         return [f"SELECT {MAILBOX}", *stores, "EXPUNGE"]
+
+    def pipelines(self, number: int) -> dict[str, list[str]]:
+        """The pipelined rows of a round, in the selected mailbox. Each round changes all the flags that it names."""
+        sign = "+-"[number % 2]
+        return {
+            "store": [f"UID STORE {uid} {sign}FLAGS.SILENT (\\Flagged)" for uid in self.kept[:200]],
+            "fetch": [f"UID FETCH {uid} (BODY.PEEK[])" for uid in self.kept[:333]],
+            "status": ["STATUS INBOX (MESSAGES UNSEEN UIDNEXT)"] * 100,
+            "folders": [f"STATUS {name} (MESSAGES UNSEEN UIDNEXT)" for name in FOLDERS],
+            "append": [f"APPEND {MAILBOX} {literal}" for literal in self.literals[:200]],
+        }
 
     def rows(self) -> dict[str, list[str]]:
         """Rows that can be repeated, in the selected mailbox."""

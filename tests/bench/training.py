@@ -14,7 +14,7 @@ from pathlib import Path
 
 import name_server
 from deployment import Deployment
-from imap_workload import MAILBOX, Client, Workload
+from imap_workload import FOLDERS, MAILBOX, Client, Workload
 from lab import Lab, run, until
 
 ACCOUNTS = 100
@@ -52,6 +52,10 @@ def use_imap(address: str, workload: Workload) -> None:
     client.seconds(workload.delete_a_third())
     for commands in workload.rows().values():
         client.seconds(commands * 3)
+    client.seconds(f"CREATE {name}" for name in FOLDERS)
+    for number in range(10):
+        for commands in workload.pipelines(number).values():
+            client.pipelined(commands)
     for account in range(ACCOUNTS):
         session = ['LIST "" *', "SELECT INBOX", "FETCH 1:* (FLAGS ENVELOPE BODYSTRUCTURE)", "FETCH 1:5 (BODY[])"]
         Client(address, account).seconds([*session, "CREATE Read", "COPY 1 Read", "MOVE 2:3 Read", "LOGOUT"])
