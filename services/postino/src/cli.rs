@@ -1,6 +1,7 @@
 //! The command line.
 
 pub(crate) mod completion;
+mod examples;
 mod help;
 pub(crate) mod man;
 
@@ -51,7 +52,7 @@ pub(crate) struct Cli {
 impl Cli {
     /// Parses a command line. Prints the help or the mistake, and exits, if there is nothing to run.
     pub(crate) fn read(line: Vec<OsString>) -> Self {
-        let mut command = help::grouped(Self::command());
+        let mut command = help::grouped(examples::added(Self::command()));
         let matches = command.try_get_matches_from_mut(line);
         let matches = matches.unwrap_or_else(|error| error.exit());
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
@@ -404,7 +405,7 @@ pub(crate) enum ConfigAction {
         /// Do not open the certificates, keys and password files that the settings name.
         #[arg(long)]
         no_files: bool,
-        /// Also exit with 1 after a warning, such as one about an expired certificate.
+        /// Also exit with 1 after a warning, such as one about an expired certificate or an unlikely unit.
         #[arg(long)]
         strict: bool,
         /// Also check what a process with these roles needs to start.

@@ -82,7 +82,7 @@ fn code(text: &str) -> Vec<String> {
 }
 
 /// The commands in a line of shell, as words.
-fn commands(line: &str) -> Vec<Vec<String>> {
+pub(crate) fn commands(line: &str) -> Vec<Vec<String>> {
     let mut commands = vec![Vec::new()];
     let (mut word, mut quote) = (None::<String>, None);
     for letter in line.chars().chain([' ']) {

@@ -5,12 +5,12 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use clap::CommandFactory as _;
 
-use super::Cli;
+use super::{Cli, examples};
 
 /// Writes one man page for each command into `directory`, which is created if needed.
 pub(crate) fn write(directory: &Path) -> Result<()> {
     std::fs::create_dir_all(directory)
-        .and_then(|()| clap_mangen::generate_to(Cli::command(), directory))
+        .and_then(|()| clap_mangen::generate_to(examples::added(Cli::command()), directory))
         .with_context(|| directory.display().to_string())
 }
 
