@@ -70,6 +70,12 @@ impl MutualTls {
         }))))
     }
 
+    /// Reads the files now.
+    #[doc(hidden)]
+    pub fn reload(&self) {
+        self.0.credentials.reload();
+    }
+
     /// What our certificate names.
     pub fn own(&self) -> Parties {
         self.0.credentials.get().own

@@ -66,14 +66,23 @@ impl<T> Reloaded<T> {
         Arc::clone(&state.value)
     }
 
+    /// Reads the files now, and logs the outcome even if they have not changed.
+    #[doc(hidden)]
+    pub fn reload(&self) {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        self.take(&mut state, read(&self.files));
+    }
+
     fn look(&self, state: &mut State<T>) {
         let texts = read(&self.files);
-        let found = fingerprint(&texts);
-        if found == state.fingerprint {
-            return;
+        if fingerprint(&texts) != state.fingerprint {
+            self.take(state, texts);
         }
+    }
+
+    fn take(&self, state: &mut State<T>, texts: Result<Texts, FileError>) {
         // Taken down also if it is bad: one change makes one warning.
-        state.fingerprint = found;
+        state.fingerprint = fingerprint(&texts);
         match texts.and_then(|texts| (self.make)(&texts)) {
             Ok(value) => {
                 state.value = Arc::new(value);
@@ -140,13 +149,18 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_looked_at_before_its_time() {
+    fn nothing_is_looked_at_before_its_time_or_a_reload() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("number");
         std::fs::write(&path, "1").expect("written");
         let (number, _) = number(path.clone(), Duration::from_secs(3600));
         std::fs::write(&path, "2").expect("written");
         assert_eq!(*number.get(), 1);
+        number.reload();
+        assert_eq!(*number.get(), 2);
+        std::fs::write(&path, "bad").expect("written");
+        number.reload();
+        assert_eq!(*number.get(), 2);
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod deployment;
 mod descriptors;
 mod directory;
 mod grpc;
+mod hangup;
 mod ingress;
 mod next_step;
 mod own_address;
@@ -90,12 +91,14 @@ async fn set_up_dev(process: &Process, config: &Config, quiet: Option<Quiet>) ->
 
 /// Some roles of a system.
 pub(crate) async fn serve(arguments: ServeArgs) -> Result<()> {
+    let hangups = hangup::catch().context("signals")?;
     let config = Config::load(&arguments.run)?;
     let mut roles = arguments.roles;
     roles.sort_unstable();
     roles.dedup();
     let mut process = Process::prepare(config, roles).await?;
     process.start().await?;
+    hangup::follow(&process, hangups);
     let file = PortsFile::write(process.data.path(), &process.ports()).context("ports.json")?;
     process.until_stopped(Some(file)).await
 }

@@ -6,10 +6,12 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use postino_tests::Cluster;
+use postino_tests::pki::Ca;
 use postino_tests::process::{Process, binary, read_ports};
 use postino_tests::program::{Output, run};
 use postino_tests::status::{list, number, until_status};
 use postino_tests::wait::{seconds, until};
+use rustix::process::Signal;
 use serde_json::Value;
 
 /// `outbound` has no other running reader, and a cache belongs to its process.
@@ -68,18 +70,43 @@ pub(crate) async fn others_are_shown(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
+/// The status line for a request over TLS. Empty unless the server's certificate is valid for `host`.
+async fn status_line(ca: &Ca, host: &str, port: u16) -> Result<String> {
+    let resolve = format!("{host}:{port}:127.0.0.1");
+    let (ca, url) = (ca.file().display().to_string(), format!("https://{host}:{port}/"));
+    let words = ["-sI", "--noproxy", "*", "--cacert", &ca, "--resolve", &resolve, &url];
+    let answer = run("curl", &words).await?.text();
+    Ok(answer.lines().next().unwrap_or_default().to_owned())
+}
+
 #[tokio::test]
-async fn a_process_with_only_a_web_listener_runs_and_shows_no_secret() -> Result<()> {
+async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let data = directory.path();
+    let (ca, file) = (Ca::new().await?, data.join("served.pem"));
+    std::fs::copy(ca.issue_dated(&["old.test"], -1..48).await?, &file)?;
     let mut serve = Command::new(binary()?);
     serve.args(["serve", "--roles", "access", "--web", "127.0.0.1:0"]);
     serve.args(["--set", "web.jaeger_url=http://ann:horse@jaeger.test"]);
+    serve.args(["--set=web.tls=always", "--set=tls.reload=1h", "--set=auth.throttle.known=6m"]);
+    for setting in ["tls.certificate", "tls.key"] {
+        serve.arg(format!("--set={setting}={}", file.display()));
+    }
     for listener in ["imap", "imaps", "pop3", "pop3s", "http", "admin"] {
         serve.args(["--set", &format!("listen.{listener}=off")]);
     }
     let mut process = Process::start(serve.arg("--data").arg(data), &data.join("log"))?;
-    until("it listens", seconds(60), async || read_ports(data)).await?;
+    let ports = until("it listens", seconds(60), async || read_ports(data)).await?;
+    let is_logged = async |text: &str| until(text, seconds(60), async || process.output().find(text)).await;
+    is_logged("If you mean 6 months").await?;
+
+    let port = ports["web"].port();
+    std::fs::copy(ca.issue_dated(&["new.test"], -1..48).await?, &file)?;
+    assert_eq!(status_line(&ca, "new.test", port).await?, "");
+    process.signal(Signal::HUP)?;
+    is_logged("changed settings need a restart").await?;
+    assert!(status_line(&ca, "new.test", port).await?.starts_with("HTTP/"));
+
     let shown = show(data).await?.success()?;
     ensure!(shown.contains("\"http://***@jaeger.test\""), "{shown}");
     let ended = process.stop(seconds(60)).await?;

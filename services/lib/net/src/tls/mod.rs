@@ -98,6 +98,13 @@ impl TlsAcceptor {
         Self::load_with(config, data, hostname, timeout, None)
     }
 
+    /// Reads the files of `[tls]` now.
+    #[doc(hidden)]
+    pub fn reload(&self) {
+        self.main.files.reload();
+        self.extra.iter().for_each(Reloaded::reload);
+    }
+
     /// As [`Self::load`]. With a keyring, the key of the self-signed certificate is stored encrypted.
     pub fn load_with(
         config: &TlsConfig,
