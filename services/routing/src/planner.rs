@@ -33,8 +33,8 @@ pub struct Planner<D> {
     dns: D,
     transports: Transports,
     ourselves: Ourselves,
-    /// The same under the name of `public.mx`.
-    as_mx: Option<Ourselves>,
+    /// The same under each name of `public.mx`.
+    as_mx: Vec<Ourselves>,
     bounds: Bounds,
     ttls: Ttls,
     facts: postino_cache::Cache<Domain, Arc<OnceCell<Facts>>>,
@@ -101,7 +101,7 @@ impl<D: Dns> Planner<D> {
             dns,
             transports,
             ourselves,
-            as_mx: None,
+            as_mx: Vec::new(),
             bounds,
             ttls,
             facts,
@@ -109,14 +109,15 @@ impl<D: Dns> Planner<D> {
         }
     }
 
-    /// Also takes this MX host for ourselves.
+    /// Also takes these MX hosts for ourselves.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_public_mx(mut self, host: Option<&str>) -> Self {
-        self.as_mx = host.map(|host| Ourselves {
+    pub fn with_public_mx(mut self, hosts: &[String]) -> Self {
+        let named = hosts.iter().map(|host| Ourselves {
             hostname: host.to_ascii_lowercase(),
             addresses: self.ourselves.addresses.clone(),
         });
+        self.as_mx = named.collect();
         self
     }
 

@@ -187,12 +187,12 @@ pub(super) fn incoming(site: &Site, greeting: &Result<String, String>) -> Findin
 }
 
 /// Whether the server calls itself what the records call it, by its greeting (RFC 5321 section 4.2).
-pub(super) fn name_of_server(site: &Site, greeting: &str) -> Finding {
+pub(super) fn name_of_server(site: &Site, other_mx: &[String], greeting: &str) -> Finding {
     const CHECK: &str = "name of the server";
     let host = &site.hostname;
     let name = greeting.get(4..).and_then(|text| text.split(' ').next());
     let name = name.unwrap_or_default();
-    match name.eq_ignore_ascii_case(host) {
+    match other_mx.iter().chain([host]).any(|it| name.eq_ignore_ascii_case(it)) {
         true => Finding::good(CHECK, name),
         false => Finding::bad(
             CHECK,
@@ -322,12 +322,12 @@ mod tests {
     fn others_come_by_port_25_and_find_the_name_that_they_expect() {
         let site = site(&[[192, 0, 2, 1]]);
         let greeting = "220 MAIL.a.test ESMTP Postino".to_owned();
-        is(&name_of_server(&site, &greeting), State::Good, "MAIL", "");
+        is(&name_of_server(&site, &[], &greeting), State::Good, "MAIL", "");
         is(&incoming(&site, &Ok(greeting)), State::Good, "220", "");
         let silent = incoming(&site, &Err("refused".into()));
         is(&silent, State::Bad, "refused", "listen.smtp");
         for greeting in ["220 box ESMTP", "220-box hello", "220"] {
-            let other = name_of_server(&site, greeting);
+            let other = name_of_server(&site, &[], greeting);
             is(&other, State::Bad, "", "hostname = \"mail.a.test\"");
         }
     }

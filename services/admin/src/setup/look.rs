@@ -111,7 +111,7 @@ pub(super) async fn findings(
     findings.extend(addresses);
     findings.extend(plan.receives.then(|| judge::incoming(site, &incoming)));
     if let Some(greeting) = own.or(incoming.ok()) {
-        findings.push(judge::name_of_server(site, &greeting));
+        findings.push(judge::name_of_server(site, &plan.other_mx, &greeting));
     }
     findings.extend(outgoing);
     findings

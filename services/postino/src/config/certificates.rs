@@ -25,18 +25,22 @@ pub(crate) fn requirements(
         "web" | "console" => views.access.iter().any(|it| it.web.is_https(*address)),
         _ => true,
     });
-    let mx = config.public.mx.as_deref().unwrap_or(hostname);
+    // A machine that is one of several MX hosts is not asked for the names of the others.
+    let (own, mut mx) = (hostname.to_ascii_lowercase(), config.public.mx_hosts());
+    if mx.is_empty() || mx.contains(&own) {
+        mx = vec![own];
+    }
     let mut public_names = Vec::new();
     for listener in config.public.listeners(&Role::ALL, bound) {
-        let host = match listener.host.is_empty() {
-            true => mx.to_ascii_lowercase(),
-            false => listener.host,
+        let hosts = match (listener.host.is_empty(), listener.name.as_str()) {
+            (true, "smtp") => &mx[..],
+            (true, _) => &mx[..1],
+            (false, _) => std::slice::from_ref(&listener.host),
         };
-        if with_tls.contains_key(&listener.name)
-            && !host.is_empty()
-            && !public_names.contains(&host)
-        {
-            public_names.push(host);
+        for host in hosts {
+            if with_tls.contains_key(&listener.name) && !host.is_empty() && !public_names.contains(host) {
+                public_names.push(host.clone());
+            }
         }
     }
     Some(ServedCertificates {

@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct PublicConfig {
-    /// The MX host; unset: `hostname`.
+    /// The MX host, or a list of them; unset: `hostname`. Below, "the MX host" is the first.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) mx: Option<String>,
+    pub(crate) mx: Option<Hosts>,
     /// The submission host; unset: `web.submission_hostname`, or the MX host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) submission: Option<String>,
@@ -80,7 +80,53 @@ pub(crate) struct PublicPorts {
     pub(crate) web: Option<u16>,
 }
 
+/// One host name, or several. A single one keeps its form as text, whose digest older processes compare.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Written", into = "Written")]
+pub(crate) struct Hosts(Vec<String>);
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged, expecting = "expected a host name, or a list of them")]
+enum Written {
+    /// `--set` and variables separate the items of a list by commas.
+    Text(String),
+    List(Vec<String>),
+}
+
+impl From<Written> for Hosts {
+    fn from(written: Written) -> Self {
+        Self(match written {
+            Written::Text(text) => text.split(',').map(|it| it.trim().to_owned()).collect(),
+            Written::List(names) => names,
+        })
+    }
+}
+
+impl From<Hosts> for Written {
+    fn from(hosts: Hosts) -> Self {
+        match <[String; 1]>::try_from(hosts.0) {
+            Ok([name]) => Self::Text(name),
+            Err(names) => Self::List(names),
+        }
+    }
+}
+
 impl PublicConfig {
+    /// The MX hosts in lower case, each once. Empty if the setting is unset.
+    pub(crate) fn mx_hosts(&self) -> Vec<String> {
+        let mut hosts = Vec::new();
+        for host in self.written_mx().map(|it| it.to_ascii_lowercase()) {
+            if !hosts.contains(&host) {
+                hosts.push(host);
+            }
+        }
+        hosts
+    }
+
+    fn written_mx(&self) -> impl Iterator<Item = &String> {
+        self.mx.iter().flat_map(|hosts| &hosts.0)
+    }
+
     /// Takes the hosts that only `[web]` names, so that readers need only this section.
     pub(super) fn inherit(&mut self, web: &WebConfig) {
         for (own, older) in [
@@ -93,10 +139,9 @@ impl PublicConfig {
         }
     }
 
-    /// The settings of the hosts that clients connect to.
-    fn served(&self) -> [(&str, &Option<String>); 7] {
+    /// The settings of the hosts that mail clients and browsers connect to.
+    fn served(&self) -> [(&str, &Option<String>); 6] {
         [
-            ("mx", &self.mx),
             ("submission", &self.submission),
             ("imap", &self.imap),
             ("pop3", &self.pop3),
@@ -107,6 +152,10 @@ impl PublicConfig {
     }
 
     pub(super) fn check(&self) -> Result<()> {
+        ensure!(
+            self.mx.iter().all(|hosts| !hosts.0.is_empty()) && self.written_mx().all(|it| is_host(it)),
+            "public.mx must be a host name or a list of them, in ASCII and without a final dot"
+        );
         let sending = [("outgoing", &self.outgoing), ("helo", &self.helo)];
         for (key, name) in self.served().into_iter().chain(sending) {
             ensure!(
@@ -119,7 +168,8 @@ impl PublicConfig {
 
     /// The names that are set, of hosts that clients connect to.
     pub(crate) fn hostnames(&self) -> impl Iterator<Item = &String> {
-        self.served().into_iter().filter_map(|it| it.1.as_ref())
+        let others = self.served().into_iter().filter_map(|it| it.1.as_ref());
+        self.written_mx().chain(others)
     }
 
     /// The listener's own host, in lower case. `None`: the MX host.
@@ -189,6 +239,22 @@ impl PublicConfig {
 mod tests {
     use super::*;
     use crate::config::check;
+
+    #[test]
+    fn mx_is_a_name_or_a_list() -> Result<()> {
+        let read = |value: &str| check(None, &[format!("public.mx={value}")]).map(|it| it.public);
+        for list in ["['A.test', 'b.test', 'a.test']", "a.test, b.test"] {
+            assert_eq!(read(list)?.mx_hosts(), ["a.test", "b.test"]);
+        }
+        for one in ["a.test", "['a.test']"] {
+            assert_eq!(serde_json::to_value(read(one)?)?["mx"], "a.test");
+        }
+        for bad in ["[]", "a.test,", "['a.test', '*.test']", "[1]"] {
+            let error = read(bad).expect_err(bad).to_string();
+            assert!(error.contains("public.mx") && error.contains("list"), "{error}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn public_settings_come_before_web_settings_and_bound_listeners() -> Result<()> {

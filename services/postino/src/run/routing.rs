@@ -47,7 +47,7 @@ pub(crate) fn start(
     )?;
     let routing =
         routing.with_relay_domains(&config.routing, &config.outbound, &process.registry)?;
-    let routing = routing.with_public_mx(config.public.mx.as_deref());
+    let routing = routing.with_public_mx(&config.public.mx_hosts());
     let mut inbound = InboundConfig::default();
     inbound.gateways.clone_from(&config.gateways);
     inbound

@@ -93,10 +93,14 @@ fn port(process: &mut Process, config: &WebConfig, name: &'static str) -> Result
 }
 
 fn site(process: &Process, config: &WebConfig, public: &PublicConfig) -> Site {
-    let mx = public.mx.as_ref().and_then(|name| name.parse().ok());
+    let (mut config, hosts) = (config.clone(), public.mx_hosts());
+    let mx = hosts.first().and_then(|name| name.parse().ok());
+    if config.mta_sts.mx.is_empty() {
+        config.mta_sts.mx = hosts;
+    }
     // Mail clients are also told the listeners of other processes.
     let listeners = public.listeners(&[], process.listeners.addresses());
-    Site::new(config, mx.as_ref().unwrap_or(&process.hostname)).offering(&listeners)
+    Site::new(&config, mx.as_ref().unwrap_or(&process.hostname)).offering(&listeners)
 }
 
 fn surroundings(process: &Process, config: &AccessSettings) -> Result<Surroundings> {

@@ -25,11 +25,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         Ok(self)
     }
 
-    /// Keeps a backup MX from relaying to itself under the name of `public.mx`.
+    /// Keeps a backup MX from relaying to itself under a name of `public.mx`.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_public_mx(mut self, host: Option<&str>) -> Self {
-        self.planner = self.planner.with_public_mx(host);
+    pub fn with_public_mx(mut self, hosts: &[String]) -> Self {
+        self.planner = self.planner.with_public_mx(hosts);
         self
     }
 

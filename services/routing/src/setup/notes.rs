@@ -65,6 +65,9 @@ impl Plan {
         let (senders, outgoing) = (&self.senders, &self.site.outgoing);
         let is_used = self.shared.is_direct || senders.sources.iter().any(|it| it.1.is_none());
         let helo = self.helo.as_ref().filter(|it| is_used && *it != outgoing)?;
+        if self.other_senders().any(|host| host == helo) {
+            return None;
+        }
         Some(format!(
             "EHLO must match the PTR record: set public.helo to {outgoing}; or, if mail leaves from \
              the address of {helo}, set public.outgoing to that name"
@@ -79,6 +82,6 @@ impl Plan {
 
     /// The comment on MTA-STS, which concerns only incoming mail.
     pub fn mta_sts_remark(&self) -> Option<String> {
-        web::remark(&self.site).filter(|_| self.receives)
+        web::remark_for(&self.site, self.mx_hosts()).filter(|_| self.receives)
     }
 }

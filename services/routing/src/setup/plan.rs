@@ -32,6 +32,8 @@ pub struct Plan {
     pub site: Site,
     /// Whether the domain's mail arrives here. If not, its MX record and inbound policies belong to another server.
     pub receives: bool,
+    /// The MX hosts beside `site.hostname`.
+    pub other_mx: Vec<String>,
     /// Each has a host and a port.
     pub listeners: Vec<PublicListener>,
     pub senders: Senders,
@@ -79,6 +81,7 @@ impl From<Site> for Plan {
         );
         Self {
             receives: true,
+            other_mx: Vec::new(),
             listeners,
             senders: Senders::of(&site.domain, &[], &[]),
             shared: Senders::shared(&[], &[]),
@@ -133,7 +136,12 @@ impl Plan {
         if !shared.is_direct || site.outgoing != site.hostname {
             site.sources.clear();
         }
+        let mut other_mx = [std::slice::from_ref(&deployment.mx), &deployment.other_mx[..]].concat();
+        // A flag that names another host replaces the whole list.
+        let is_listed = other_mx.contains(&hostname);
+        other_mx.retain(|host| is_listed && *host != hostname);
         let mut plan = Self {
+            other_mx,
             receives: !deployment.has_no_mx || flags.hostname.is_some(),
             senders,
             shared,
@@ -202,9 +210,21 @@ impl Plan {
         Some((found.host.clone(), found.port.try_into().ok()?))
     }
 
-    /// The names that need an address, each once. The MX host is the first, if there is one.
+    /// All MX hosts; `site.hostname` is the first.
+    pub fn mx_hosts(&self) -> impl Iterator<Item = &str> {
+        let all = std::iter::once(&self.site.hostname).chain(&self.other_mx);
+        all.map(String::as_str)
+    }
+
+    /// The other MX hosts, if each sends from its own address, as the first does.
+    pub(super) fn other_senders(&self) -> impl Iterator<Item = &str> {
+        let send = self.shared.is_direct && self.site.outgoing == self.site.hostname;
+        self.other_mx.iter().filter(move |_| send).map(String::as_str)
+    }
+
+    /// The names that need an address, each once. The MX hosts come first, if there are any.
     pub fn hosts(&self) -> Vec<&str> {
-        let mut hosts = Vec::from_iter(self.receives.then_some(self.site.hostname.as_str()));
+        let mut hosts = Vec::from_iter(self.mx_hosts().filter(|_| self.receives));
         hosts.extend(self.sending_hosts());
         hosts.extend(self.listeners.iter().map(|it| it.host.as_str()));
         let mut seen = BTreeSet::new();
@@ -219,6 +239,7 @@ impl Plan {
         behind_nat
             .filter_map(|it| it.1.as_deref())
             .chain(direct)
+            .chain(self.other_senders())
             .collect()
     }
 
@@ -339,6 +360,35 @@ mod tests {
         cluster.smart_hosts[0].senders.clear();
         let all_relayed = Plan::new("a.test", Vec::new(), &cluster, &Overrides::default());
         expect(&all_relayed, &[], &["PTR", "out.a.test"]);
+    }
+
+    #[test]
+    fn each_of_several_mx_hosts_gets_its_records() {
+        let mut cluster = cluster();
+        let deployment = cluster.deployment.get_or_insert_default();
+        deployment.other_mx = vec!["mx2.a.test".into()];
+        deployment.outgoing.clear();
+        deployment.helo = "mx2.a.test".into();
+        cluster.site.get_or_insert_default().mx = vec!["mx.a.test".into()];
+        let plan = |hostname: Option<&str>| {
+            let flags = Overrides {
+                hostname: hostname.map(str::to_owned),
+                ..Overrides::default()
+            };
+            Plan::new("a.test", Vec::new(), &cluster, &flags)
+        };
+        let both = [
+            "a.test 10 mx.a.test.",
+            "a.test 10 mx2.a.test.",
+            "mx2.a.test v=spf1 a -all",
+            "mx2.a.test needs an A",
+            "PTR record to mx2.a.test",
+        ];
+        expect(&plan(None), &both, &["EHLO must match"]);
+        let remark = plan(None).mta_sts_remark().unwrap_or_default();
+        assert!(remark.contains("not the MX host mx2.a.test"), "{remark}");
+        expect(&plan(Some("mx2.a.test")), &both[..2], &[]);
+        expect(&plan(Some("gate.a.test")), &["10 gate.a.test."], &both[..2]);
     }
 
     #[test]

@@ -36,7 +36,8 @@ impl Plan {
         let sources = self.senders.sources.iter().map(mechanism);
         if !self.receives {
             let outgoing = format!("a:{}", self.site.outgoing);
-            let direct = self.senders.is_direct.then_some(outgoing);
+            let others = self.other_senders().map(|host| format!("a:{host}"));
+            let direct = others.chain([outgoing]).filter(|_| self.senders.is_direct);
             return record(None, sources.chain(direct), "~all");
         }
         record(
@@ -54,6 +55,7 @@ impl Plan {
         let mut names = BTreeSet::from([host]);
         names.extend(sources.iter().map(|it| it.1.as_deref().unwrap_or(default)));
         names.extend(self.shared.is_direct.then_some(default));
+        names.extend(self.other_senders());
         names.remove(self.site.domain.as_str());
         let of_host = self
             .shared

@@ -61,12 +61,14 @@ impl Plan {
     pub fn records(&self) -> Vec<Wanted> {
         let site = &self.site;
         let (domain, host) = (&site.domain, &site.hostname);
-        let mx = MxRecord {
-            preference: 10,
-            exchange: host.clone(),
+        let mx = |host: &str| {
+            let record = MxRecord {
+                preference: 10,
+                exchange: host.to_owned(),
+            };
+            want("the mail server (MX)", domain, Data::Mail(record))
         };
-        let mx = want("the mail server (MX)", domain, Data::Mail(mx));
-        let mut all = Vec::from_iter(self.receives.then_some(mx));
+        let mut all = Vec::from_iter(self.mx_hosts().filter(|_| self.receives).map(mx));
         let addresses = site.addresses.iter();
         all.extend(
             addresses.map(|address| want("the host's address", host, Data::Address(*address))),

@@ -90,14 +90,18 @@ pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
 
 /// A comment for the zone file if these records are left out, or would stop mail.
 pub fn remark(site: &Site) -> Option<String> {
+    remark_for(site, [site.hostname.as_str()].into_iter())
+}
+
+/// The same for these MX hosts.
+pub(super) fn remark_for<'a>(site: &Site, mut hosts: impl Iterator<Item = &'a str>) -> Option<String> {
     let Some(web) = &site.web else {
         return Some(
             "; MTA-STS and autoconfig: no web listener is known; see listen.web".to_owned(),
         );
     };
-    let host = &site.hostname;
-    let is_allowed = web.mx.is_empty() || web.mx.iter().any(|pattern| allows(pattern, host));
-    (!is_allowed).then(|| {
+    let is_allowed = |host: &str| web.mx.is_empty() || web.mx.iter().any(|pattern| allows(pattern, host));
+    hosts.find(|host| !is_allowed(host)).map(|host| {
         format!(
             "; WARNING: the MTA-STS policy allows {}, not the MX host {host}; pass --hostname, or set \
              web.mta_sts.mx",

@@ -38,7 +38,7 @@ async fn the_records_and_their_check_follow_the_settings() -> Result<()> {
     let cluster = Cluster::builder()
         .stores(3)
         .tls()
-        .set("public.mx", "mail.pool.test")
+        .set("public.mx", r#"["mail.pool.test", "mx2.pool.test"]"#)
         .set("public.imap", "imap.pool.test")
         .set("public.ports.imaps", 9993)
         .set("queue.remote.source_pools", POOLS)
@@ -76,7 +76,7 @@ async fn every_store_includes_the_provider(cluster: &Cluster) -> Result<()> {
             Some(printed.await.ok()?.text()).filter(|it| it.contains(expected))
         };
         let zone = until("the record has the include", seconds(60), includes).await?;
-        expect(&zone, &["10 mail.pool.test.", "0 1 9993 imap.pool.test."])?;
+        expect(&zone, &["10 mail.pool.test.", "10 mx2.pool.test.", "0 1 9993 imap.pool.test."])?;
         assert!(!zone.contains("192.0.2.9"), "{zone}");
     }
     let all = check(cluster, r#"a.test. TXT "v=spf1 mx ~all""#, &[]).await?;
