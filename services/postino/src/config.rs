@@ -13,6 +13,8 @@ mod readers;
 mod reference;
 mod roles;
 mod sample;
+mod slips;
+mod spelling;
 pub(crate) mod views;
 
 use std::ffi::OsString;
@@ -51,6 +53,9 @@ use public::PublicConfig;
 
 /// What to do about a setting that is refused.
 pub(crate) const NEXT_STEP: &str = "postino config reference describes each setting";
+
+const NOTHING_CHECKED: &str = "no file was read, so only the defaults were checked; name the file, as in: \
+    postino config check /etc/postino/postino.toml";
 
 /// Added to the default log filter in `dev`. These modules log a line for each shard, some of them
 /// seconds after the start, which would scroll the banner away.
@@ -102,9 +107,16 @@ pub(crate) struct Config {
     pub(crate) grpc: GrpcConfig,
     pub(crate) telemetry: Section<TelemetryConfig, TelemetryAdded>,
     pub(crate) telemetry_reads: TelemetryReadsConfig,
+    #[serde(skip)]
+    slips: Vec<String>,
 }
 
 impl Config {
+    /// A warning for each time or size whose unit is probably a mistake.
+    pub(crate) fn slips(&self) -> &[String] {
+        &self.slips
+    }
+
     /// The settings of all layers: file, environment, `--set`, and the flags that have a name of
     /// their own, which win.
     pub(crate) fn load(arguments: &RunArgs) -> Result<Self> {
@@ -279,7 +291,9 @@ fn layered_on(mut layers: Layers, file: Option<&Path>, set: &[String]) -> Result
     for assignment in set {
         layers = layers.set(assignment)?;
     }
-    let mut config: Config = layers.build()?;
+    let built = layers.build_with_written::<Config>();
+    let (mut config, written) = built.map_err(spelling::with_suggestion)?;
+    config.slips = slips::find(written)?;
     config.public.inherit(&config.web);
     config.queue.fit_default_lease(config.store.lease_limit);
     Ok(config)
@@ -323,7 +337,8 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
             strict,
             roles,
         } => {
-            let config = check(file.or(config).as_deref(), &set)?;
+            let file = file.or(config);
+            let config = check(file.as_deref(), &set)?;
             roles::check(&config, &roles)?;
             let files::Opened { skipped, served } = match no_files {
                 true => files::Opened::default(),
@@ -337,7 +352,11 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
                 ));
             }
             let served = certificates::predicted(&config, &roles, served).unwrap_or_default();
-            let warnings = certificates::warnings(&served, std::time::SystemTime::now());
+            let mut warnings = config.slips.clone();
+            if file.is_none() && set.is_empty() && settings_in(std::env::vars_os())?.is_empty() {
+                warnings.push(NOTHING_CHECKED.to_owned());
+            }
+            warnings.extend(certificates::warnings(&served, std::time::SystemTime::now()));
             output::warnings(&warnings);
             output::warnings(&config.routing.warnings());
             let warnings = [warnings, config.routing.warnings()].concat();

@@ -367,6 +367,18 @@ async fn settings_are_shown_checked_and_strict() -> Result<()> {
     ] {
         run(&binary, check).await?.success()?;
     }
+    for (argument, warning) in [
+        ("--no-files", Some("no file was read")),
+        ("--set=recovery.period=6m", Some("If you mean 6 months")),
+        ("--set=recovery.period=360s", None),
+        (path.as_str(), None),
+    ] {
+        let lenient = run(&binary, &["config", "check", argument]).await?;
+        let is_warned = warning.is_none_or(|it| lenient.stderr.contains(it));
+        assert!(lenient.code == 0 && is_warned, "{}", lenient.stderr);
+        let strict = run(&binary, &["config", "check", "--strict", argument]).await?;
+        assert_eq!(strict.code == 0, warning.is_none(), "{}", strict.stderr);
+    }
     let unknown = [
         "config",
         "check",

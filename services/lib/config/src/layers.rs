@@ -159,7 +159,15 @@ impl Layers {
 
     /// The settings: `T`'s defaults with every layer on top. A key that `T` does not have, and a
     /// value of the wrong type, are errors that name it.
-    pub fn build<T: Serialize + DeserializeOwned + Default>(mut self) -> Result<T, ConfigError> {
+    pub fn build<T: Serialize + DeserializeOwned + Default>(self) -> Result<T, ConfigError> {
+        self.build_with_written().map(|(settings, _)| settings)
+    }
+
+    /// The same, and the values that the layers set, as they were written, under the names of their fields.
+    #[doc(hidden)]
+    pub fn build_with_written<T: Serialize + DeserializeOwned + Default>(
+        mut self,
+    ) -> Result<(T, Table), ConfigError> {
         let defaults = Value::try_from(T::default()).map_err(|error| {
             ConfigError::Value(format!("the defaults cannot be written: {error}"))
         })?;
@@ -180,9 +188,10 @@ impl Layers {
                 insert(&mut merged, &part.field, part.value);
             }
         }
-        merged
-            .try_into()
-            .map_err(|error: toml::de::Error| ConfigError::Value(one_line(&error)))
+        match merged.clone().try_into() {
+            Ok(settings) => Ok((settings, merged)),
+            Err(error) => Err(ConfigError::Value(one_line(&error))),
+        }
     }
 
     fn add_table(&mut self, origin: &str, path: &mut Vec<String>, table: Table) {

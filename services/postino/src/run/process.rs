@@ -95,6 +95,7 @@ impl Process {
     /// Starts logs, binds every port, and makes the clients; nothing is served yet.
     pub(crate) async fn prepare(config: Config, roles: Vec<Role>) -> Result<Self> {
         let in_force = InForce::new(&config, &roles);
+        let slips = config.slips().to_vec();
         let mut views = Views::new(config, &roles);
         let mut config = views.process.take().context("a process needs a role")?;
         config.telemetry.added.apply();
@@ -107,6 +108,9 @@ impl Process {
         }
         let telemetry =
             postino_telemetry::init_with_reads(&roles, &telemetry, &config.telemetry_reads)?;
+        for slip in slips {
+            tracing::warn!("{slip}");
+        }
         descriptors::raise_limit();
         let hostname = crate::config::host_name(&config.hostname)?;
         let grpc_tls = MutualTls::load(&config.grpc.tls)?;

@@ -1,0 +1,236 @@
+//! Times and sizes whose unit is probably a mistake, judged by their text and the setting's default.
+//! Each warning names another spelling of the same value, which causes none.
+
+use anyhow::Result;
+use postino_config::{ByteSize, Duration};
+use toml::{Table, Value};
+
+use super::reference;
+
+/// A usual value for each setting whose default is unset or zero, or that is part of a list or table (`*`).
+const USUAL: [(&str, &str); 8] = [
+    ("acme.order_interval", "5m"),
+    ("ingress.max_message_line", "64 KiB"),
+    ("ingress.milters.*.timeout", "30s"),
+    ("queue.delay_notice", "4h"),
+    ("queue.remote.destinations.*.period", "1m"),
+    ("queue.settle_delay", "1s"),
+    ("store.backup.rate", "64 MiB"),
+    ("store.quota_size", "5 GiB"),
+];
+
+/// A size is unlikely if it differs from the usual one by this factor. A wrong unit makes 1024.
+const FACTOR: u64 = 256;
+
+/// The warnings for the values that the layers set.
+pub(super) fn find(written: Table) -> Result<Vec<String>> {
+    let (written, mut warnings) = (Value::Table(written), Vec::new());
+    for one in reference::settings()? {
+        let listed = USUAL.iter().find(|it| it.0 == one.name).map(|it| it.1);
+        let usual = listed.or_else(|| one.default.as_ref()?.as_str());
+        let text = one.setting.split('.').try_fold(&written, |table, key| table.get(key));
+        if let (true, Some(usual), Some(text)) = (has_unit(one.kind), usual, text) {
+            warnings.extend(judge(&one.name, text, usual));
+        }
+    }
+    for (pattern, usual) in USUAL {
+        let Some((list, key)) = pattern.split_once(".*.") else {
+            continue;
+        };
+        let entries = match list.split('.').try_fold(&written, |table, key| table.get(key)) {
+            Some(Value::Table(table)) => Vec::from_iter(table.iter().map(|(name, it)| (format!(".{name}"), it))),
+            Some(Value::Array(items)) => Vec::from_iter(items.iter().enumerate().map(|(at, it)| (format!("[{at}]"), it))),
+            _ => Vec::new(),
+        };
+        for (place, entry) in entries {
+            let name = format!("{list}{place}.{key}");
+            warnings.extend(entry.get(key).and_then(|text| judge(&name, text, usual)));
+        }
+    }
+    Ok(warnings)
+}
+
+fn has_unit(kind: &str) -> bool {
+    kind.contains("Duration") || kind.contains("ByteSize")
+}
+
+/// What a value is, what was probably meant, and the spellings of both.
+struct Slip {
+    is: String,
+    meant: String,
+    to_change: String,
+    to_keep: String,
+}
+
+/// Only one number with one unit can be a slip: `1h 30m` is deliberate.
+fn judge(name: &str, value: &Value, usual: &str) -> Option<String> {
+    let text = value.as_str()?.trim();
+    let (number, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+    let number = number.parse().ok().filter(|it| *it > 0)?;
+    let slip = match usual.parse() {
+        Ok(usual) => of_time(number, unit, usual),
+        Err(_) => of_size(name, number, unit.trim(), text.parse().ok()?, usual.parse().ok()?),
+    };
+    let Slip { is, meant, to_change, to_keep } = slip?;
+    Some(format!(
+        "{name} = {text:?} is {is}, but {usual} is usual. If you mean {meant}, write {to_change:?}. \
+         To keep the value without this warning, write {to_keep:?}"
+    ))
+}
+
+fn of_time(number: u64, unit: &str, usual: Duration) -> Option<Slip> {
+    let (second, minute, day) = (Duration::secs(1), Duration::mins(1), Duration::days(1));
+    let written = |factor: u64, unit: &str| format!("{}{unit}", number.saturating_mul(factor));
+    let (is, to_keep) = match unit {
+        "d" => ("day", written(24, "h")),
+        "m" => ("minute", written(60, "s")),
+        "s" => ("second", written(1000, "ms")),
+        "ms" => ("millisecond", format!("0s {number}ms")),
+        _ => return None,
+    };
+    let (meant, to_change) = match unit {
+        "m" if usual >= day => ("month", written(30, "d")),
+        "ms" if usual >= day && number < 100 => ("month", written(30, "d")),
+        "ms" if usual >= minute && number < 100 => ("minute", written(1, "m")),
+        "m" if usual < minute && number >= 100 => ("millisecond", written(1, "ms")),
+        "s" if usual < second && number >= 100 => ("millisecond", written(1, "ms")),
+        // The two keys are neighbours.
+        "d" if usual < minute => ("second", written(1, "s")),
+        _ => return None,
+    };
+    Some(Slip {
+        is: counted(number, is),
+        meant: counted(number, meant),
+        to_change,
+        // In seconds, it would be a slip again.
+        to_keep: match usual < second && unit == "m" {
+            true => written(60_000, "ms"),
+            false => to_keep,
+        },
+    })
+}
+
+fn of_size(name: &str, number: u64, unit: &str, size: ByteSize, usual: ByteSize) -> Option<Slip> {
+    let (bytes, usual) = (size.get(), usual.get());
+    let is_small = bytes.saturating_mul(FACTOR) <= usual;
+    // A large machine has large caches, and a huge limit or rate is a way to turn it off.
+    let may_be_large = name.contains("cache") || name.ends_with("rate") || usual >= 1 << 30;
+    let is_large = !may_be_large && bytes >= usual.saturating_mul(FACTOR);
+    if unit == "B" || !(is_small || is_large) {
+        return None;
+    }
+    let units = [("B", 0), ("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];
+    let distance = |&(_, shift): &(&str, u32)| (number.ilog2() + shift).abs_diff(usual.ilog2());
+    let (nearest, shift) = units.into_iter().min_by_key(distance)?;
+    // Without a unit that fits better, the number itself is large or small.
+    if number.saturating_mul(1 << shift) == bytes {
+        return None;
+    }
+    let meant = format!("{number} {nearest}");
+    Some(Slip {
+        is: counted(bytes, "byte"),
+        to_change: meant.clone(),
+        meant,
+        to_keep: format!("{bytes} B"),
+    })
+}
+
+fn counted(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::layered;
+
+    fn slips(name: &str, text: &str) -> Vec<String> {
+        let config = layered(None, &[format!("{name}={text}")]);
+        config.expect(name).slips
+    }
+
+    #[test]
+    fn a_warning_names_the_likely_value_and_both_spellings_pass() {
+        for (name, text, meant, kept) in [
+            ("recovery.period", "6m", "180d", "360s"),
+            ("store.bodies.erase_within", "1m", "30d", "60s"),
+            ("archive.keep_for", "3ms", "90d", "0s 3ms"),
+            ("ingress.message_timeout", "5ms", "5m", "0s 5ms"),
+            ("queue.delay_notice", "30ms", "30m", "0s 30ms"),
+            ("auth.throttle.timeout", "500m", "500ms", "30000s"),
+            ("store.raft.heartbeat", "400m", "400ms", "24000000ms"),
+            ("store.raft.heartbeat", "400s", "400ms", "400000ms"),
+            ("ingress.login_failure_delay", "2d", "2s", "48h"),
+            ("ingress.max_size", "25", "25 MiB", "25 B"),
+            ("ingress.max_size", "25000", "25000 KiB", "25000 B"),
+            ("ingress.max_size", "25 KiB", "25 MiB", "25600 B"),
+            ("store.quota_size", "2048", "2048 MiB", "2048 B"),
+            ("store.quota_size", "5Mi", "5 GiB", "5242880 B"),
+            ("store.database.reserve", "512GiB", "512 MiB", "549755813888 B"),
+        ] {
+            let found = slips(name, text).join("\n");
+            assert!(found.starts_with(&format!("{name} = {text:?} is ")), "{name}: {found}");
+            let advice = format!("write {meant:?}. To keep the value without this warning, write {kept:?}");
+            assert!(found.ends_with(&advice), "{found}");
+            for good in [meant, kept] {
+                assert_eq!(slips(name, good), [""; 0], "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn plausible_values_cause_no_warning() {
+        for (name, text) in [
+            ("recovery.period", "0m"),
+            ("recovery.period", "1h 30m"),
+            ("queue.delay_notice", "30m"),
+            ("archive.interval", "5m"),
+            ("queue.min_backoff", "200ms"),
+            ("ingress.max_size", "52428800"),
+            ("store.quota_size", "0"),
+            ("store.quota_size", "100 MiB"),
+            ("store.database.block_cache", "32 GiB"),
+            ("recovery.size_limit", "10 TiB"),
+            ("hostname", "6m"),
+        ] {
+            assert_eq!(slips(name, text), [""; 0], "{name}");
+        }
+    }
+
+    #[test]
+    fn only_the_value_in_force_counts_also_in_lists_and_tables() -> Result<()> {
+        let set = [
+            "recovery.period=6m",
+            "recovery.period=180d",
+            "ingress.milters=[{address='inet:127.0.0.1:1', timeout='500m'}]",
+            "queue.remote.destinations.big.period=1ms",
+        ];
+        let found = layered(None, &set.map(String::from))?.slips;
+        let names = Vec::from_iter(found.iter().filter_map(|it| it.split(' ').next()));
+        let expected = ["ingress.milters[0].timeout", "queue.remote.destinations.big.period"];
+        assert_eq!(names, expected);
+        Ok(())
+    }
+
+    /// A new setting without a usable default needs a row in `USUAL`.
+    #[test]
+    fn every_time_and_size_can_cause_a_warning_but_no_default_does() -> Result<()> {
+        let mut all = reference::settings()?;
+        all.retain(|it| has_unit(it.kind));
+        assert!(all.len() > 150);
+        let warned = |value: &dyn Fn(&super::super::groups::Setting) -> Option<Value>| {
+            let lines = all.iter().filter_map(|it| Some(format!("{} = {}\n", it.setting, value(it)?)));
+            find(String::from_iter(lines).parse()?)
+        };
+        assert_eq!(warned(&|it| it.default.clone())?, [""; 0]);
+        let mut found = Vec::new();
+        for text in ["1ms", "1d", "1", "1 TiB"] {
+            found.extend(warned(&|_| Some(text.into()))?);
+        }
+        for one in &all {
+            let start = format!("{} = ", one.name);
+            assert!(found.iter().any(|it| it.starts_with(&start)), "{}", one.name);
+        }
+        Ok(())
+    }
+}
