@@ -114,6 +114,23 @@ impl Credential {
         self.one_time_hash().is_some()
     }
 
+    /// Whether the account is disabled for another reason than a suspension of its domain.
+    #[doc(hidden)]
+    pub fn is_disabled_singly(&self) -> bool {
+        match self.suspended {
+            true => self.stays_disabled,
+            false => self.disabled,
+        }
+    }
+
+    /// Sets both reasons for which an account cannot log in.
+    #[doc(hidden)]
+    pub fn set_access(&mut self, disabled_singly: bool, suspended: bool) {
+        self.disabled = disabled_singly || suspended;
+        self.stays_disabled = disabled_singly && suspended;
+        self.suspended = suspended;
+    }
+
     /// Whether the account has no password of its own.
     pub fn is_external(&self) -> bool {
         self.password_hash.starts_with(EXTERNAL_HASH)

@@ -42,6 +42,7 @@ pub mod served;
 pub mod setup;
 pub mod share;
 pub mod sieve;
+mod size;
 pub mod spam;
 mod split;
 pub mod sso;

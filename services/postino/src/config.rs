@@ -356,7 +356,10 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
             if file.is_none() && set.is_empty() && settings_in(std::env::vars_os())?.is_empty() {
                 warnings.push(NOTHING_CHECKED.to_owned());
             }
-            warnings.extend(certificates::warnings(&served, std::time::SystemTime::now()));
+            warnings.extend(certificates::warnings(
+                &served,
+                std::time::SystemTime::now(),
+            ));
             output::warnings(&warnings);
             output::warnings(&config.routing.warnings());
             let warnings = [warnings, config.routing.warnings()].concat();

@@ -293,7 +293,8 @@ async fn a_backup_mx_finds_itself_by_its_public_name() {
         dns: Some(dns),
         ..RoutingConfig::default()
     };
-    let planner = planner_for(&config, &Registry::new()).with_public_mx(&["c.example", "B.example"].map(String::from));
+    let planner = planner_for(&config, &Registry::new())
+        .with_public_mx(&["c.example", "B.example"].map(String::from));
     let hosts = plan(&planner, "two.example").await;
     assert_eq!(hosts, "a.example:25=[192.0.2.1]");
 }

@@ -9,6 +9,7 @@ use super::app_password::{self, AppPasswordAction};
 use super::application::{self, API_KEYS, ReportsAction, SuppressionAction, WEBHOOKS};
 use super::archive::{self, CreateArchiveArgs};
 use super::deleted_mail::{self, RecoverArgs};
+use super::disabling::{self, Access};
 use super::limits::{self, AccountLimitsArgs};
 use super::list::{self, ListOptions};
 use super::names::{self, ProfileArgs};
@@ -62,16 +63,10 @@ pub enum Action {
         #[arg(long)]
         purge: bool,
     },
-    /// Disable logins for an account and end its sessions. It still receives mail.
-    Disable {
-        /// The account's address.
-        address: String,
-    },
-    /// Let a disabled account log in again.
-    Enable {
-        /// The account's address.
-        address: String,
-    },
+    /// Disable logins for an account, or suspend a whole domain. Sessions end, and mail still arrives.
+    Disable(disabling::Subject),
+    /// Let a disabled account log in again, or end the suspension of a domain.
+    Enable(disabling::Subject),
     /// Set a new password.
     Passwd {
         /// The account's address.
@@ -96,7 +91,7 @@ pub enum Action {
     Quota {
         /// The account's address.
         address: String,
-        /// The storage limit, such as 5GiB.
+        /// The storage limit, such as 5GiB or 5G.
         #[arg(value_name = "SIZE|none", value_parser = quota)]
         size: ByteSize,
         /// The maximum number of messages [default: no limit].
@@ -276,6 +271,7 @@ fn lists(action: &Action) -> (&'static str, &'static str) {
         // Its domain, and an account or an alias.
         Action::Add { .. } => (DOMAINS, ADDRESSES),
         Action::Rename { .. } => (ACCOUNTS, ADDRESSES),
+        Action::Disable(it) | Action::Enable(it) if it.is_domain() => (DOMAINS, DOMAINS),
         Action::AppPassword { action } => match action {
             AppPasswordAction::Revoke { .. } => (APP_PASSWORDS, APP_PASSWORDS),
             _ => (ACCOUNTS, APP_PASSWORDS),
@@ -333,8 +329,8 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             }
             removal::remove(&admin, &address, json).await
         }
-        Action::Disable { address } => super::disable(target, &address).await,
-        Action::Enable { address } => super::enable(target, &address).await,
+        Action::Disable(subject) => disabling::run(target, subject, Access::Disabled).await,
+        Action::Enable(subject) => disabling::run(target, subject, Access::Enabled).await,
         Action::Passwd {
             address,
             password_stdin,

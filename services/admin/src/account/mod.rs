@@ -6,6 +6,7 @@ mod application;
 mod archive;
 mod command;
 mod deleted_mail;
+mod disabling;
 pub(crate) mod forward;
 mod forward_outside;
 pub(crate) mod limits;
@@ -29,10 +30,9 @@ mod webhook;
 
 use postino_client::AdminClient;
 use postino_client::credential::Params;
-use postino_config::{ByteSize, ByteSizeError};
+use postino_config::ByteSize;
 use postino_proto::admin::v1::{
-    AccountUsage, AddAccountRequest, ResetTotpRequest, SetDisabledRequest, SetPasswordRequest,
-    SetQuotaRequest,
+    AccountUsage, AddAccountRequest, ResetTotpRequest, SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::{AccountEntry, AccountState};
 use postino_types::Secret;
@@ -47,10 +47,10 @@ pub use crate::released::account::{AccountAction, run};
 pub use command::Action;
 
 /// A size; 0 is without limit, as in the settings.
-pub(crate) fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
+pub(crate) fn quota(text: &str) -> Result<ByteSize, String> {
     match text {
-        "none" => Ok(ByteSize::default()),
-        size => size.parse(),
+        "none" | "unlimited" => Ok(ByteSize::default()),
+        size => crate::size::parse(size),
     }
 }
 
@@ -75,6 +75,8 @@ pub(crate) struct Row {
     shared: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     room: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    suspended: bool,
     /// Where its mail goes at the old server, while it waits.
     #[serde(skip_serializing_if = "String::is_empty")]
     old_address: String,
@@ -88,20 +90,6 @@ async fn add_user(target: &Target, address: &str, password_stdin: bool) -> Resul
     add(admin, address, password, &password::params(admin).await?).await?;
     output::warnings(weakness.as_slice());
     told(target.json, &format!("added {address}"), address);
-    Ok(())
-}
-
-async fn disable(target: &Target, address: &str) -> Result<(), AdminError> {
-    let admin = target.admin()?;
-    admin.set_disabled(set_disabled(address, true)).await?;
-    told(target.json, &format!("disabled {address}"), address);
-    Ok(())
-}
-
-async fn enable(target: &Target, address: &str) -> Result<(), AdminError> {
-    let admin = target.admin()?;
-    admin.set_disabled(set_disabled(address, false)).await?;
-    told(target.json, &format!("enabled {address}"), address);
     Ok(())
 }
 
@@ -138,11 +126,6 @@ async fn reset_totp(target: &Target, address: &str) -> Result<(), AdminError> {
     Ok(())
 }
 
-fn set_disabled(address: &str, disabled: bool) -> SetDisabledRequest {
-    let address = address.to_owned();
-    SetDisabledRequest { address, disabled }
-}
-
 /// Tells what was done with an account.
 fn told(json: bool, sentence: &str, address: &str) {
     output::done(json, sentence, &json!({ "address": address }));
@@ -151,6 +134,7 @@ fn told(json: bool, sentence: &str, address: &str) {
 /// The table lacks the fields that tell a waiting account from others.
 fn table_state(row: &Row) -> &'static str {
     match row.state {
+        "disabled" if row.suspended && row.old_address.is_empty() => "disabled,suspended",
         "disabled" if !row.old_address.is_empty() => "disabled,waiting",
         "waiting" if row.room => "room,waiting",
         "waiting" if row.shared => "shared,waiting",
@@ -204,10 +188,15 @@ async fn with_usage(admin: &AdminClient, entries: Vec<AccountEntry>) -> Vec<Row>
     rows.collect()
 }
 
+/// Whether a user's account is disabled, singly or with its domain.
+fn is_disabled(entry: &AccountEntry) -> bool {
+    entry.disabled || (entry.suspended && !entry.shared)
+}
+
 pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
-        AccountState::Active if entry.disabled => "disabled",
+        AccountState::Active if is_disabled(&entry) => "disabled",
         AccountState::Active if crate::split::waits(&entry) => "waiting",
         AccountState::Active if entry.room => "room",
         AccountState::Active if entry.shared => "shared",
@@ -224,6 +213,7 @@ pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
         name: entry.name,
         shared: entry.shared,
         room: entry.room,
+        suspended: entry.suspended,
         old_address: entry.old_address,
         account: entry.account,
         shard: entry.shard,

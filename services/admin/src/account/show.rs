@@ -90,7 +90,7 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
     let forward = entry.forward.clone().unwrap_or_default();
     let limit = entry.sending_limit.unwrap_or_default();
     let details = serde_json::json!(Details {
-        disabled: entry.disabled,
+        disabled: account::is_disabled(&entry),
         legal_hold: entry.held,
         hourly_recipients: limits::shown(limit.per_hour),
         daily_recipients: limits::shown(limit.per_day),

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use postino_client::AdminClient;
-use postino_config::{ByteSize, ByteSizeError};
+use postino_config::ByteSize;
 use postino_proto::admin::v1::{GetDomainLimitsRequest, SetDomainLimitsRequest};
 use postino_types::Domain;
 use serde::Serialize;
@@ -46,11 +46,10 @@ where
 }
 
 fn size(text: &str) -> Result<ByteSize, String> {
-    let parsed: Result<ByteSize, ByteSizeError> = text.parse();
-    match parsed {
+    match crate::size::parse(text) {
         _ if text == "none" => Ok(ByteSize::default()),
         Ok(size) if size.get() == 0 => Err(ZERO.to_owned()),
-        parsed => parsed.map_err(|error| error.to_string()),
+        parsed => parsed,
     }
 }
 

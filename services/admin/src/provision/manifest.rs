@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use postino_client::credential::GivenPassword;
-use postino_config::ByteSize;
 use postino_roster::alias_address;
 use postino_textfile::decode_exact;
 use postino_types::{Domain, EmailAddress, Secret};
@@ -140,8 +139,7 @@ impl Account {
     pub(super) fn quota(&self) -> Result<Option<u64>, String> {
         match self.quota.as_deref() {
             None => Ok(None),
-            Some("none" | "0") => Ok(Some(0)),
-            Some(size) => match size.parse::<ByteSize>() {
+            Some(size) => match crate::account::quota(size) {
                 Ok(size) => Ok(Some(size.get())),
                 Err(error) => Err(format!("quota: {error}")),
             },

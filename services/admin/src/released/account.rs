@@ -137,8 +137,8 @@ impl From<AccountAction> for Action {
                 yes,
                 purge: false,
             },
-            AccountAction::Disable { address } => Self::Disable { address },
-            AccountAction::Enable { address } => Self::Enable { address },
+            AccountAction::Disable { address } => Self::Disable(address.into()),
+            AccountAction::Enable { address } => Self::Enable(address.into()),
             AccountAction::Passwd {
                 address,
                 password_stdin,

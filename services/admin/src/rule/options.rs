@@ -61,7 +61,7 @@ pub struct RuleOptions {
     #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = WHEN)]
     attachment: Vec<String>,
     /// The message is larger, such as 10MiB.
-    #[arg(long, value_name = "SIZE", help_heading = WHEN)]
+    #[arg(long, value_name = "SIZE", value_parser = crate::size::parse, help_heading = WHEN)]
     larger_than: Option<ByteSize>,
     /// Forwarding, a redirect, an alias or a group passes the message on.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = WHEN)]

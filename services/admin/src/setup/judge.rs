@@ -192,7 +192,11 @@ pub(super) fn name_of_server(site: &Site, other_mx: &[String], greeting: &str) -
     let host = &site.hostname;
     let name = greeting.get(4..).and_then(|text| text.split(' ').next());
     let name = name.unwrap_or_default();
-    match other_mx.iter().chain([host]).any(|it| name.eq_ignore_ascii_case(it)) {
+    match other_mx
+        .iter()
+        .chain([host])
+        .any(|it| name.eq_ignore_ascii_case(it))
+    {
         true => Finding::good(CHECK, name),
         false => Finding::bad(
             CHECK,
@@ -322,7 +326,12 @@ mod tests {
     fn others_come_by_port_25_and_find_the_name_that_they_expect() {
         let site = site(&[[192, 0, 2, 1]]);
         let greeting = "220 MAIL.a.test ESMTP Postino".to_owned();
-        is(&name_of_server(&site, &[], &greeting), State::Good, "MAIL", "");
+        is(
+            &name_of_server(&site, &[], &greeting),
+            State::Good,
+            "MAIL",
+            "",
+        );
         is(&incoming(&site, &Ok(greeting)), State::Good, "220", "");
         let silent = incoming(&site, &Err("refused".into()));
         is(&silent, State::Bad, "refused", "listen.smtp");

@@ -56,6 +56,12 @@ pub fn account_address(text: &str) -> Result<EmailAddress, String> {
     }
 }
 
+/// The bytes of a size with a unit, such as `2G`, `500 MB` or `1.5GiB`.
+#[doc(hidden)]
+pub fn read_size(text: &str) -> Option<u64> {
+    quota::size(text, None).ok()
+}
+
 /// The warning for accounts that are imported into a split domain. `until` says how to end their wait.
 #[doc(hidden)]
 pub fn waiting_warning(domain: &str, until: &str) -> String {

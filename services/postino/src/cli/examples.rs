@@ -24,8 +24,14 @@ fn below(parent: &str, command: Command) -> Command {
         lines.truncate(OF_GROUP);
     }
     let before = command.get_after_help().map(|text| format!("{text}\n\n"));
-    let text = format!("{}Examples:\n  {}", before.unwrap_or_default(), lines.join("\n  "));
-    command.after_help(text).mut_subcommands(|inner| below(&path, inner))
+    let text = format!(
+        "{}Examples:\n  {}",
+        before.unwrap_or_default(),
+        lines.join("\n  ")
+    );
+    command
+        .after_help(text)
+        .mut_subcommands(|inner| below(&path, inner))
 }
 
 #[cfg(test)]
@@ -52,7 +58,10 @@ mod tests {
         let mut left = Vec::from(daily.map(|name| top.find_subcommand(name).expect(name)));
         while let Some(command) = left.pop() {
             let help = command.clone().render_help().to_string();
-            assert!(help.contains("Examples:\n  postino "), "examples.txt has none for: {help}");
+            assert!(
+                help.contains("Examples:\n  postino "),
+                "examples.txt has none for: {help}"
+            );
             left.extend(command.get_subcommands());
         }
     }

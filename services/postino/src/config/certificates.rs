@@ -38,7 +38,10 @@ pub(crate) fn requirements(
             (false, _) => std::slice::from_ref(&listener.host),
         };
         for host in hosts {
-            if with_tls.contains_key(&listener.name) && !host.is_empty() && !public_names.contains(host) {
+            if with_tls.contains_key(&listener.name)
+                && !host.is_empty()
+                && !public_names.contains(host)
+            {
                 public_names.push(host.clone());
             }
         }

@@ -153,7 +153,8 @@ impl PublicConfig {
 
     pub(super) fn check(&self) -> Result<()> {
         ensure!(
-            self.mx.iter().all(|hosts| !hosts.0.is_empty()) && self.written_mx().all(|it| is_host(it)),
+            self.mx.iter().all(|hosts| !hosts.0.is_empty())
+                && self.written_mx().all(|it| is_host(it)),
             "public.mx must be a host name or a list of them, in ASCII and without a final dot"
         );
         let sending = [("outgoing", &self.outgoing), ("helo", &self.helo)];
@@ -251,7 +252,10 @@ mod tests {
         }
         for bad in ["[]", "a.test,", "['a.test', '*.test']", "[1]"] {
             let error = read(bad).expect_err(bad).to_string();
-            assert!(error.contains("public.mx") && error.contains("list"), "{error}");
+            assert!(
+                error.contains("public.mx") && error.contains("list"),
+                "{error}"
+            );
         }
         Ok(())
     }

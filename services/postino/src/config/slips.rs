@@ -28,7 +28,10 @@ pub(super) fn find(written: Table) -> Result<Vec<String>> {
     for one in reference::settings()? {
         let listed = USUAL.iter().find(|it| it.0 == one.name).map(|it| it.1);
         let usual = listed.or_else(|| one.default.as_ref()?.as_str());
-        let text = one.setting.split('.').try_fold(&written, |table, key| table.get(key));
+        let text = one
+            .setting
+            .split('.')
+            .try_fold(&written, |table, key| table.get(key));
         if let (true, Some(usual), Some(text)) = (has_unit(one.kind), usual, text) {
             warnings.extend(judge(&one.name, text, usual));
         }
@@ -37,9 +40,19 @@ pub(super) fn find(written: Table) -> Result<Vec<String>> {
         let Some((list, key)) = pattern.split_once(".*.") else {
             continue;
         };
-        let entries = match list.split('.').try_fold(&written, |table, key| table.get(key)) {
-            Some(Value::Table(table)) => Vec::from_iter(table.iter().map(|(name, it)| (format!(".{name}"), it))),
-            Some(Value::Array(items)) => Vec::from_iter(items.iter().enumerate().map(|(at, it)| (format!("[{at}]"), it))),
+        let entries = match list
+            .split('.')
+            .try_fold(&written, |table, key| table.get(key))
+        {
+            Some(Value::Table(table)) => {
+                Vec::from_iter(table.iter().map(|(name, it)| (format!(".{name}"), it)))
+            }
+            Some(Value::Array(items)) => Vec::from_iter(
+                items
+                    .iter()
+                    .enumerate()
+                    .map(|(at, it)| (format!("[{at}]"), it)),
+            ),
             _ => Vec::new(),
         };
         for (place, entry) in entries {
@@ -69,9 +82,20 @@ fn judge(name: &str, value: &Value, usual: &str) -> Option<String> {
     let number = number.parse().ok().filter(|it| *it > 0)?;
     let slip = match usual.parse() {
         Ok(usual) => of_time(number, unit, usual),
-        Err(_) => of_size(name, number, unit.trim(), text.parse().ok()?, usual.parse().ok()?),
+        Err(_) => of_size(
+            name,
+            number,
+            unit.trim(),
+            text.parse().ok()?,
+            usual.parse().ok()?,
+        ),
     };
-    let Slip { is, meant, to_change, to_keep } = slip?;
+    let Slip {
+        is,
+        meant,
+        to_change,
+        to_keep,
+    } = slip?;
     Some(format!(
         "{name} = {text:?} is {is}, but {usual} is usual. If you mean {meant}, write {to_change:?}. \
          To keep the value without this warning, write {to_keep:?}"
@@ -166,11 +190,20 @@ mod tests {
             ("ingress.max_size", "25 KiB", "25 MiB", "25600 B"),
             ("store.quota_size", "2048", "2048 MiB", "2048 B"),
             ("store.quota_size", "5Mi", "5 GiB", "5242880 B"),
-            ("store.database.reserve", "512GiB", "512 MiB", "549755813888 B"),
+            (
+                "store.database.reserve",
+                "512GiB",
+                "512 MiB",
+                "549755813888 B",
+            ),
         ] {
             let found = slips(name, text).join("\n");
-            assert!(found.starts_with(&format!("{name} = {text:?} is ")), "{name}: {found}");
-            let advice = format!("write {meant:?}. To keep the value without this warning, write {kept:?}");
+            assert!(
+                found.starts_with(&format!("{name} = {text:?} is ")),
+                "{name}: {found}"
+            );
+            let advice =
+                format!("write {meant:?}. To keep the value without this warning, write {kept:?}");
             assert!(found.ends_with(&advice), "{found}");
             for good in [meant, kept] {
                 assert_eq!(slips(name, good), [""; 0], "{name}");
@@ -207,7 +240,10 @@ mod tests {
         ];
         let found = layered(None, &set.map(String::from))?.slips;
         let names = Vec::from_iter(found.iter().filter_map(|it| it.split(' ').next()));
-        let expected = ["ingress.milters[0].timeout", "queue.remote.destinations.big.period"];
+        let expected = [
+            "ingress.milters[0].timeout",
+            "queue.remote.destinations.big.period",
+        ];
         assert_eq!(names, expected);
         Ok(())
     }
@@ -219,7 +255,9 @@ mod tests {
         all.retain(|it| has_unit(it.kind));
         assert!(all.len() > 150);
         let warned = |value: &dyn Fn(&super::super::groups::Setting) -> Option<Value>| {
-            let lines = all.iter().filter_map(|it| Some(format!("{} = {}\n", it.setting, value(it)?)));
+            let lines = all
+                .iter()
+                .filter_map(|it| Some(format!("{} = {}\n", it.setting, value(it)?)));
             find(String::from_iter(lines).parse()?)
         };
         assert_eq!(warned(&|it| it.default.clone())?, [""; 0]);
@@ -229,7 +267,11 @@ mod tests {
         }
         for one in &all {
             let start = format!("{} = ", one.name);
-            assert!(found.iter().any(|it| it.starts_with(&start)), "{}", one.name);
+            assert!(
+                found.iter().any(|it| it.starts_with(&start)),
+                "{}",
+                one.name
+            );
         }
         Ok(())
     }

@@ -22,15 +22,24 @@ pub(super) fn with_suggestion(error: ConfigError) -> ConfigError {
 
 /// The settings with the nearest spelling, or else those of this name in other sections.
 fn similar(key: &str) -> Vec<String> {
-    let (key, all) = (key.to_lowercase(), reference::settings().unwrap_or_default());
+    let (key, all) = (
+        key.to_lowercase(),
+        reference::settings().unwrap_or_default(),
+    );
     let distance = |name: &str| strsim::osa_distance(&key, name);
-    let distances = Vec::from_iter(all.iter().map(|it| distance(&it.name).min(distance(&it.setting))));
+    let distances = Vec::from_iter(
+        all.iter()
+            .map(|it| distance(&it.name).min(distance(&it.setting))),
+    );
     let allowed = (split(&key).1.len() / 3).clamp(1, 3);
     let nearest = distances.iter().copied().min().filter(|it| *it <= allowed);
-    let found = all.into_iter().zip(distances).filter(|(it, distance)| match nearest {
-        Some(nearest) => *distance == nearest,
-        None => split(&it.name).1 == split(&key).1,
-    });
+    let found = all
+        .into_iter()
+        .zip(distances)
+        .filter(|(it, distance)| match nearest {
+            Some(nearest) => *distance == nearest,
+            None => split(&it.name).1 == split(&key).1,
+        });
     let mut names = Vec::from_iter(found.map(|(it, _)| it.name));
     // A key of the top level that stands below a section's heading is the usual mistake in TOML.
     if let Some(top) = names.iter().find(|name| !name.contains('.')) {
@@ -60,7 +69,10 @@ mod tests {
         ] {
             let error = layered(None, &[format!("{key}=1")]).expect_err(key);
             let suggestion = expected.map(|name| format!("; did you mean {name:?}?"));
-            let expected = format!("there is no setting {key:?}{}", suggestion.unwrap_or_default());
+            let expected = format!(
+                "there is no setting {key:?}{}",
+                suggestion.unwrap_or_default()
+            );
             assert!(error.to_string().ends_with(&expected), "{error}");
         }
     }

@@ -20,7 +20,9 @@ pub(super) fn follow(process: &Process, mut hangups: Signal) {
             if let Some(tls) = &grpc {
                 tls.reload();
             }
-            tracing::info!("SIGHUP: certificate files were read again; changed settings need a restart");
+            tracing::info!(
+                "SIGHUP: certificate files were read again; changed settings need a restart"
+            );
         }
     });
 }

@@ -136,7 +136,11 @@ impl Plan {
         if !shared.is_direct || site.outgoing != site.hostname {
             site.sources.clear();
         }
-        let mut other_mx = [std::slice::from_ref(&deployment.mx), &deployment.other_mx[..]].concat();
+        let mut other_mx = [
+            std::slice::from_ref(&deployment.mx),
+            &deployment.other_mx[..],
+        ]
+        .concat();
         // A flag that names another host replaces the whole list.
         let is_listed = other_mx.contains(&hostname);
         other_mx.retain(|host| is_listed && *host != hostname);
@@ -219,7 +223,10 @@ impl Plan {
     /// The other MX hosts, if each sends from its own address, as the first does.
     pub(super) fn other_senders(&self) -> impl Iterator<Item = &str> {
         let send = self.shared.is_direct && self.site.outgoing == self.site.hostname;
-        self.other_mx.iter().filter(move |_| send).map(String::as_str)
+        self.other_mx
+            .iter()
+            .filter(move |_| send)
+            .map(String::as_str)
     }
 
     /// The names that need an address, each once. The MX hosts come first, if there are any.

@@ -94,13 +94,17 @@ pub fn remark(site: &Site) -> Option<String> {
 }
 
 /// The same for these MX hosts.
-pub(super) fn remark_for<'a>(site: &Site, mut hosts: impl Iterator<Item = &'a str>) -> Option<String> {
+pub(super) fn remark_for<'a>(
+    site: &Site,
+    mut hosts: impl Iterator<Item = &'a str>,
+) -> Option<String> {
     let Some(web) = &site.web else {
         return Some(
             "; MTA-STS and autoconfig: no web listener is known; see listen.web".to_owned(),
         );
     };
-    let is_allowed = |host: &str| web.mx.is_empty() || web.mx.iter().any(|pattern| allows(pattern, host));
+    let is_allowed =
+        |host: &str| web.mx.is_empty() || web.mx.iter().any(|pattern| allows(pattern, host));
     hosts.find(|host| !is_allowed(host)).map(|host| {
         format!(
             "; WARNING: the MTA-STS policy allows {}, not the MX host {host}; pass --hostname, or set \

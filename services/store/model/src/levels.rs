@@ -213,6 +213,9 @@ pub const WITHHELD_REDIRECTS: u32 = 13;
 /// The level at which a shard's counters jump after its volumes went back in time.
 #[doc(hidden)]
 pub const JUMPS: u32 = 13;
+/// The level at which the accounts of a domain can be suspended.
+#[doc(hidden)]
+pub const SUSPENDED_DOMAINS: u32 = 13;
 /// The level that brings the directory's index by subject.
 #[doc(hidden)]
 pub const BY_SUBJECT: u32 = 13;
@@ -582,7 +585,7 @@ fn own_level(kind: &Kind) -> u32 {
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_) => PACKS,
         Kind::LostBody(_) => LOST_BODIES,
-        Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
+        Kind::SetDisabled(it) => highest(DISABLED_ACCOUNTS, &[(it.suspension, SUSPENDED_DOMAINS)]),
         Kind::AppendAll(_) => ATOMIC_APPENDS,
         Kind::ImportMailbox(_) | Kind::AppendImported(_) => IMPORTS,
         Kind::Retry(_)
@@ -619,6 +622,10 @@ fn credential_level(credential: Option<&Credential>) -> u32 {
             (!credential.import_id.is_empty(), IMPORTED_HASHES),
             (credential.is_external(), ORGANISATIONS),
             (credential.is_one_time(), HELP_DESK),
+            (
+                credential.suspended || credential.stays_disabled,
+                SUSPENDED_DOMAINS,
+            ),
         ],
     )
 }

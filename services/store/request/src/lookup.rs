@@ -102,6 +102,7 @@ pub fn account_entry(
         shared: profile.shared,
         room: profile.room,
         old_address: profile.old_address,
+        suspended: profile.suspended,
     }))
 }
 

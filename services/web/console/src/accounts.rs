@@ -137,7 +137,7 @@ pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account
         name: entry.name,
         shared: entry.shared,
         room: entry.room,
-        disabled: entry.disabled,
+        disabled: entry.disabled || (entry.suspended && !entry.shared),
         held: entry.held,
         waiting: !entry.old_address.is_empty(),
         shard: entry.shard,

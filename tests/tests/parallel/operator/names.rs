@@ -76,7 +76,14 @@ async fn every_store_includes_the_provider(cluster: &Cluster) -> Result<()> {
             Some(printed.await.ok()?.text()).filter(|it| it.contains(expected))
         };
         let zone = until("the record has the include", seconds(60), includes).await?;
-        expect(&zone, &["10 mail.pool.test.", "10 mx2.pool.test.", "0 1 9993 imap.pool.test."])?;
+        expect(
+            &zone,
+            &[
+                "10 mail.pool.test.",
+                "10 mx2.pool.test.",
+                "0 1 9993 imap.pool.test.",
+            ],
+        )?;
         assert!(!zone.contains("192.0.2.9"), "{zone}");
     }
     let all = check(cluster, r#"a.test. TXT "v=spf1 mx ~all""#, &[]).await?;

@@ -73,8 +73,20 @@ pub(crate) async fn others_are_shown(cluster: &Cluster) -> Result<()> {
 /// The status line for a request over TLS. Empty unless the server's certificate is valid for `host`.
 async fn status_line(ca: &Ca, host: &str, port: u16) -> Result<String> {
     let resolve = format!("{host}:{port}:127.0.0.1");
-    let (ca, url) = (ca.file().display().to_string(), format!("https://{host}:{port}/"));
-    let words = ["-sI", "--noproxy", "*", "--cacert", &ca, "--resolve", &resolve, &url];
+    let (ca, url) = (
+        ca.file().display().to_string(),
+        format!("https://{host}:{port}/"),
+    );
+    let words = [
+        "-sI",
+        "--noproxy",
+        "*",
+        "--cacert",
+        &ca,
+        "--resolve",
+        &resolve,
+        &url,
+    ];
     let answer = run("curl", &words).await?.text();
     Ok(answer.lines().next().unwrap_or_default().to_owned())
 }
@@ -88,7 +100,11 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
     let mut serve = Command::new(binary()?);
     serve.args(["serve", "--roles", "access", "--web", "127.0.0.1:0"]);
     serve.args(["--set", "web.jaeger_url=http://ann:horse@jaeger.test"]);
-    serve.args(["--set=web.tls=always", "--set=tls.reload=1h", "--set=auth.throttle.known=6m"]);
+    serve.args([
+        "--set=web.tls=always",
+        "--set=tls.reload=1h",
+        "--set=auth.throttle.known=6m",
+    ]);
     for setting in ["tls.certificate", "tls.key"] {
         serve.arg(format!("--set={setting}={}", file.display()));
     }
@@ -97,7 +113,8 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
     }
     let mut process = Process::start(serve.arg("--data").arg(data), &data.join("log"))?;
     let ports = until("it listens", seconds(60), async || read_ports(data)).await?;
-    let is_logged = async |text: &str| until(text, seconds(60), async || process.output().find(text)).await;
+    let is_logged =
+        async |text: &str| until(text, seconds(60), async || process.output().find(text)).await;
     is_logged("If you mean 6 months").await?;
 
     let port = ports["web"].port();
@@ -105,7 +122,11 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
     assert_eq!(status_line(&ca, "new.test", port).await?, "");
     process.signal(Signal::HUP)?;
     is_logged("changed settings need a restart").await?;
-    assert!(status_line(&ca, "new.test", port).await?.starts_with("HTTP/"));
+    assert!(
+        status_line(&ca, "new.test", port)
+            .await?
+            .starts_with("HTTP/")
+    );
 
     let shown = show(data).await?.success()?;
     ensure!(shown.contains("\"http://***@jaeger.test\""), "{shown}");

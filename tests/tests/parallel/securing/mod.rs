@@ -4,6 +4,7 @@ mod connections;
 mod redirects;
 mod scheduled;
 mod stolen;
+mod suspension;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::dav::Site;
@@ -165,5 +166,9 @@ async fn when_access_ends_all_of_it_ends() -> Result<()> {
     stolen::is_secured(&office)
         .await
         .context("a stolen password")?;
-    connections::end_with_their_login(&office).await
+    let (connections, suspension) = tokio::join!(
+        connections::end_with_their_login(&office),
+        suspension::stops_all_logins_until_it_ends(&office)
+    );
+    connections.and(suspension.context("a suspended domain"))
 }

@@ -32,6 +32,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.AccountCollections/ChangeAccountCollections", &[ADMIN, STORE]),
     ("/postino.admin.v1.Accounts/SetDisabled", &[ADMIN, STORE]),
     ("/postino.admin.v1.Accounts/GetPasswordHash", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Accounts/SetDomainDisabled", &[ADMIN, STORE]),
     ("/postino.admin.v1.Acme/RenewCertificate", &[ADMIN, STORE]),
     ("/postino.admin.v1.Admin/AddDomain", &[ADMIN, STORE]),
     ("/postino.admin.v1.Admin/ListDomains", &[ADMIN, STORE]),

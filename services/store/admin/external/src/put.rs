@@ -233,6 +233,7 @@ impl Writer<'_> {
             account,
             disabled,
             by_source: true,
+            ..SetDisabledCommand::default()
         });
         shards.propose_anywhere(shard, command.clone()).await?;
         if disabled {

@@ -5,6 +5,7 @@ use postino_proto::admin::v1::accounts_client::AccountsClient;
 use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::{
     GetPasswordHashRequest, GetPasswordHashResponse, SetDisabledRequest, SetDisabledResponse,
+    SetDomainDisabledRequest, SetDomainDisabledResponse,
 };
 use postino_proto::store::v1::SetDisabledCommand;
 use postino_proto::store::v1::command::Kind;
@@ -29,10 +30,13 @@ impl Accounts for PeopleAdmin {
     ) -> Result<Response<SetDisabledResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, accounts_at.set_disabled);
         let owner = lookup::login_owner(&self.shards, &group, &request.address).await?;
+        if !request.disabled {
+            self.check_not_suspended(&group, &request.address).await?;
+        }
         let command = Kind::SetDisabled(SetDisabledCommand {
             account: owner.account.get(),
             disabled: request.disabled,
-            by_source: false,
+            ..SetDisabledCommand::default()
         });
         // The account's shard first: a listing must not show as disabled what can still log in.
         let shards = &self.shards;
@@ -42,6 +46,14 @@ impl Accounts for PeopleAdmin {
         shards.propose(&group, command, None).await?;
         in_force().await;
         Ok(Response::new(SetDisabledResponse {}))
+    }
+
+    async fn set_domain_disabled(
+        &self,
+        request: Request<SetDomainDisabledRequest>,
+    ) -> Result<Response<SetDomainDisabledResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, accounts_at.set_domain_disabled);
+        self.suspend_page(&group, request).await.map(Response::new)
     }
 
     async fn get_password_hash(

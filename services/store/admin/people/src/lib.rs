@@ -15,6 +15,7 @@ mod outside;
 mod rooms;
 mod securing;
 mod split;
+mod suspension;
 mod usage;
 
 use std::sync::Arc;

@@ -120,7 +120,10 @@ impl Scheduler {
                 let owner = self.everywhere.cached_login_account(account.account);
                 let owner = owner.await?.entry.ok_or_else(accounts::no_account)?;
                 // A delegate may still cancel the meetings of a disabled account.
-                if owner.disabled && request.principals.is_empty() && !is_departure {
+                if (owner.disabled || owner.suspended)
+                    && request.principals.is_empty()
+                    && !is_departure
+                {
                     let why = "the account is disabled, and cannot send mail";
                     return Err(Failure::Refused(Reason::Forbidden, why.into()));
                 }

@@ -70,6 +70,12 @@ pub fn unmatched_hash(salt: u64) -> String {
 /// A credential for `GetCredential`. With TOTP on or a one-time password, no password matches it, at the
 /// usual cost, so processes of any release accept only app passwords.
 pub fn without_secrets(mut credential: Credential) -> Credential {
+    if credential.suspended {
+        // The passwords of a shared account would ignore `disabled`.
+        for password in &mut credential.app_passwords {
+            password.shared = false;
+        }
+    }
     let logins = credential.web.take();
     if logins.is_none_or(|logins| logins.totp.is_none()) && !credential.is_one_time() {
         return credential;

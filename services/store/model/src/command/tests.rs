@@ -95,6 +95,8 @@ fn credential() -> proto::Credential {
         web: None,
         import_id: String::new(),
         disabled: false,
+        suspended: false,
+        stays_disabled: false,
         epoch: 1,
         password_hash: "h".into(),
         has_scram: true,
@@ -1083,9 +1085,17 @@ fn golden() -> Vec<(Kind, &'static str)> {
             Kind::SetDisabled(proto::SetDisabledCommand {
                 account: 2,
                 disabled: true,
-                by_source: false,
+                ..Default::default()
             }),
             "01da040408021001",
+        ),
+        (
+            Kind::SetDisabled(proto::SetDisabledCommand {
+                suspension: true,
+                domain: "d".into(),
+                ..Default::default()
+            }),
+            "01da0407 f04201 fa420164",
         ),
         (
             Kind::Deliver(proto::DeliverCommand {

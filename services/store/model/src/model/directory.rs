@@ -60,6 +60,9 @@ pub struct DomainRow {
     /// How many domains are aliases of this one.
     #[prost(uint64, tag = "3")]
     pub alias_domains: u64,
+    /// Its new accounts begin suspended.
+    #[prost(bool, tag = "4")]
+    pub suspended: bool,
 }
 
 /// What an address stands for.

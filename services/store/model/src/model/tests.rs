@@ -563,7 +563,11 @@ fn rows_of_accounts_and_mailboxes_are_golden() {
         scram_stored_key: Bytes::from_static(b"K"),
         scram_server_key: Bytes::from_static(b"V"),
         app_passwords: vec![password],
+        ..Credential::default()
     };
+    let mut suspended = Credential::default();
+    suspended.set_access(true, true);
+    check(suspended, b"\x01\x48\x01\xf0\x42\x01\xf8\x42\x01");
     // As it was written before there were app passwords.
     let first = b"\x01\x08\x01\x12\x01h\x18\x01\x22\x01S\x28\x05\x32\x01K\x3a\x01V";
     let without = Credential {
@@ -600,7 +604,9 @@ fn rows_of_the_directory_are_golden() {
     };
     check(domain.clone(), b"\x01\x08\x01");
     (domain.alias_of, domain.alias_domains) = ("b".into(), 2);
-    check(domain, b"\x01\x08\x01\x12\x01b\x18\x02");
+    check(domain.clone(), b"\x01\x08\x01\x12\x01b\x18\x02");
+    domain.suspended = true;
+    check(domain, b"\x01\x08\x01\x12\x01b\x18\x02\x20\x01");
     let forwarding = directory::AddressRow {
         account: 1,
         forward: Some(postino_proto::store::v1::Forward {

@@ -94,7 +94,7 @@ impl UserAudit {
         };
         let found = self.everywhere.cached_login_account(user).await;
         let entry = found.ok().and_then(|found| found.entry);
-        if entry.is_some_and(|it| it.disabled && !it.shared) {
+        if entry.is_some_and(|it| (it.disabled || it.suspended) && !it.shared) {
             return Err(Status::failed_precondition("the account is disabled"));
         }
         Ok(Some(UserChange {

@@ -34,7 +34,9 @@ impl SpoolService {
         let reason = match (&entry, &origin.grant) {
             (None, _) => "the sender's account was removed",
             (Some(entry), _) if entry.shared => "the sender's account no longer has a login",
-            (Some(entry), _) if entry.disabled => "the sender's account is disabled",
+            (Some(entry), _) if entry.disabled || entry.suspended => {
+                "the sender's account is disabled"
+            }
             (Some(_), None) => return Ok(None),
             (Some(entry), Some(grant)) => {
                 let shares = store.shared_with(id).await?;

@@ -331,6 +331,12 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::LinkExternal(command) => directory::external::link(commit, command),
         Kind::SetAdoption(command) => directory::external::set_adoption(commit, &command),
         Kind::PutRecord(command) => directory::records::put(commit, command),
+        Kind::SetDisabled(command) if command.suspension => {
+            match commit.space().shard().is_control() {
+                true => directory::suspension::record(commit, &command),
+                false => accounts::account::set_suspended(commit, &command),
+            }
+        }
         Kind::SetDisabled(command) => match commit.space().shard().is_control() {
             true => directory::entries::record_disabled(commit, &command),
             false => accounts::account::set_disabled(commit, &command),

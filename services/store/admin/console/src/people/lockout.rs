@@ -40,7 +40,10 @@ impl Session {
             for (account, grant) in grants::of_domains(snapshot, space, &wanted).map_err(broken)? {
                 let other = account_entry(snapshot, space, account).map_err(broken)?;
                 let can_log_in = other.is_some_and(|it| {
-                    it.state() == AccountState::Active && !it.disabled && !it.shared
+                    it.state() == AccountState::Active
+                        && !it.disabled
+                        && !it.suspended
+                        && !it.shared
                 });
                 let is_other = account != entry.account && Role::of(grant.role) == Role::Full;
                 if is_other && can_log_in && Scope::from(grant).includes(&scope) {

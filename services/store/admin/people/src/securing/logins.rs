@@ -98,7 +98,7 @@ impl Securing<'_> {
         let revoke = Command::SetDisabled(SetDisabledCommand {
             account: self.entry.account,
             disabled: true,
-            by_source: false,
+            ..SetDisabledCommand::default()
         });
         let shard = ShardId::new(self.entry.shard);
         self.admin.shards.propose_anywhere(shard, revoke).await?;

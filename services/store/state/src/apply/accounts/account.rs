@@ -3,7 +3,7 @@
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AddAppPasswordCommand, AppPassword, Credential, Done, DropAccountAnswer, DropAccountCommand,
-    InitAccountCommand, InitAccountsCommand, RefusalKind, RevokeAppPasswordCommand,
+    InitAccountCommand, InitAccountsCommand, LoginTokenKind, RefusalKind, RevokeAppPasswordCommand,
     SetCredentialCommand, SetDisabledCommand, SetQuotaCommand, SpecialUse,
 };
 use postino_store_db::Family;
@@ -191,6 +191,8 @@ pub(in crate::apply) fn set_credential(
                 false => old.app_passwords,
             },
             disabled: old.disabled,
+            suspended: old.suspended,
+            stays_disabled: old.stays_disabled,
             web: match command.rehash {
                 true => old.web,
                 false => after_new_password(old.web),
@@ -216,7 +218,22 @@ pub(in crate::apply) fn set_disabled(
                 old.app_passwords.clear();
             }
         }
-        Ok(Credential { disabled, ..old })
+        old.set_access(disabled, old.suspended);
+        Ok(old)
+    })
+}
+
+/// Begins or ends an account's suspension. Only its web sessions are revoked: all else works again afterwards.
+pub(in crate::apply) fn set_suspended(
+    commit: &mut Commit<'_>,
+    command: &SetDisabledCommand,
+) -> Outcome {
+    change_credential(commit, command.account, |mut old| {
+        if let Some(web) = old.web.as_mut().filter(|_| command.disabled) {
+            web.tokens.retain(|it| it.kind() != LoginTokenKind::Session);
+        }
+        old.set_access(old.is_disabled_singly(), command.disabled);
+        Ok(old)
     })
 }
 

@@ -161,9 +161,11 @@ pub(in crate::apply) fn remove_domain(
 /// Gives an address a new account on the mail shard that has the fewest.
 pub(in crate::apply) fn create_account(
     commit: &mut Commit<'_>,
-    command: CreateAccountCommand,
+    mut command: CreateAccountCommand,
 ) -> Outcome {
-    commit.domain(&command.domain)?;
+    if commit.domain(&command.domain)?.suspended {
+        super::suspension::inherit(&mut command);
+    }
     if let Some(taken) = commit.address(&command.domain, &command.local_part)? {
         return Err(address_taken(commit, &taken)?);
     }

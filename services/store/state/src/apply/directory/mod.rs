@@ -36,4 +36,5 @@ pub(super) mod records;
 pub(super) mod rules;
 pub(super) mod share_links;
 pub(super) mod split;
+pub(super) mod suspension;
 pub(super) mod targets;

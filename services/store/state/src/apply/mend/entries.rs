@@ -226,7 +226,7 @@ impl<'a> Entry<'a> {
             state: AccountState::Active.into(),
             quota_octets: home.row.quota_octets,
             quota_messages: home.row.quota_messages,
-            disabled: credential.is_some_and(|credential| credential.disabled),
+            disabled: credential.is_some_and(|credential| credential.is_disabled_singly()),
             ..AccountRow::default()
         })
     }

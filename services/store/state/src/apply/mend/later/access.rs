@@ -11,6 +11,7 @@ use prost::Message as _;
 use super::{Account, Newest};
 use crate::apply::accounts::documents;
 use crate::apply::directory::entries::record_disabled;
+use crate::apply::directory::suspension;
 use crate::apply::mend::{Finding, NO_PASSWORD, Shard};
 use crate::model::{Rows, account, applications, directory, grants, names};
 
@@ -37,12 +38,25 @@ pub(super) fn keep_credential(
         commit.put(Family::Mailbox, account::credential(home.space, id), &kept);
         Ok(())
     })?;
-    if kept.disabled && !old.disabled {
+    if kept.suspended && !old.suspended {
+        let command = SetDisabledCommand {
+            account: id,
+            disabled: true,
+            suspension: true,
+            ..SetDisabledCommand::default()
+        };
+        let recorded = account
+            .directory
+            .change(|commit| suspension::record(commit, &command).map(drop));
+        super::refusal(recorded)?;
+    }
+    if kept.is_disabled_singly() && !old.is_disabled_singly() {
         let profile = names::profile(&newest.directory.db, newest.directory.space, id)?;
         let command = SetDisabledCommand {
             account: id,
             disabled: true,
             by_source: profile.disabled_by_source,
+            ..SetDisabledCommand::default()
         };
         // A removed account has no entry.
         let recorded = account
@@ -66,15 +80,20 @@ fn revoke(old: &Credential, new: Credential) -> (Credential, Vec<String>) {
         kept = Credential {
             epoch: old.epoch,
             app_passwords: kept.app_passwords,
-            disabled: old.disabled,
             web: kept.web,
             ..new.clone()
         };
     }
-    if new.disabled && !old.disabled {
+    if new.is_disabled_singly() && !old.is_disabled_singly() {
         said.push("it is disabled".to_owned());
-        kept.disabled = true;
     }
+    if new.suspended && !old.suspended {
+        said.push("it is suspended".to_owned());
+    }
+    kept.set_access(
+        old.is_disabled_singly() || new.is_disabled_singly(),
+        old.suspended || new.suspended,
+    );
     kept.app_passwords.retain(|password| {
         let is_valid = new.app_passwords.iter().any(|it| it.mac == password.mac);
         said.extend((!is_valid).then(|| format!("app password {:?} is revoked", password.name)));
@@ -235,6 +254,10 @@ mod tests {
         let (enabled, mut disabled) = (credential("same", &[]), credential("same", &[]));
         disabled.disabled = true;
         assert!(revoke(&enabled, disabled.clone()).0.disabled);
+        let mut suspended = enabled.clone();
+        suspended.set_access(false, true);
+        assert_eq!(revoke(&enabled, suspended.clone()).0, suspended);
+        assert!(revoke(&disabled, suspended).0.stays_disabled);
         assert!(revoke(&disabled, enabled).0.disabled);
     }
 

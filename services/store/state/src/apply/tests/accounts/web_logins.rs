@@ -66,7 +66,7 @@ fn a_new_password_and_disabling_end_tokens_and_keep_totp() {
         Kind::SetDisabled(SetDisabledCommand {
             account: 1,
             disabled,
-            by_source: false,
+            ..SetDisabledCommand::default()
         })
     };
     for (change, tokens) in [(password, 0), (disabled(true), 0), (disabled(false), 1)] {
@@ -74,6 +74,57 @@ fn a_new_password_and_disabling_end_tokens_and_keep_totp() {
         bench.done(change);
         let web = stored(&bench).web.unwrap();
         assert_eq!((web.tokens.len(), web.totp.is_some()), (tokens, true));
+    }
+}
+
+#[test]
+fn a_suspension_ends_only_sessions_and_keeps_the_accounts_own_state() {
+    let set = |suspension, disabled| {
+        Kind::SetDisabled(SetDisabledCommand {
+            account: 1,
+            disabled,
+            suspension,
+            ..SetDisabledCommand::default()
+        })
+    };
+    assert_eq!(crate::levels::needed(&set(true, false)), 13);
+    let mut bench = Bench::new();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 13 }));
+    let mut command = write(1, 0, 5);
+    let kinds = [LoginTokenKind::Session, LoginTokenKind::Send];
+    command.logins.as_mut().unwrap().tokens = Vec::from(kinds.map(|kind| LoginToken {
+        kind: kind.into(),
+        ..LoginToken::default()
+    }));
+    bench.done(Kind::SetWebLogins(command));
+    let password = || {
+        Kind::SetCredential(SetCredentialCommand {
+            account: 1,
+            ..SetCredentialCommand::default()
+        })
+    };
+    // The command, and then whether the account is disabled, and its tokens.
+    let steps = [
+        (set(true, true), true, 1),
+        (set(true, true), true, 1),
+        (set(false, false), true, 1),
+        (set(true, false), false, 1),
+        (set(true, true), true, 1),
+        (password(), true, 0),
+        (set(true, false), false, 0),
+        (set(true, true), true, 0),
+        (set(false, true), true, 0),
+        (password(), true, 0),
+        (set(true, false), true, 0),
+        (set(true, true), true, 0),
+        (set(true, false), true, 0),
+        (set(false, false), false, 0),
+    ];
+    for (step, (change, disabled, tokens)) in steps.into_iter().enumerate() {
+        bench.done(change);
+        let found = stored(&bench);
+        let found = (found.disabled, found.web.unwrap().tokens.len());
+        assert_eq!(found, (disabled, tokens), "step {step}");
     }
 }
 
@@ -89,7 +140,7 @@ fn a_lasting_key_outlives_a_password_but_not_disabling_or_removal() {
     let disable = Kind::SetDisabled(SetDisabledCommand {
         account: 1,
         disabled: true,
-        by_source: false,
+        ..SetDisabledCommand::default()
     });
     let remove = Kind::SetAccountStatus(SetAccountStatusCommand {
         account: 1,

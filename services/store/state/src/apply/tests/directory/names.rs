@@ -27,6 +27,22 @@ fn create(name: &str, domain: &str) -> Kind {
     })
 }
 
+#[test]
+fn a_renamed_domain_stays_suspended_for_new_accounts() {
+    let mut bench = control();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 13 }));
+    bench.done(Kind::SetDisabled(SetDisabledCommand {
+        domain: "d".into(),
+        disabled: true,
+        suspension: true,
+        ..SetDisabledCommand::default()
+    }));
+    bench.done(rename_domain("d", "e", 0));
+    let key = directory::domain(bench.space, "e");
+    let row: Option<DomainRow> = bench.db.row(Family::Directory, key).unwrap();
+    assert!(row.unwrap().suspended);
+}
+
 fn rename(name: &str) -> Kind {
     Kind::RenameAccount(RenameAccountCommand {
         account: 1,
