@@ -1,7 +1,7 @@
 //! The certificates that the cluster serves for its public names. They come from the processes' reports:
 //! a store cannot reach the load balancers, and one connection would show only one process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use postino_net::tls::served_for;
@@ -63,14 +63,22 @@ fn of_reports<'a>(
     let (mut findings, mut proxied) = (Vec::new(), Vec::new());
     let mut hosts = BTreeMap::<&str, Vec<&ServedCertificates>>::new();
     let mut closed = Vec::new();
+    let mx = listeners.iter().filter(|it| it.name == "smtp");
+    let mx = BTreeSet::from_iter(mx.map(|it| it.host.as_str()));
     for PublicListener { name, host, .. } in listeners {
         // "imap" and "imaps" have one host, and either may be off.
         let is_same = |other: &String| other.trim_end_matches('s') == name.trim_end_matches('s');
-        let serving = Vec::from_iter(reports.iter().filter(|it| it.listeners.iter().any(is_same)));
+        let mut serving = Vec::from_iter(reports.iter().filter(|it| it.listeners.iter().any(is_same)));
+        // One MX host is not asked for the name of another.
+        let is_one_of_several = mx.len() > 1 && mx.contains(host.as_str());
+        if is_one_of_several {
+            serving.retain(|it| it.hostname == *host || !mx.contains(it.hostname.as_str()));
+        }
         match serving.is_empty() {
             false => hosts.entry(host).or_default().extend(serving),
             true if unreported.is_some() => {}
             true if name == "web" => proxied.push(host.as_str()),
+            true if is_one_of_several => closed.push(host.as_str()),
             true => closed.push(name.as_str()),
         }
     }
@@ -133,6 +141,28 @@ mod tests {
             listeners: vec![listener.to_owned()],
             processes: vec![process.to_owned()],
             ..ServedCertificates::default()
+        }
+    }
+
+    #[test]
+    fn each_mx_host_needs_only_its_own_name() {
+        let listeners = ["a.test", "b.test"].map(|host| PublicListener {
+            name: "smtp".to_owned(),
+            host: host.to_owned(),
+            port: 25,
+        });
+        let named = |host: &str, covered: &str| ServedCertificates {
+            hostname: host.to_owned(),
+            ..report(host, "smtp", covered)
+        };
+        for (second, state) in [
+            (named("b.test", "b.test"), Good),
+            (named("b.test", "a.test"), Bad),
+            (named("a.test", "a.test"), Unknown),
+        ] {
+            let reports = [named("a.test", "a.test"), second];
+            let (found, _) = of_reports(&reports, &[], &listeners, SystemTime::UNIX_EPOCH);
+            assert_eq!(Vec::from_iter(found.iter().map(|it| it.state)), [Good, state]);
         }
     }
 

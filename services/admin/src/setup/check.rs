@@ -214,7 +214,8 @@ impl Check<'_> {
             findings.push(Finding::unknown("public names", why, next));
         }
         for plan in plans {
-            for listener in plan.listeners.iter().cloned().chain(web_aliases(plan)) {
+            let implied = other_mx(plan).chain(web_aliases(plan));
+            for listener in plan.listeners.iter().cloned().chain(implied) {
                 if !listeners.contains(&listener) {
                     listeners.push(listener);
                 }
@@ -231,6 +232,16 @@ impl Check<'_> {
         findings.extend(certificates::findings(self.target, &listeners, &domains).await);
         findings
     }
+}
+
+/// The SMTP listeners of the MX hosts after the first.
+fn other_mx(plan: &Plan) -> impl Iterator<Item = PublicListener> {
+    let hosts = plan.other_mx.iter().filter(|_| plan.receives);
+    hosts.map(|host| PublicListener {
+        name: "smtp".to_owned(),
+        host: host.clone(),
+        port: 25,
+    })
 }
 
 /// The domain's names for MTA-STS, autoconfig and autodiscover.
