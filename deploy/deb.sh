@@ -40,6 +40,7 @@ sed -E -e 's|/usr/local/bin/postino|/usr/bin/postino|' -e '/^#   (install|userad
 "$postino" man "$share/man/man1"
 gzip -9n "$share"/man/man1/*.1
 install -D -m 644 "$here/../LICENSE" "$share/doc/postino/copyright"
+install -D -m 644 "$here/alerts.yaml" "$share/postino/alerts.yaml"
 "$here/manual.sh" "$share/doc/postino"
 
 install -D -m 755 -t "$root/DEBIAN" "$here"/debian/{postinst,prerm,postrm}

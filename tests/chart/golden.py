@@ -8,6 +8,7 @@ import yaml
 import binary
 import chart
 import defaults
+import host_alerts
 import schema
 
 SCHEMA = f"{chart.CHART}/values.schema.json"
@@ -56,6 +57,7 @@ def update():
     text = wanted_schema()
     with open(SCHEMA, "w") as file:
         file.write(text)
+    host_alerts.PATH.write_text(host_alerts.text())
     os.makedirs(f"{chart.HERE}/golden", exist_ok=True)
     for name in os.listdir(f"{chart.HERE}/golden"):
         os.remove(path(name))

@@ -24,7 +24,8 @@ inside apt-get install -y -qq /tmp/postino.deb
 [ -z "$(inside dpkg --verify postino)" ] || fail "installed files differ from their checksums"
 for file in man/man1/postino.1.gz man/man1/postino-account-add.1.gz bash-completion/completions/postino \
     zsh/vendor-completions/_postino fish/vendor_completions.d/postino.fish doc/postino/docs/install.md \
-    doc/postino/docs/README.md doc/postino/reference/README.md doc/postino/docs/pictures/webmail.png; do
+    doc/postino/docs/README.md doc/postino/reference/README.md doc/postino/docs/pictures/webmail.png \
+    postino/alerts.yaml; do
     [ -s "$root/usr/share/$file" ] || fail "/usr/share/$file is missing"
 done
 
