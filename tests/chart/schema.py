@@ -29,6 +29,7 @@ OWNED = {
 # Settings whose shape is not derived from their defaults. The binary checks the rest.
 SHAPES = {
     "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
+    "public.mx": {"type": ["string", "array"], "items": {"type": "string"}, "minItems": 1},
     "outbound.tls_policy": {"type": "object", "additionalProperties": {"type": "string"}},
     "queue.remote.destinations": {"type": "object", "additionalProperties": {
         "type": "object", "anyOf": [{"required": ["recipients"]}, {"required": ["mx"]}]}},

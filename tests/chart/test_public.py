@@ -21,6 +21,12 @@ VALUES: dict[str, Any] = {
 
 
 class Public(unittest.TestCase):
+    def test_several_mx_hosts_are_all_in_the_certificate(self) -> None:
+        hosts = ["mx1.example.org", "mx2.example.org"]
+        ingress = settings(chart.rendered({"config": {"public": {"mx": hosts}}}), "ingress")
+        self.assertEqual(ingress["public"]["mx"], hosts)
+        self.assertLessEqual(set(hosts), set(ingress["tls"]["names"]))
+
     def test_config_overrides_the_services_and_no_store_restarts(self) -> None:
         given = {"helo": "nat.example.org", "ports": {"imap": 0}}
         before, after = chart.rendered({}), chart.rendered({"config": {"public": given}})

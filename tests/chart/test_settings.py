@@ -7,8 +7,11 @@ import tempfile
 import tomllib
 import unittest
 
+import yaml
+
 import binary
 import chart
+from test_examples import EXAMPLES, argocd, example
 from test_upgrade import installed, upgrade
 
 KEEP = "helm.sh/resource-policy"
@@ -62,10 +65,21 @@ class Check(unittest.TestCase):
             self.assertEqual(refusing(results), list(chart.ROLES))
             self.assertIn(f"{section}.{key}", results["store"][1])
 
-    def test_every_set_of_values_passes(self):
-        for name in chart.SETS:
-            for role, (code, output) in check(chart.objects(chart.template(chart.values_of(name)))).items():
-                self.assertEqual((code, output[:3]), (0, "ok:"), f"{name}, {role}: {output}")
+    def test_a_probable_slip_is_only_a_warning(self):
+        results = check(chart.rendered({"config": {"recovery": {"period": "6m"}}}))
+        self.assertEqual(refusing(results), [])
+        self.assertRegex(results["store"][1], '^warning: store: recovery.period = "6m" .* 6 months')
+
+    def test_every_set_of_values_and_every_example_passes_without_a_slip(self):
+        rendered = {name: chart.objects(chart.template(chart.values_of(name))) for name in chart.SETS}
+        rendered |= {name: example(name, {}) for name in ("cloud", "eks", "k3s", "relay")}
+        rendered["provider"] = example("cloud", yaml.safe_load((EXAMPLES / "provider.yaml").read_text()))
+        rendered["argocd"] = chart.objects(chart.template(argocd()))
+        for name, objects in rendered.items():
+            for role, (code, output) in check(objects).items():
+                self.assertEqual(code, 0, f"{name}, {role}: {output}")
+                self.assertRegex(output, f"(?m)^ok: {role}: ", name)
+                self.assertNotIn("is usual", output, name)
 
     def test_variables_count_also_from_patches_and_secrets(self):
         bad = [{"name": "POSTINO__QUEUE__EXPIRY", "value": "soon"}]

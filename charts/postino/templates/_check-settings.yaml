@@ -30,7 +30,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   {{- include "postino.hookMetadata" (list . $name "check-settings" (dict
-        "helm.sh/hook" $events "helm.sh/hook-weight" "-1" "helm.sh/hook-output-log-policy" "hook-failed")) | nindent 2 }}
+        "helm.sh/hook" $events "helm.sh/hook-weight" "-1" "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed")) | nindent 2 }}
 spec:
   {{ include "postino.hookDeadline" $ }}
   restartPolicy: Never

@@ -76,6 +76,7 @@ labels:
 {{- /* An ingress controller has its own address too. */ -}}
 {{- if and (eq $name "web") (include "postino.web.proxied" $) }}{{- $apart = true }}{{- end -}}
 {{- $given := get ($.Values.config.public | default dict) (ternary "mx" $name (eq $name "smtp")) -}}
+{{- if kindIs "slice" $given }}{{- $given = first $given }}{{- end -}}
 {{- $given | default $service.hostname | default (ternary (printf "%s.%s" $name $.Values.hostname) $.Values.hostname $apart) -}}
 {{- end -}}
 
@@ -85,6 +86,8 @@ labels:
 {{- range $name, $service := .Values.services -}}
 {{- if $service.enabled }}{{- $hosts = append $hosts (include "postino.host" (list $ $name)) }}{{- end -}}
 {{- end -}}
+{{- $mx := (.Values.config.public | default dict).mx -}}
+{{- if and (kindIs "slice" $mx) .Values.services.smtp.enabled }}{{- $hosts = concat $hosts $mx }}{{- end -}}
 {{- /* ACME adds the names of the hosted domains by itself. */ -}}
 {{- if not .Values.tls.acme }}{{- $hosts = concat $hosts (include "postino.web.hosts" . | fromJsonArray) }}{{- end -}}
 {{- $hosts | uniq | toJson -}}

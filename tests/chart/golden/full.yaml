@@ -6967,13 +6967,18 @@ data:
     submission_hostname = "mail.example.org"
   check-settings.sh: |
     #!/usr/bin/env bash
-    # Fails if a role would not start with ROLE.toml, which is beside this script.
+    # Fails if a role would not start with ROLE.toml, which is beside this script. Warnings are only printed.
     # usage: check-settings.sh ROLE [PREFIX…]
     # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
     set -uo pipefail
     role=$1
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
-        echo "ok: $role: $answer"
+        while IFS= read -r line; do
+            case $line in
+                "postino: warning:"*) echo "warning: $role:${line#*warning:}" ;;
+                *) echo "ok: $role: $line" ;;
+            esac
+        done <<<"$answer"
         exit 0
     fi
     for prefix in "${@:2}"; do
@@ -7589,7 +7594,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "-1"
     openshift.io/required-scc: restricted-v2
 spec:
