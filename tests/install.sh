@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs Postino as an operator would, outside the checkout, and delivers a message with each installation.
-# usage: install.sh [deb] [cargo] [image]      default: all three. Needs root, except for "cargo".
+# usage: install.sh [deb] [hosts] [cargo] [image]      default: all four. Needs root, except for "cargo".
 #   deb     builds the package from $POSTINO_BIN (unset: it is built), and installs, runs, upgrades and purges it
 #           in a Debian root made by debootstrap
+#   hosts   follows "Several machines" of deploy/docs/scale.md with that package, on four such roots
 #   cargo   cargo install --locked --git, from the last commit of this repository
 #   image   builds deploy/Dockerfile with buildah on a debootstrap base, with this machine's Rust toolchain
 # "cargo" and "image" compile everything, which takes about an hour each on two cores. To reuse compiled
@@ -15,15 +16,18 @@ debian=${POSTINO_DEBIAN:-${HOME:-/tmp}/.cache/postino-debian}
 # shellcheck source=tests/install/mail.sh
 . "$top/tests/install/mail.sh"
 
-[ $# -gt 0 ] || set -- deb cargo image
+[ $# -gt 0 ] || set -- deb hosts cargo image
 for part; do
     case $part in
-        deb | image) [ "$(id -u)" -eq 0 ] || fail "$part needs root" ;;
+        deb | hosts | image) [ "$(id -u)" -eq 0 ] || fail "$part needs root" ;;
         cargo) ;;
         *) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2 ;;
     esac
 done
-"$top/deploy/packages.sh" install
+# "hosts" builds no image, so it installs nothing on a machine that has its tools.
+if [[ $* != hosts ]] || ! hash debootstrap ip curl openssl python3 2>/dev/null; then
+    "$top/deploy/packages.sh" install
+fi
 
 scratch=$(mktemp -d)
 # cargo gives a crate the same files in the target directory whichever checkout it comes from, and assumes that git
@@ -71,6 +75,14 @@ test_deb() {
     cp -a "$debian" "$scratch/root"
     cp "$package" "$scratch/root/tmp/postino.deb"
     isolated package.sh "$scratch/root"
+}
+
+test_hosts() {
+    local package
+    package=$("$top/deploy/deb.sh" --output "$scratch")
+    bootstrap
+    mkdir "$scratch/hosts"
+    isolated hosts.sh "$debian" "$package" "$scratch/hosts"
 }
 
 test_cargo() {
@@ -132,6 +144,7 @@ test_image() {
 for part; do
     case $part in
         deb) test_deb ;;
+        hosts) test_hosts ;;
         cargo) test_cargo ;;
         image) test_image ;;
     esac

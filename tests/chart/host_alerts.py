@@ -4,9 +4,8 @@ import re
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 import chart
+import yaml
 
 PATH = Path(chart.TOP, "deploy/alerts.yaml")
 HEAD = """\

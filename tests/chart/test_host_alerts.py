@@ -4,10 +4,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import yaml
-
 import chart
 import host_alerts
+import yaml
 from test_monitoring import PROMTOOL, promtool, write
 
 HOSTS = ["10.0.0.1:2080", "10.0.0.2:2080", "10.0.0.3:2080"]

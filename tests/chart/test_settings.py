@@ -7,10 +7,9 @@ import tempfile
 import tomllib
 import unittest
 
-import yaml
-
 import binary
 import chart
+import yaml
 from test_examples import EXAMPLES, argocd, example
 from test_upgrade import installed, upgrade
 

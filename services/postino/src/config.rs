@@ -107,16 +107,13 @@ pub(crate) struct Config {
     pub(crate) grpc: GrpcConfig,
     pub(crate) telemetry: Section<TelemetryConfig, TelemetryAdded>,
     pub(crate) telemetry_reads: TelemetryReadsConfig,
+    /// A warning for each time or size whose unit is probably a mistake. It is no setting, so it has a
+    /// visibility that `docs` passes over.
     #[serde(skip)]
-    slips: Vec<String>,
+    pub(super) slips: Vec<String>,
 }
 
 impl Config {
-    /// A warning for each time or size whose unit is probably a mistake.
-    pub(crate) fn slips(&self) -> &[String] {
-        &self.slips
-    }
-
     /// The settings of all layers: file, environment, `--set`, and the flags that have a name of
     /// their own, which win.
     pub(crate) fn load(arguments: &RunArgs) -> Result<Self> {

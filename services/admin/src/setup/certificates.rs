@@ -68,7 +68,8 @@ fn of_reports<'a>(
     for PublicListener { name, host, .. } in listeners {
         // "imap" and "imaps" have one host, and either may be off.
         let is_same = |other: &String| other.trim_end_matches('s') == name.trim_end_matches('s');
-        let mut serving = Vec::from_iter(reports.iter().filter(|it| it.listeners.iter().any(is_same)));
+        let mut serving =
+            Vec::from_iter(reports.iter().filter(|it| it.listeners.iter().any(is_same)));
         // One MX host is not asked for the name of another.
         let is_one_of_several = mx.len() > 1 && mx.contains(host.as_str());
         if is_one_of_several {
@@ -162,7 +163,10 @@ mod tests {
         ] {
             let reports = [named("a.test", "a.test"), second];
             let (found, _) = of_reports(&reports, &[], &listeners, SystemTime::UNIX_EPOCH);
-            assert_eq!(Vec::from_iter(found.iter().map(|it| it.state)), [Good, state]);
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|it| it.state)),
+                [Good, state]
+            );
         }
     }
 
