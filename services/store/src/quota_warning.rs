@@ -25,7 +25,7 @@ use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow, Standing};
-use postino_store_state::model::{Rows, documents};
+use postino_store_state::model::{Rows, documents, mailbox};
 use postino_types::{EmailAddress, QueueId, ShardId};
 use prost::Message as _;
 use tokio::time::{Instant, sleep_until};
@@ -171,6 +171,13 @@ struct Due {
     threshold: u32,
 }
 
+/// Whether the old server may still issue INBOX's next UID. If a warning took it, the next import would have to
+/// change the UIDVALIDITY. The first delivery ends this state, and makes the account due again.
+fn has_only_imported_uids(rows: &impl Rows, space: Space, id: u64) -> Result<bool, DbError> {
+    let inbox = mailbox::find(rows, space, id, mailbox::INBOX)?;
+    Ok(inbox.is_some_and(|row| row.import.is_some_and(|it| it.uid_next == row.uid_next)))
+}
+
 fn due(rows: &impl Rows, space: Space, id: u64, warn_at: &[u32]) -> Result<Option<Due>, DbError> {
     let Standing::Here(row) = account::standing(rows, space, id)? else {
         return Ok(None);
@@ -179,6 +186,12 @@ fn due(rows: &impl Rows, space: Space, id: u64, warn_at: &[u32]) -> Result<Optio
     let document = document.unwrap_or_default();
     let last = QuotaWarning::decode(document.value).unwrap_or_default();
     let threshold = threshold(warn_at, last.percent, percent(&row));
+    if threshold > last.percent
+        && last.pending.is_empty()
+        && has_only_imported_uids(rows, space, id)?
+    {
+        return Ok(None);
+    }
     let is_due = threshold != last.percent || !last.pending.is_empty();
     Ok(is_due.then_some(Due {
         account: id,

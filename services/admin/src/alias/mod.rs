@@ -35,7 +35,7 @@ pub enum Action {
     List,
     /// Remove an alias.
     Remove { address: String },
-    /// Add aliases, forwarding and domain aliases from a Postfix virtual or aliases file, or from CSV.
+    /// Add aliases, forwarding and domain aliases from Postfix virtual or aliases files, or from CSV.
     Import(AliasImportArgs),
     /// Add or remove single targets of an alias.
     Member {

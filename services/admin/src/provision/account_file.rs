@@ -1,17 +1,20 @@
 //! Compares the accounts of a file with the directory, and keeps generated passwords.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use postino_client::credential::GivenPassword;
+use postino_proto::store::v1::AccountEntry;
 use postino_roster::{Account, AccountKind, generate_password, password_list, waiting_warning};
 use postino_types::Secret;
 
-use super::change::{Profile, Step};
-use super::inventory::Inventory;
+use super::change::{Origin, Profile, Step};
+use super::existing::{self, Password};
+use super::inventory::{Inventory, domain_of};
+use super::mappings::Mappings;
 use super::report::Report;
 use crate::AdminError;
 use crate::account::password;
@@ -23,26 +26,38 @@ pub(super) struct Plan {
     pub(super) generated: Vec<(String, Secret)>,
 }
 
-/// Accounts that cannot be added go into the report. An existing one only gains a missing display name.
+/// Accounts that cannot be added go into the report. An existing one only gains a missing display name, unless
+/// the file is mirrored onto the domains in `mirrored`.
 pub(super) fn plan(
     accounts: Vec<Account>,
     inventory: &Inventory,
+    passwords: &HashMap<String, Password>,
+    mirrored: Option<&Mappings>,
     report: &mut Report,
 ) -> Result<Plan, AdminError> {
     let (mut plan, mut waiting) = (Plan::default(), BTreeMap::new());
     for account in accounts {
         let (line, address) = (account.line, account.address.to_string());
-        if let Some(reason) = conflict(&account, inventory) {
+        let key = account.address.folded();
+        if let Some(reason) = conflict(&account, inventory, mirrored) {
             report.skip(line, reason);
             continue;
         }
-        if let Some(old) = inventory.accounts.get(&account.address.folded()) {
-            match old.name.is_empty() && !account.name.is_empty() {
-                true => plan.steps.push(Step::name(line, address, account.name)),
-                false => report.skip(line, format!("{address} exists already and stays as it is")),
-            }
+        if let Some(old) = inventory.accounts.get(&key) {
+            let password = passwords.get(&key).copied();
+            plan.steps.extend(match mirrored {
+                Some(stored) => {
+                    let protection = existing::protection(&key, stored, inventory);
+                    existing::mirror(account, old, password, protection, report)
+                }
+                None => Vec::from_iter(keep(account, old, password, report)),
+            });
             continue;
         }
+        let alias = mirrored
+            .and_then(|it| it.all.get(&key))
+            .filter(|it| !it.account);
+        plan.steps.extend(alias.map(|old| Step::removal(line, old)));
         if let Some(GivenPassword::Plain(plain)) = &account.password
             && let Some(warning) = password::weakness(plain, &address)
         {
@@ -63,6 +78,12 @@ pub(super) fn plan(
             name: account.name,
             room: account.kind == AccountKind::Room,
             password,
+            origin: match account.disabled {
+                // A store that cannot look names up may be too old for an `import_id`.
+                _ if is_generated || inventory.is_listed => Origin::Other,
+                true => Origin::DisablingFile,
+                false => Origin::File,
+            },
         };
         let mut step = Step::account(line, address, profile, account.quota, account.disabled);
         if is_generated {
@@ -77,7 +98,37 @@ pub(super) fn plan(
     Ok(plan)
 }
 
-fn conflict(account: &Account, inventory: &Inventory) -> Option<String> {
+/// Reports an existing account, or gives it the display name that it lacks.
+fn keep(
+    account: Account,
+    old: &AccountEntry,
+    password: Option<Password>,
+    report: &mut Report,
+) -> Option<Step> {
+    let (line, address) = (account.line, account.address.to_string());
+    let differs = password.filter(|it| it.differs).map(|it| {
+        let next = match it.origin {
+            Origin::Other => "it does not come from an import, and stays",
+            _ => "--mirror takes the file's",
+        };
+        format!("{address} exists already, and its password differs; {next}")
+    });
+    if !old.name.is_empty() || account.name.is_empty() {
+        let why = differs.unwrap_or_else(|| format!("{address} exists already and stays as it is"));
+        report.skip(line, why);
+        return None;
+    }
+    if let Some(why) = differs {
+        report.warn(line, why);
+    }
+    Some(Step::name(line, address, account.name))
+}
+
+fn conflict(
+    account: &Account,
+    inventory: &Inventory,
+    mirrored: Option<&Mappings>,
+) -> Option<String> {
     let (address, key) = (&account.address, account.address.folded());
     let (shared, room) = (
         account.kind != AccountKind::User,
@@ -90,11 +141,17 @@ fn conflict(account: &Account, inventory: &Inventory) -> Option<String> {
             if room { "room" } else { "shared" }
         )),
         // An account is added first and disabled afterwards, so an interruption can leave it enabled.
-        Some(old) if account.disabled && !old.disabled => Some(format!(
+        Some(old) if account.disabled && !old.disabled && mirrored.is_none() => Some(format!(
             "{address} exists already and is enabled, but the file marks it as disabled; \
              postino account disable {address} disables it"
         )),
-        None if inventory.aliases.contains_key(&key) => Some(format!("{address} is an alias")),
+        None if inventory.aliases.contains_key(&key) => {
+            match mirrored.filter(|it| !it.partial.contains(domain_of(&key))) {
+                Some(stored) => (stored.protection(&key, inventory))
+                    .map(|why| format!("{address} is an alias, and stays: {why}")),
+                None => Some(format!("{address} is an alias")),
+            }
+        }
         _ => None,
     }
 }
@@ -132,7 +189,14 @@ mod tests {
             let file = read_accounts(text.as_bytes(), &options, &|_| true).unwrap();
             let inventory = Inventory::with_accounts(&["old"]);
             let mut report = Report::new("accounts", true);
-            let plan = plan(file.accounts, &inventory, &mut report).unwrap();
+            let plan = plan(
+                file.accounts,
+                &inventory,
+                &HashMap::new(),
+                None,
+                &mut report,
+            )
+            .unwrap();
             assert!(plan.steps.is_empty() && plan.generated.is_empty());
             report.skipped.remove(0).reason
         };

@@ -1,5 +1,6 @@
 //! Turns the entries of an alias file into aliases, forwarding and domain aliases.
 
+pub(super) mod leftovers;
 pub(super) mod names;
 pub(super) mod recipients;
 
@@ -104,10 +105,8 @@ fn first_of_each_name<'a>(
         let name = qualified(&entry.name, domain).unwrap_or_else(|| entry.name.clone());
         let first = *first_lines.entry(key(&name)).or_insert(entry.line);
         if first != entry.line {
-            report.skip(
-                entry.line,
-                format!("{} is already in line {first}", entry.name),
-            );
+            let why = format!("{} is already in {}", entry.name, report.place(first));
+            report.skip(entry.line, why);
         }
         first == entry.line
     };

@@ -1,15 +1,16 @@
 //! Planned changes, and the calls that carry them out.
 
 mod bulk;
+mod login;
 mod profile;
 
 use futures::StreamExt as _;
 use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
-    AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, ChangeAliasRequest,
-    ChangeGroupRequest, ImportDkimKeyRequest, SetAccountNameRequest, SetDisabledRequest,
-    SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
+    AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, AddressMapping, ChangeAliasRequest,
+    ChangeGroupRequest, ImportDkimKeyRequest, RemoveAliasRequest, SetAccountNameRequest,
+    SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::admin::v1::{SetSendOnlyRequest, SetSplitRequest};
 use postino_proto::groups::MAX_CHANGES;
@@ -23,6 +24,7 @@ use crate::account::{limits, password};
 use crate::domain::dkim;
 use crate::progress::{Progress, Unit};
 use crate::{AdminError, is_new};
+pub(super) use login::{Login, Origin};
 pub(super) use profile::Profile;
 
 /// Steps in flight. Many calls spend a second waiting for caches to expire.
@@ -53,6 +55,7 @@ pub(super) enum Change {
         password: Option<GivenPassword>,
         quota: Option<Quota>,
     },
+    Login(Login),
     /// Of an account.
     Limits(SendingLimit),
     /// The display name of an existing account.
@@ -66,11 +69,13 @@ pub(super) enum Change {
     Alias {
         targets: Vec<String>,
     },
+    RemoveAlias,
     /// Of an alias that keeps gone targets.
     Members {
         add: Vec<String>,
         remove: Vec<String>,
     },
+    /// No target ends the forwarding.
     Forward {
         targets: Vec<String>,
         no_copy: bool,
@@ -171,13 +176,36 @@ impl Step {
         }
     }
 
+    /// Removes an alias, or ends an account's forwarding.
+    pub(super) fn removal(line: u64, old: &AddressMapping) -> Self {
+        let (kind, change) = match old.account {
+            true => (
+                "forwarding",
+                Change::Forward {
+                    targets: Vec::new(),
+                    no_copy: false,
+                },
+            ),
+            false => ("alias", Change::RemoveAlias),
+        };
+        Self {
+            line,
+            name: old.address.clone(),
+            change,
+            outcome: Outcome::Removed,
+            subject: format!("{kind} {} -> {}", old.address, old.targets.join(", ")),
+        }
+    }
+
     /// Steps of a later stage depend on those of an earlier one.
     fn stage(&self) -> u8 {
         match self.change {
-            Change::Domain => 0,
+            // A removal sets aside the targets that lead to the alias, so it comes before they are written.
+            Change::Domain | Change::RemoveAlias => 0,
             Change::Split | Change::ImportKey(_) | Change::GenerateKey => 1,
             Change::Account { .. }
             | Change::Update { .. }
+            | Change::Login(_)
             | Change::DomainAlias { .. }
             | Change::Name(_)
             | Change::Group { .. } => 2,
@@ -351,7 +379,7 @@ impl Writer<'_> {
                     let turn = self.hashing.acquire().await;
                     let request = SetPasswordRequest {
                         address: address.clone(),
-                        credential: Some(self.credential(password).await?),
+                        credential: Some(self.credential(password, Origin::Other).await?),
                         revoke_app_passwords: false,
                     };
                     drop(turn);
@@ -359,6 +387,13 @@ impl Writer<'_> {
                 }
                 self.set_quota(&address, *quota).await?;
             }
+            Change::Login(login) => self.change_login(&address, login).await?,
+            Change::RemoveAlias => match admin.remove_alias(RemoveAliasRequest { address }).await {
+                Err(error) if error.code() != Some(tonic::Code::NotFound) => {
+                    return Err(error.into());
+                }
+                _ => {}
+            },
             Change::Limits(limit) => limits::set(admin, address, *limit).await?,
             Change::Alias { targets } => {
                 let targets = targets.clone();
@@ -414,14 +449,22 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn credential(&self, password: &GivenPassword) -> Result<Credential, AdminError> {
+    async fn credential(
+        &self,
+        password: &GivenPassword,
+        origin: Origin,
+    ) -> Result<Credential, AdminError> {
         // Such a node would store the hash, and then fail each login.
         if self.is_old_release && matches!(password, GivenPassword::Hashed(_)) {
             let why = "an imported hash needs feature level 8; finish the upgrade first";
             return Err(AdminError::Input(why.to_owned()));
         }
         let (password, params) = (password.clone(), self.params.clone());
-        let made = postino_task::blocking(move || password.credential(&params)).await;
+        let made = postino_task::blocking(move || match origin {
+            Origin::Other => password.credential(&params),
+            _ => password.file_credential(&params, origin == Origin::DisablingFile),
+        });
+        let made = made.await;
         Ok(made.map_err(|error| AdminError::Input(error.to_string()))??)
     }
 }

@@ -3,7 +3,7 @@
 
 use postino_client::credential::GivenPassword;
 
-use super::change::{Change, Step};
+use super::change::{Change, Login, Step};
 use crate::AdminError;
 use crate::target::Target;
 use crate::upgrade::require_level;
@@ -14,7 +14,9 @@ const BCRYPT_SHA256: u32 = 13;
 fn has_bcrypt_sha256(step: &Step) -> bool {
     let password = match &step.change {
         Change::Account { profile, .. } => profile.password.as_ref(),
-        Change::Update { password, .. } => password.as_ref(),
+        Change::Update { password, .. } | Change::Login(Login { password, .. }) => {
+            password.as_ref()
+        }
         _ => None,
     };
     password.is_some_and(GivenPassword::is_bcrypt_sha256)

@@ -116,7 +116,7 @@ impl Inventory {
     }
 
     /// The keys at which routing looks for an address.
-    fn candidates(&self, address: &EmailAddress) -> Vec<String> {
+    pub(super) fn candidates(&self, address: &EmailAddress) -> Vec<String> {
         let (local, domain) = (address.local(), address.domain().as_str());
         let base = local.split_tag().0.to_ascii_lowercase();
         let main = self.domain_aliases.get(domain).map(String::as_str);
@@ -215,6 +215,12 @@ impl Inventory {
         }
     }
 
+    /// Whether a key is an account of a split domain that gets its mail here.
+    pub(super) fn is_switched(&self, key: &str) -> bool {
+        let account = self.accounts.get(key);
+        self.split.contains(domain_of(key)) && account.is_some_and(|it| !crate::split::waits(it))
+    }
+
     pub(super) fn hosts(&self, domain: &Domain) -> bool {
         self.domains.contains(domain.as_str())
     }
@@ -248,7 +254,7 @@ async fn find_all(
     }
 }
 
-fn domain_of(key: &str) -> &str {
+pub(super) fn domain_of(key: &str) -> &str {
     key.rsplit_once('@').map_or("", |(_, domain)| domain)
 }
 

@@ -4,17 +4,21 @@
 //! then carried out, unless it is a dry run, and one report is printed.
 
 mod account_file;
+mod alias_files;
 mod alias_plan;
 mod apply;
 mod change;
+mod existing;
 mod hash_level;
 mod inventory;
 mod manifest;
+mod mappings;
+mod mirror;
 mod report;
 mod rules;
 
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
@@ -26,10 +30,13 @@ use postino_types::Domain;
 
 use crate::AdminError;
 use crate::target::Target;
+use alias_files::AliasFiles;
+use alias_plan::leftovers::Named;
 pub use apply::{ApplyArgs, apply};
 use inventory::{Inventory, LOOKUPS_AT_ONCE};
+use mappings::{Extent, Mappings};
 pub(crate) use postino_roster::Quota;
-use report::Report;
+use report::{Outcome, Report};
 
 /// The arguments of `postino account import`.
 #[derive(Debug, Args)]
@@ -51,6 +58,13 @@ pub struct AccountImportArgs {
     /// its owner can read.
     #[arg(long, value_name = "FILE")]
     generate_passwords: Option<PathBuf>,
+    /// Give existing accounts the file's passwords, quotas and names, and disable the locked ones. Passwords
+    /// that were set in Postino stay, and no account is removed.
+    #[arg(long)]
+    mirror: bool,
+    /// Do not ask before an account replaces an alias.
+    #[arg(long, requires = "mirror")]
+    yes: bool,
     /// Print the report and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -59,8 +73,16 @@ pub struct AccountImportArgs {
 /// The arguments of `postino alias import`.
 #[derive(Debug, Args)]
 pub struct AliasImportArgs {
-    /// A Postfix virtual table, an aliases file or a CSV file; detected by content. "-" reads standard input.
-    file: PathBuf,
+    /// Postfix virtual tables, aliases files or CSV files; detected by content. The first entry for a name
+    /// applies. "-" reads standard input.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Also remove the aliases and forwarding that the files lack, in the domains of their entries' names.
+    #[arg(long)]
+    mirror: bool,
+    /// Do not ask before the removals, and allow any number of them.
+    #[arg(long, requires = "mirror")]
+    yes: bool,
     /// The domain of names that have none (myorigin in Postfix), and of addresses at localhost.
     #[arg(long)]
     domain: Option<Domain>,
@@ -135,14 +157,58 @@ pub(crate) async fn import_accounts(
     options.columns = arguments.columns;
     options.generate_passwords = arguments.generate_passwords.is_some();
     options.unlabelled_passwords = !options.generate_passwords;
+    options.locked_accounts = arguments.mirror;
     let file = read_accounts(target, &bytes, &options, &mut inventory).await?;
     let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
     report.add_notes(&file.notes);
-    let keys = file.accounts.iter().map(|it| it.address.folded());
-    inventory.load_addresses(target, keys).await?;
-    let mut plan = account_file::plan(file.accounts, &inventory, &mut report)?;
+    let keys: HashSet<String> = file.accounts.iter().map(|it| it.address.folded()).collect();
+    inventory
+        .load_addresses(target, keys.iter().cloned())
+        .await?;
+    let mut mirrored = None;
+    if arguments.mirror {
+        let checked = postino_roster::check_line_end(&bytes);
+        checked.map_err(|problem| mirror::refusal(&arguments.file, &problem))?;
+        if keys.is_empty() && report.skipped.is_empty() {
+            return Err(mirror::empty(&arguments.file));
+        }
+        let domains: BTreeSet<String> = keys
+            .iter()
+            .map(|it| inventory::domain_of(it).to_owned())
+            .collect();
+        let extent = Extent {
+            all_accounts: true,
+            pages: pages_for(keys.len()),
+        };
+        let stored = Mappings::load(admin, &domains, extent)
+            .await
+            .map_err(mirror::failed)?;
+        existing::name_missing(&keys, &stored, &mut report);
+        mirror::name_other_domains(admin, &domains, &mut report).await?;
+        mirrored = Some(stored);
+    }
+    let passwords = match existing::passwords(admin, &file.accounts, &inventory).await {
+        Err(error) if !arguments.mirror => {
+            if !error.is_unknown_method() {
+                report.warn(0, format!("the passwords were not compared: {error}"));
+            }
+            HashMap::new()
+        }
+        passwords => passwords.map_err(mirror::failed)?,
+    };
+    let mirrored = mirrored.as_ref();
+    let mut plan =
+        account_file::plan(file.accounts, &inventory, &passwords, mirrored, &mut report)?;
+    let mut withheld = HashSet::new();
     for (line, why) in hash_level::withhold(target, &mut plan.steps).await? {
+        withheld.insert(line);
         report.skip(line, why);
+    }
+    // An alias stays if the account that would replace it is withheld.
+    plan.steps
+        .retain(|it| it.outcome != Outcome::Removed || !withheld.contains(&it.line));
+    if !arguments.dry_run && !arguments.yes {
+        mirror::confirm_removals(target, &plan.steps, usize::MAX)?;
     }
     let is_needed = !arguments.dry_run && !plan.generated.is_empty();
     if let Some(path) = arguments.generate_passwords.filter(|_| is_needed) {
@@ -161,26 +227,73 @@ pub(crate) async fn import_aliases(
 ) -> Result<(), AdminError> {
     let (admin, json) = (&target.admin()?, target.json);
     let mut report = Report::new("entries", arguments.dry_run);
-    let file = postino_roster::read_aliases(&read(&arguments.file)?, &arguments.columns);
-    let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
-    report.add_notes(&file.notes);
-    let (entries, domain) = (file.entries, arguments.domain.as_ref());
+    let (domain, is_mirror) = (arguments.domain.as_ref(), arguments.mirror);
+    let mut files = AliasFiles::read(&arguments.files, &arguments.columns, is_mirror, &mut report)?;
     let mut inventory = Inventory::default();
-    alias_plan::names::load(target, &entries, domain, &mut inventory).await?;
-    let entries = alias_plan::recipients::checked(entries, domain, &inventory, &mut report);
+    inventory
+        .load_domains(target, files.domains(domain))
+        .await?;
+    files.find_catch_alls(&inventory);
+    alias_plan::names::load(target, &files.entries, domain, &mut inventory).await?;
+    let named = Named::of(&files, domain, &inventory);
+    let hosted = named
+        .domains
+        .iter()
+        .filter(|it| inventory.domains.contains(*it));
+    let hosted = BTreeSet::from_iter(hosted.cloned());
+    let extent = Extent {
+        all_accounts: false,
+        pages: if is_mirror {
+            usize::MAX
+        } else {
+            pages_for(files.entries.len())
+        },
+    };
+    let stored = match Mappings::load(admin, &hosted, extent).await {
+        Err(error) if error.is_unknown_method() && !is_mirror => Mappings::default(),
+        stored => stored.map_err(mirror::failed)?,
+    };
+    let mut entries =
+        alias_plan::recipients::checked(files.entries, domain, &inventory, &mut report);
     let accounts = alias_plan::forwarding_accounts(&entries, domain, &inventory);
     let lookups = accounts.into_iter().map(|address| async move {
         let request = GetForwardRequest {
             address: address.clone(),
         };
         // An account whose forwarding cannot be read fails later, with its line number.
-        Some((address, admin.get_forward(request).await.ok()?.forward?))
+        (
+            address,
+            admin.get_forward(request).await.unwrap_or_default(),
+        )
     });
     let mut forwards = futures::stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
-    while let Some(found) = forwards.next().await {
-        inventory.forwards.extend(found);
+    while let Some((address, found)) = forwards.next().await {
+        if !found.gone_targets.is_empty() {
+            inventory
+                .gone_targets
+                .insert(address.clone(), found.gone_targets);
+        }
+        inventory
+            .forwards
+            .extend(found.forward.map(|it| (address, it)));
     }
-    let steps = alias_plan::plan(&entries, domain, &inventory, &mut report);
+    let steps = if is_mirror {
+        let removals = named.removals(&mut entries, &stored, &mut inventory, &mut report);
+        let steps = alias_plan::plan(&entries, domain, &inventory, &mut report);
+        mirror::name_other_domains(admin, &named.domains, &mut report).await?;
+        named.join(removals, steps, &inventory, &mut report)
+    } else {
+        named.warn(&stored, &inventory, &mut report);
+        alias_plan::plan(&entries, domain, &inventory, &mut report)
+    };
+    if !arguments.dry_run && !arguments.yes {
+        mirror::confirm_removals(target, &steps, stored.all.len())?;
+    }
     change::carry_out(admin, &inventory, steps, &mut report).await?;
     report.print(json)
+}
+
+/// The pages of a domain's mappings that a file with this many entries justifies.
+fn pages_for(entries: usize) -> usize {
+    2 + entries / 1000
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use postino_roster::Notes;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{AdminError, output};
 
@@ -18,9 +18,10 @@ pub(super) enum Outcome {
     Added,
     Changed,
     Unchanged,
+    Removed,
 }
 
-/// An entry that is in place.
+/// An entry that is in place, or was removed.
 #[derive(Debug, Serialize)]
 pub(super) struct Item {
     pub(super) line: u64,
@@ -52,6 +53,9 @@ pub(super) struct Report {
     pub(super) unfinished: usize,
     /// Where generated passwords were written.
     pub(super) password_file: Option<PathBuf>,
+    /// Each of several files, with the number of lines before it. Lines are numbered through all files, and
+    /// line 0 is in none.
+    pub(super) files: Vec<(String, u64)>,
 }
 
 impl Report {
@@ -64,6 +68,7 @@ impl Report {
             warnings: Vec::new(),
             unfinished: 0,
             password_file: None,
+            files: Vec::new(),
         }
     }
 
@@ -105,6 +110,33 @@ impl Report {
         }
     }
 
+    /// The file of a line, if there are several, and the line's number in it.
+    fn locate(&self, line: u64) -> (Option<&str>, u64) {
+        match self.files.iter().rfind(|(_, before)| *before < line) {
+            Some((file, before)) => (Some(file), line - before),
+            None => (None, line),
+        }
+    }
+
+    /// A line as messages name it.
+    pub(super) fn place(&self, line: u64) -> String {
+        match self.locate(line) {
+            (Some(file), line) => format!("line {line} of {file}"),
+            (None, line) => format!("line {line}"),
+        }
+    }
+
+    /// Items or notes as JSON, with each line's number in its own file.
+    fn located(&self, list: &impl Serialize) -> Value {
+        let mut list = json!(list);
+        for one in list.as_array_mut().into_iter().flatten() {
+            if let (Some(file), line) = self.locate(one["line"].as_u64().unwrap_or(0)) {
+                (one["file"], one["line"]) = (json!(file), json!(line));
+            }
+        }
+        list
+    }
+
     fn count(&self, outcome: Outcome) -> usize {
         self.items
             .iter()
@@ -118,6 +150,8 @@ impl Report {
             (Outcome::Added, true) => "would add",
             (Outcome::Changed, false) => "changed",
             (Outcome::Changed, true) => "would change",
+            (Outcome::Removed, false) => "removed",
+            (Outcome::Removed, true) => "would remove",
             (Outcome::Unchanged, _) => "unchanged",
         }
     }
@@ -132,6 +166,7 @@ impl Report {
         let mut summary = format!("{verb} {added} {noun}");
         for (word, count) in [
             (self.verb(Outcome::Changed), self.count(Outcome::Changed)),
+            (self.verb(Outcome::Removed), self.count(Outcome::Removed)),
             ("unchanged", self.count(Outcome::Unchanged)),
             ("skipped", self.skipped.len()),
             ("unfinished", self.unfinished),
@@ -159,9 +194,10 @@ impl Report {
             "changed": self.count(Outcome::Changed),
             "unchanged": self.count(Outcome::Unchanged),
             "unfinished": self.unfinished,
-            "items": self.items,
-            "skipped": self.skipped,
-            "warnings": self.warnings,
+            "removed": self.count(Outcome::Removed),
+            "items": self.located(&self.items),
+            "skipped": self.located(&self.skipped),
+            "warnings": self.located(&self.warnings),
         });
         let password_file = self.password_file.as_ref().map(|it| it.to_string_lossy());
         if let Some(file) = &password_file {
@@ -179,8 +215,14 @@ impl Report {
         }
         for (kind, notes) in [("warning", &self.warnings), ("skipped", &self.skipped)] {
             for Note { line, reason } in notes {
-                let reason = output::harmless(reason);
-                output::aside(&format_args!("postino: {kind}: line {line}: {reason}"));
+                let text = match line {
+                    0 => reason.clone(),
+                    _ => format!("{}: {reason}", self.place(*line)),
+                };
+                output::aside(&format_args!(
+                    "postino: {kind}: {}",
+                    output::harmless(&text)
+                ));
             }
         }
         output::done(json, &self.summary(), &result);

@@ -7,6 +7,8 @@ use postino_proto::store::v1::AccountEntry;
 pub(super) enum Server {
     Exchange,
     Postfix,
+    /// A virtual table that keeps Postfix from forwarding the accounts' mail too.
+    PostfixVirtual,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +22,7 @@ impl Server {
         match self {
             Self::Exchange => "exchange",
             Self::Postfix => "postfix",
+            Self::PostfixVirtual => "postfix_virtual",
         }
     }
 
@@ -31,6 +34,12 @@ impl Server {
             }
             (Self::Postfix, Direction::Back) => {
                 "Postfix: remove these lines from transport_maps, and run postmap"
+            }
+            (Self::PostfixVirtual, Direction::Over) => {
+                "Postfix: add these lines to the first table in virtual_alias_maps, and run postmap"
+            }
+            (Self::PostfixVirtual, Direction::Back) => {
+                "Postfix: remove these lines from the first table in virtual_alias_maps, and run postmap"
             }
         }
     }
@@ -66,6 +75,9 @@ impl Mailbox {
         let target = match (server, direction) {
             (Server::Postfix, _) => {
                 return Some(format!("{} smtp:[{}]", table_key(&self.address), self.host));
+            }
+            (Server::PostfixVirtual, _) => {
+                return Some(format!("{0} {0}", table_key(&self.address)));
             }
             (Server::Exchange, Direction::Over) => quoted(self.routing_address.as_ref()?),
             (Server::Exchange, Direction::Back) => "$null".to_owned(),
@@ -126,6 +138,7 @@ mod tests {
         let mailbox = Mailbox::new(&entry, "mx.a.test", Some("in.a.test"));
         let line = |server| mailbox.line(server, Direction::Over).unwrap();
         assert_eq!(line(Server::Postfix), "old@a.test smtp:[mx.a.test]");
+        assert_eq!(line(Server::PostfixVirtual), "old@a.test old@a.test");
         assert_eq!(
             line(Server::Exchange),
             "Set-Mailbox -Identity 'old@a.test' -ForwardingSmtpAddress 'new@in.a.test' \

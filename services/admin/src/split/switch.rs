@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 
 use clap::Args;
+use futures::StreamExt as _;
 use postino_client::AdminClient;
-use postino_proto::admin::v1::SwitchAccountsRequest;
+use postino_proto::admin::v1::{GetForwardRequest, SwitchAccountsRequest};
 use postino_proto::split::MAX_SWITCHED;
 use postino_proto::store::v1::AccountEntry;
 use postino_types::{Domain, EmailAddress};
@@ -17,6 +18,7 @@ use crate::target::Target;
 use crate::{AdminError, address_file, details, output, pages};
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
+const LOOKUPS_AT_ONCE: usize = 16;
 
 /// The arguments of `postino account switch`.
 #[derive(Debug, Args)]
@@ -46,6 +48,10 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
     let (mut changed, mut unchanged) = (Vec::new(), Vec::new());
     let (mut mailboxes, mut warnings) = (Vec::new(), Vec::new());
     let mut domains = Vec::new();
+    let is_printed = |server: Server| match arguments.server {
+        Some(named) => named == server,
+        None => server != Server::PostfixVirtual,
+    };
     for (domain, addresses) in by_domain(&arguments)? {
         let found = details::lookup(target, format!("@{domain}")).await?;
         if !is_on(&found, &domain) {
@@ -54,7 +60,7 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
         }
         let host = old_server(&admin, &domain, false).await?.hostname;
         let via = routing_domain(&admin, &domain, arguments.via.as_ref()).await?;
-        if via.is_none() && !arguments.back && arguments.server != Some(Server::Postfix) {
+        if via.is_none() && !arguments.back && is_printed(Server::Exchange) {
             let why = format!(
                 "Exchange forwards only to another domain: give {domain} one domain alias, or name one with --via"
             );
@@ -76,6 +82,9 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
             warnings.extend(renames::at_switch_back(&domain, &entries, &aliases));
         } else {
             warnings.extend(entries.iter().filter_map(renames::at_switch));
+            if is_printed(Server::Postfix) {
+                warnings.extend(doubled_forwarding(&admin, &entries).await?);
+            }
             domains.push((domain, entries));
         }
     }
@@ -112,9 +121,9 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
         "unchanged": unchanged,
         "warnings": warnings,
     });
-    for server in [Server::Exchange, Server::Postfix] {
+    for server in [Server::Exchange, Server::Postfix, Server::PostfixVirtual] {
         let lines = Vec::from_iter(mailboxes.iter().filter_map(|it| it.line(server, direction)));
-        if arguments.server.is_none_or(|it| it == server) && !lines.is_empty() {
+        if is_printed(server) && !lines.is_empty() {
             text += &format!("\n\n# {}\n{}", server.heading(direction), lines.join("\n"));
         }
         result[server.name()] = json!(lines);
@@ -124,6 +133,33 @@ pub(crate) async fn run(target: &Target, arguments: SwitchArgs) -> Result<(), Ad
         false => output::line(&text),
     }
     Ok(())
+}
+
+/// A warning for each account that forwards. Postfix expands its virtual aliases before it picks a transport.
+async fn doubled_forwarding(
+    admin: &AdminClient,
+    entries: &[AccountEntry],
+) -> Result<Vec<String>, AdminError> {
+    let lookups = entries.iter().map(|entry| async move {
+        let address = entry.address.clone();
+        (
+            entry,
+            admin.get_forward(GetForwardRequest { address }).await,
+        )
+    });
+    let mut results = futures::stream::iter(lookups).buffered(LOOKUPS_AT_ONCE);
+    let mut warnings = Vec::new();
+    while let Some((entry, found)) = results.next().await {
+        if let Some(forward) = found?.forward {
+            warnings.push(format!(
+                "{} forwards to {}. If Postfix's virtual_alias_maps has that forwarding too, mail arrives there \
+                 twice; --for postfix-virtual prints a table that prevents it",
+                entry.address,
+                forward.targets.join(", ")
+            ));
+        }
+    }
+    Ok(warnings)
 }
 
 /// The named addresses, folded and each once.

@@ -159,6 +159,41 @@ impl GivenPassword {
         }
     }
 
+    /// A hash that no password matches, for an account that its file locks.
+    #[doc(hidden)]
+    pub fn unmatchable() -> Self {
+        let zeros = vec![0; SHA256.output_len()];
+        Self::Hashed(ImportedHash {
+            text: format!("{{SHA256.HEX}}{}", HEXLOWER_PERMISSIVE.encode(&zeros)),
+            scheme: Scheme::Digest(Digest::Sha(&SHA256), zeros),
+        })
+    }
+
+    /// Its credential, with an `import_id` even for plaintext, so that a later import may replace it. With
+    /// `is_disabling`, the id also says that the import has disabled the account.
+    #[doc(hidden)]
+    pub fn file_credential(
+        &self,
+        params: &Params,
+        is_disabling: bool,
+    ) -> Result<Credential, CredentialError> {
+        let start = if is_disabling {
+            DISABLING_ID
+        } else {
+            IMPORT_ID
+        };
+        Ok(Credential {
+            import_id: format!("{start}{}", STANDARD_NO_PAD.encode(salt()?)),
+            ..self.credential(params)?
+        })
+    }
+
+    /// Whether [`file_credential`](Self::file_credential) made the credential with `is_disabling`.
+    #[doc(hidden)]
+    pub fn is_disabling(credential: &Credential) -> bool {
+        credential.import_id.starts_with(DISABLING_ID)
+    }
+
     /// Whether a credential has this password, or came from this hash. Blocks while a hash is computed.
     pub fn matches(&self, credential: &Credential) -> bool {
         let is_right = |record: &str, text: &str| verify(record, text) == Ok(Verdict::Right);
@@ -197,6 +232,7 @@ impl ImportedHash {
 
 /// The start of a random `import_id`. Earlier releases use an argon2id hash of the imported hash.
 const IMPORT_ID: &str = "import:";
+const DISABLING_ID: &str = "import:disabled:";
 
 /// The `import_id` for the credential that replaces an imported hash. A random id gains an argon2id hash
 /// of that hash, by which `postino apply` recognises it later. Blocks while that is computed.

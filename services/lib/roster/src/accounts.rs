@@ -30,6 +30,9 @@ pub struct AccountOptions {
     /// Accepts the format `address,password` without a header row, with a warning, unless its second
     /// column looks like names, addresses or weak passwords. Hashes are accepted in any case.
     pub unlabelled_passwords: bool,
+    /// Accepts a row with a locked password, as a disabled account that no password opens.
+    #[doc(hidden)]
+    pub locked_accounts: bool,
 }
 
 /// What an account is for.
@@ -184,7 +187,10 @@ fn check(
     if name.is_empty() {
         return Err(problem("the address is missing"));
     }
+    let is_locked =
+        options.locked_accounts && row.kind == AccountKind::User && password::locks(row, options);
     let password = match row.kind {
+        AccountKind::User if is_locked => Some(GivenPassword::unmatchable()),
         AccountKind::User => password::of(row, options)?,
         AccountKind::Shared | AccountKind::Room => None,
     };
@@ -208,7 +214,7 @@ fn check(
         address,
         password,
         quota: row.quota,
-        disabled: row.disabled,
+        disabled: row.disabled || is_locked,
         name: row.display_name.clone(),
         kind: row.kind,
     })

@@ -4,9 +4,11 @@ mod csv;
 mod postfix;
 mod recipients;
 
+use std::collections::HashSet;
+
 use postino_types::{Domain, EmailAddress};
 
-use crate::text::{decode, separator};
+use crate::text::{decode, names_in, separator};
 use crate::{Mapping, Notes, Problem};
 pub use postfix::unsupported_target;
 
@@ -44,6 +46,24 @@ pub struct AliasFile {
     pub entries: Vec<AliasEntry>,
     /// The other rows, and warnings.
     pub notes: Notes,
+    /// What the file has besides its entries.
+    #[doc(hidden)]
+    pub context: AliasContext,
+}
+
+/// What a caller needs to know before it concludes that a file lacks a name.
+#[derive(Debug, Clone, Default)]
+pub struct AliasContext {
+    /// In CSV, a domain's name stands for its catch-all.
+    pub is_csv: bool,
+    /// The number of lines.
+    pub lines: u64,
+    /// The names of the rows that are turned off.
+    pub inactive: Vec<String>,
+    /// The words of the skipped lines, in lower case.
+    pub skipped_names: Vec<String>,
+    /// Why entries may be missing although no line is skipped.
+    pub doubt: Option<Problem>,
 }
 
 /// Reads a Postfix `virtual` table, an `aliases` file or CSV. `columns` says what CSV columns hold.
@@ -52,22 +72,37 @@ pub struct AliasFile {
 pub fn read_aliases(bytes: &[u8], columns: &[Mapping]) -> Result<AliasFile, Problem> {
     let mut notes = Notes::default();
     let text = decode(bytes, &mut notes)?;
+    let mut context = AliasContext::default();
     let entries = match (
         csv::declared_delimiter(&text, columns),
         separator(&text, b",;\t: "),
     ) {
         (Some(delimiter), _) | (None, delimiter @ (b',' | b';')) => {
-            csv::entries(&text, delimiter, columns, &mut notes)?
+            csv::entries(&text, delimiter, columns, &mut notes, &mut context)?
         }
         (None, delimiter) if !columns.is_empty() => {
-            csv::entries(&text, delimiter, columns, &mut notes)?
+            csv::entries(&text, delimiter, columns, &mut notes, &mut context)?
         }
-        (None, _) => postfix::entries(&text, &mut notes),
+        (None, _) => {
+            context.doubt = postfix::open_end(&text);
+            postfix::entries(&text, &mut notes)
+        }
     };
     if entries.is_empty() && notes.skipped.is_empty() {
         notes.warn(1, "the file has no aliases");
     }
-    Ok(AliasFile { entries, notes })
+    let skipped: HashSet<u64> = notes.skipped.iter().map(|it| it.line).collect();
+    for (line, text) in (1..).zip(text.lines()) {
+        context.lines = line;
+        if skipped.contains(&line) {
+            context.skipped_names.extend(names_in(text));
+        }
+    }
+    Ok(AliasFile {
+        entries,
+        notes,
+        context,
+    })
 }
 
 /// The address of an alias or `@DOMAIN`, as it is stored, with its domain.

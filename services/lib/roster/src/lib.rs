@@ -24,6 +24,8 @@ mod text;
 #[doc(hidden)]
 pub use accounts::profile::display_name;
 pub use accounts::{Account, AccountFile, AccountKind, AccountOptions, read_accounts};
+#[doc(hidden)]
+pub use aliases::AliasContext;
 pub use aliases::{
     AliasEntry, AliasFile, AliasKind, alias_address, read_aliases, unsupported_target,
 };
@@ -42,6 +44,8 @@ pub use quota::Quota;
 pub use suppressions::{SuppressionReason, read_suppressions};
 pub use table::{Field, Mapping};
 pub use text::decode;
+#[doc(hidden)]
+pub use text::{check_line_end, names_in};
 
 use postino_types::EmailAddress;
 

@@ -63,6 +63,11 @@ pub(crate) fn size(text: &str, bare_unit: Option<u64>) -> Result<u64, &'static s
     } else {
         unit(name)
     };
+    if unit.is_none() && name.is_empty() {
+        return Err(
+            "the quota needs a unit, as in 500MiB, or in its heading, as in quota_bytes or quota_mb",
+        );
+    }
     let (whole, fraction) = number.split_once(['.', ',']).unwrap_or((number, ""));
     if fraction.len() == 3 && whole != "0" || fraction.contains(['.', ',']) {
         return Err("the quota's separator may mark thousands or decimals; write it without one");

@@ -19,6 +19,26 @@ pub fn decode(bytes: &[u8], notes: &mut Notes) -> Result<String, Problem> {
     Ok(format!("{}\n", text.trim_start_matches('\u{feff}')))
 }
 
+/// Fails if the last line has no line end, as in a truncated file.
+pub fn check_line_end(bytes: &[u8]) -> Result<(), Problem> {
+    let text = decode(bytes, &mut Notes::default())?;
+    // `decode` adds a line end, so a complete file ends with an empty line. DOS marks the end with SUB.
+    match text.lines().next_back() {
+        None | Some("" | "\u{1a}") => Ok(()),
+        Some(_) => Err(Problem::new(
+            text.lines().count() as u64,
+            "the line has no line end, so the file may be truncated; if it is complete, add one",
+        )),
+    }
+}
+
+/// The words of a text that may be names, in lower case.
+pub fn names_in(text: &str) -> impl Iterator<Item = String> {
+    let is_separator = |one: char| !one.is_alphanumeric() && !"@._+-=&".contains(one);
+    let words = text.split(is_separator).filter(|word| !word.is_empty());
+    words.map(str::to_lowercase)
+}
+
 fn refusal(error: DecodeError) -> Problem {
     let reason = match error {
         DecodeError::Archive | DecodeError::Document => {
@@ -72,6 +92,16 @@ mod tests {
             let mut notes = Notes::default();
             assert_eq!(decode(&bytes, &mut notes).unwrap(), "a,b\nc,€\n");
             assert_eq!(notes.warnings.len(), warnings);
+        }
+    }
+
+    #[test]
+    fn a_file_that_ends_inside_a_line_may_be_truncated() {
+        for text in ["", "a b\n", "a b\r\n", "a b\r", "\u{feff}"] {
+            assert_eq!(check_line_end(text.as_bytes()), Ok(()), "{text:?}");
+        }
+        for text in ["a b\nc", "a b\r\n# no", "a b,\n "] {
+            assert_eq!(check_line_end(text.as_bytes()).unwrap_err().line, 2);
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek};
+use std::ops::RangeInclusive;
 
 use futures::future::try_join_all;
 use futures::{Stream, StreamExt};
@@ -26,8 +27,25 @@ pub(super) struct Held {
     messages: BTreeSet<(u64, i64, u32)>,
     /// The digests of those that have been read, under the same key.
     digests: BTreeMap<(u64, i64, u32), Digest>,
-    /// Their UIDs by size, arrival and digest.
-    digested: BTreeSet<((u64, i64, Digest), u32)>,
+    /// Their arrivals and UIDs by size and digest.
+    digested: BTreeSet<((u64, Digest), i64, u32)>,
+    /// The arrival of each UID.
+    arrivals: BTreeMap<u32, i64>,
+}
+
+/// The stored messages that a message is compared with.
+pub(super) struct Among {
+    arrived_ms: RangeInclusive<i64>,
+    uids: RangeInclusive<u32>,
+}
+
+impl Among {
+    pub(super) fn arrived_at(time_ms: i64) -> Self {
+        Self {
+            arrived_ms: time_ms..=time_ms,
+            uids: 0..=u32::MAX,
+        }
+    }
 }
 
 impl Held {
@@ -47,6 +65,7 @@ impl Held {
                 if held.had(row.uid) {
                     let message = (row.size, row.internal_date_ms, row.uid);
                     held.messages.insert(message);
+                    held.arrivals.insert(row.uid, row.internal_date_ms);
                 }
             }
         }
@@ -73,19 +92,38 @@ impl Held {
             || self
                 .digests
                 .remove(&(size, arrived_ms, uid))
-                .is_some_and(|digest| self.digested.remove(&((size, arrived_ms, digest), uid)))
+                .is_some_and(|digest| self.digested.remove(&((size, digest), arrived_ms, uid)))
     }
 
-    /// Whether there is a message with these octets that arrived then. It stands for one: the next of the
-    /// same needs another. Each stored message is read at most once.
+    /// The message with this UID, whenever it arrived.
+    pub(super) fn at_uid(&self, uid: u32) -> Option<Among> {
+        let arrived_ms = *self.arrivals.get(&uid)?;
+        Some(Among {
+            arrived_ms: arrived_ms..=arrived_ms,
+            uids: uid..=uid,
+        })
+    }
+
+    /// The messages from this UID on, whenever they arrived.
+    pub(super) fn since_uid(&self, first: u32) -> Option<Among> {
+        self.had(first).then_some(Among {
+            arrived_ms: i64::MIN..=i64::MAX,
+            uids: first..=u32::MAX,
+        })
+    }
+
+    /// Whether one of these messages has these octets. It stands for one: the next of the same needs another.
+    /// Each stored message is read at most once.
     pub(super) async fn take(
         &mut self,
         account: &MailAccount,
-        arrived_ms: i64,
+        among: Among,
         size: u64,
         octets: &mut (impl Read + Seek),
     ) -> Result<bool, AdminError> {
-        let alike = (size, arrived_ms, 0)..=(size, arrived_ms, u32::MAX);
+        let ((earliest, latest), uids) = (among.arrived_ms.into_inner(), among.uids);
+        let (first, last) = (*uids.start(), *uids.end());
+        let alike = (size, earliest, first)..=(size, latest, last);
         if self.messages.range(alike.clone()).next().is_none()
             && self.digests.range(alike.clone()).next().is_none()
         {
@@ -100,13 +138,16 @@ impl Held {
         {
             return Ok(false);
         }
-        let wanted = (size, arrived_ms, *hasher.finalize().as_bytes());
+        let wanted = (size, *hasher.finalize().as_bytes());
         loop {
-            if let Some(&(_, uid)) = self.digested.range((wanted, 0)..=(wanted, u32::MAX)).next() {
+            let mut same = self
+                .digested
+                .range((wanted, earliest, first)..=(wanted, latest, last));
+            if let Some(&(_, arrived_ms, uid)) = same.find(|it| uids.contains(&it.2)) {
                 return Ok(self.take_uid(arrived_ms, size, uid));
             }
-            let unread = self.messages.range(alike.clone()).take(READS).copied();
-            let unread: Vec<_> = unread.collect();
+            let unread = self.messages.range(alike.clone()).copied();
+            let unread = Vec::from_iter(unread.filter(|it| uids.contains(&it.2)).take(READS));
             if unread.is_empty() {
                 return Ok(false);
             }
@@ -118,8 +159,7 @@ impl Held {
                 self.messages.remove(&message);
                 if let Some(digest) = digest {
                     self.digests.insert(message, digest);
-                    self.digested
-                        .insert(((size, arrived_ms, digest), message.2));
+                    self.digested.insert(((size, digest), message.1, message.2));
                 }
             }
         }

@@ -12,11 +12,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::Args;
-use postino_archive::read::{Event, Message, Plan, Skipped};
+use postino_archive::read::{Event, Existing, Message, Plan, Skipped};
 use postino_archive::roles;
 use postino_archive::uidlist::{DEFAULT_UIDL_FORMAT, UidlFormat};
 use postino_proto::store::v1::ListMailboxesResponse;
-use postino_types::{MailboxName, SpecialUse};
+use postino_types::{MailboxName, SpecialUse, shell};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -129,13 +129,26 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let owner = sink.as_ref().map(|sink| sink.address().to_string());
     let owner = owner.unwrap_or_else(|| address.clone());
     let (searched, code_page) = (path.clone(), command.code_page);
+    let listing = match &sink {
+        Some(sink) => sink.listing().await?,
+        None => listing_if_running(&target, &address)
+            .await
+            .unwrap_or_default(),
+    };
+    let states = listing.mailboxes.clone();
     let found = spawn_blocking(move || -> io::Result<_> {
         let mut plan = Plan::new(&searched, &top)?;
+        let existing = states.iter().map(|state| Existing {
+            name: &state.name,
+            uid_validity: state.uid_validity,
+            uid_next: state.uid_next,
+        });
+        let home_folder = plan.resume_home(&Vec::from_iter(existing))?;
         let outlook = Outlook::open(plan.take_outlook_files(), owner, code_page, list)?;
-        Ok((plan, outlook))
+        Ok((plan, outlook, home_folder))
     });
     let found = found.await.map_err(io::Error::other).flatten();
-    let (plan, outlook) = found.map_err(|error| at(&path, &error))?;
+    let (plan, outlook, home_folder) = found.map_err(|error| at(&path, &error))?;
     let scripts = files::find(&path)?;
     if plan.is_empty() && outlook.is_empty() && scripts.is_empty() {
         let what = "neither a Maildir nor an mbox file nor a message was found";
@@ -147,11 +160,7 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let roles = roles::choose(mailboxes.iter().map(|(name, role)| (name, *role)));
     let names: Vec<&MailboxName> = mailboxes.iter().map(|(name, _)| name).collect();
     let uses: Vec<SpecialUse> = roles.iter().map(|(_, role)| *role).collect();
-    let listing = match &sink {
-        Some(sink) => Some(sink.listing().await?),
-        None => listing_if_running(&target, &address).await,
-    };
-    let warning = sink::check_mailbox_limit(&listing.unwrap_or_default(), &names, &uses)?;
+    let warning = sink::check_mailbox_limit(&listing, &names, &uses)?;
     let mut import = Import {
         mailboxes: names,
         roles: roles.into_iter().collect(),
@@ -165,6 +174,20 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     };
     if let Some(text) = warning {
         import.summary.warn(address.clone(), text);
+    }
+    if let Some(folder) = home_folder {
+        let text =
+            format!("the mail goes to the folder {folder}, where an earlier import has put it");
+        import.summary.warn(import.path.clone(), text);
+    }
+    if let Some((home, names)) = files::beside(&path).filter(|_| scripts.is_empty()) {
+        let (home, names) = (home.to_string_lossy(), names.join(", "));
+        let text = format!(
+            "the Sieve scripts beside it are not imported: {names}; postino sieve import {} {} imports them",
+            shell::quoted(&address),
+            shell::quoted(&home)
+        );
+        import.summary.warn(import.path.clone(), text);
     }
     let acls = acls::read(&plan, &address, &mut import.summary);
     let mut loader = Loader::new((!dry_run).then_some(&target), &address);

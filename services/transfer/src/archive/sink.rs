@@ -35,7 +35,7 @@ use tempfile::SpooledTempFile;
 use tonic::Code;
 
 use super::account::MailAccount;
-use super::held::Held;
+use super::held::{Among, Held};
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new};
 use batch::Batches;
@@ -548,20 +548,27 @@ impl Folder<'_> {
     }
 
     /// Whether an earlier run stored the message. With the same UID, size and date, the content is not
-    /// compared.
+    /// compared. The date of a message with a UID may differ, since a copy of a Maildir can lose the file times.
     async fn is_known(&mut self, message: &mut Message, size: u64) -> Result<bool, AdminError> {
-        let arrived_ms = message.attributes.arrived_ms;
-        if let Some(uid) = message.uid
-            && uid < self.source_uids_below
-            && self.held.take_uid(arrived_ms, size, uid)
-        {
-            return Ok(true);
+        let (account, arrived_ms) = (&self.sink.account, message.attributes.arrived_ms);
+        let (held, content) = (&mut self.held, &mut message.content);
+        if let Some(uid) = message.uid.filter(|uid| *uid < self.source_uids_below) {
+            if held.take_uid(arrived_ms, size, uid) {
+                return Ok(true);
+            }
+            if let Some(among) = held.at_uid(uid)
+                && held.take(account, among, size, content).await?
+            {
+                return Ok(true);
+            }
         }
-        let account = &self.sink.account;
-        let taken = self
-            .held
-            .take(account, arrived_ms, size, &mut message.content);
-        let is_known = taken.await?;
+        let same_date = Among::arrived_at(arrived_ms);
+        let mut is_known = held.take(account, same_date, size, content).await?;
+        // The store does not know which UID these messages had at the source.
+        let renumbered = held.since_uid(self.source_uids_below);
+        if let Some(among) = renumbered.filter(|_| !is_known && message.uid.is_some()) {
+            is_known = held.take(account, among, size, content).await?;
+        }
         self.is_renumbered |= is_known && message.uid.is_some();
         Ok(is_known)
     }

@@ -85,6 +85,15 @@ pub(crate) fn find(home: &Path) -> Result<Found, AdminError> {
         .map_err(|error| at(home, error))
 }
 
+/// The home around a `Maildir` or `mail` directory and the names of its scripts, if it has any.
+pub(crate) fn beside(directory: &Path) -> Option<(PathBuf, Vec<String>)> {
+    let directory = fs::canonicalize(directory).ok()?;
+    let is_top = directory.ends_with("Maildir") || directory.ends_with("mail");
+    let home = directory.parent().filter(|_| is_top)?;
+    let names = Vec::from_iter(scan(home).ok()?.scripts.into_keys());
+    (!names.is_empty()).then(|| (home.to_owned(), names))
+}
+
 /// `home` is canonical.
 fn scan(home: &Path) -> io::Result<Found> {
     // A link that a user made must not import other files that the operator can read.

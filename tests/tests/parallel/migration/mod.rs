@@ -7,6 +7,7 @@ mod exports;
 mod files;
 mod from_dovecot;
 mod live;
+mod mirror;
 mod oauth;
 mod outlook;
 mod roles;

@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use postino_tests::imap::Imap;
 use postino_tests::letter::letter;
+use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD, Postino};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -183,7 +184,7 @@ async fn assert_uids(postino: &Postino, search: &str, uids: &str) -> Result<()> 
 async fn a_repeat_after_a_quota_refusal_keeps_all_uids() -> Result<()> {
     let postino = Postino::builder()
         .set("store.inline_limit", "64KiB")
-        .set("quota.warn_at", "[]")
+        .set("store.census_interval", "200ms")
         .start()
         .await?;
     postino.until_risen().await?;
@@ -207,7 +208,35 @@ async fn a_repeat_after_a_quota_refusal_keeps_all_uids() -> Result<()> {
     let row = import_row(&postino, maildir).await?;
     assert_eq!(row, json!([0, 3, 0, "kept"]));
     assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 13, 6]);
-    assert_uids(&postino, "ALL", "2 4 6 8 10 12").await
+    assert_uids(&postino, "ALL", "2 4 6 8 10 12").await?;
+    the_quota_warning_waits_for_other_mail(&postino, maildir).await
+}
+
+async fn the_quota_warning_waits_for_other_mail(postino: &Postino, maildir: &Path) -> Result<()> {
+    let until_warned = async |user: &str, messages: u64| {
+        let is_warned = async || (inbox(postino, user).await.ok()?[2] == messages).then_some(());
+        until("the quota warning", seconds(60), is_warned).await
+    };
+    let append = async |user: &str| -> Result<()> {
+        let mut client = Imap::login(postino.imap(), user, PASSWORD).await?;
+        client.append("INBOX", b"Subject: new\r\n\r\n").await?;
+        Ok(())
+    };
+    // Alice's warning shows that Bob's quota has been examined.
+    postino.done(&["account", "quota", BOB, "560KiB"]).await?;
+    postino
+        .done(&["account", "quota", ALICE, "none", "--messages", "1"])
+        .await?;
+    append(ALICE).await?;
+    until_warned(ALICE, 2).await?;
+    write(maildir, 7..=7)?;
+    assert_eq!(
+        import_row(postino, maildir).await?,
+        json!([0, 1, 0, "kept"])
+    );
+    assert_eq!(inbox(postino, BOB).await?, [VALIDITY, 15, 7]);
+    append(BOB).await?;
+    until_warned(BOB, 9).await
 }
 
 #[tokio::test]
@@ -231,5 +260,30 @@ async fn a_message_that_was_left_behind_takes_no_uid_of_newer_mail() -> Result<(
         assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
     }
     assert_uids(&postino, "ALL", "2 6 8 10 12 13").await?;
-    assert_uids(&postino, "LARGER 90000 SMALLER 110000", "13").await
+    assert_uids(&postino, "LARGER 90000 SMALLER 110000", "13").await?;
+
+    // A copy in a home, with other file times. One message has another UID here.
+    let home = tempfile::tempdir()?;
+    let copy = home.path().join("Maildir");
+    write(&copy, 1..=6)?;
+    for number in 1..=6 {
+        let name = format!("cur/{number}.old:2,S");
+        fs::copy(maildir.join(&name), copy.join(&name))?;
+        fs::File::open(copy.join(name))?.set_modified(std::time::UNIX_EPOCH)?;
+    }
+    fs::write(home.path().join(".dovecot.sieve"), "keep;")?;
+    let output = postino
+        .command(&["import", BOB, &copy.to_string_lossy()])
+        .await?;
+    let said = output.text() + &output.stderr;
+    assert!(
+        said.contains("scripts beside it are not imported"),
+        "{said}"
+    );
+    assert_eq!(
+        import_row(&postino, home.path()).await?,
+        json!([0, 0, 0, "new"])
+    );
+    assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
+    Ok(())
 }

@@ -50,7 +50,11 @@ pub(in crate::provision) async fn load(
 }
 
 /// The addresses that a target of `name` may stand for.
-fn readings(text: &str, name: (&str, &Domain), default: Option<&Domain>) -> Vec<EmailAddress> {
+pub(super) fn readings(
+    text: &str,
+    name: (&str, &Domain),
+    default: Option<&Domain>,
+) -> Vec<EmailAddress> {
     let Ok(address) = super::completed(text, name, default).parse::<EmailAddress>() else {
         return Vec::new();
     };

@@ -3,7 +3,7 @@
 use postino_client::credential::GivenPassword;
 use postino_proto::admin::v1::{AddAccountRequest, AddNamedAccountRequest};
 
-use super::Writer;
+use super::{Origin, Writer};
 use crate::AdminError;
 
 #[derive(Debug)]
@@ -13,6 +13,7 @@ pub(in crate::provision) struct Profile {
     /// The display name; may be empty.
     pub(in crate::provision) name: String,
     pub(in crate::provision) room: bool,
+    pub(in crate::provision) origin: Origin,
 }
 
 impl Profile {
@@ -21,6 +22,7 @@ impl Profile {
             password: Some(password),
             name,
             room: false,
+            origin: Origin::Other,
         }
     }
 
@@ -44,7 +46,7 @@ impl Writer<'_> {
     pub(super) async fn add_account(&self, address: &str, new: &Profile) -> Result<(), AdminError> {
         let _turn = self.hashing.acquire().await;
         let credential = match &new.password {
-            Some(password) => Some(self.credential(password).await?),
+            Some(password) => Some(self.credential(password, new.origin).await?),
             None => None,
         };
         let (address, shared) = (address.to_owned(), credential.is_none());

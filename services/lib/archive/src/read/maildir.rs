@@ -68,6 +68,11 @@ fn open_list(root: &Path, folder: &Path) -> io::Result<Option<List>> {
     }
 }
 
+/// The UIDVALIDITY of a folder, if it has a readable list.
+pub(super) fn uid_validity(root: &Path, folder: &Path) -> Option<u32> {
+    Some(open_list(root, folder).ok()??.uid_validity())
+}
+
 fn digest(name: &[u8]) -> u64 {
     let mut digest = [0; 8];
     digest.copy_from_slice(&blake3::hash(name).as_bytes()[..8]);

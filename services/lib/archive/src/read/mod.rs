@@ -7,6 +7,7 @@ mod acls;
 mod compression;
 mod container;
 mod content;
+mod home;
 mod labels;
 mod languages;
 mod listing;
@@ -37,6 +38,8 @@ use crate::metadata::UidBase;
 use crate::uidlist::UidlFormat;
 use container::Unpacked;
 use content::Content;
+#[doc(hidden)]
+pub use home::Existing;
 #[doc(hidden)]
 pub use names::mailbox;
 #[doc(hidden)]
@@ -120,8 +123,8 @@ impl Plan {
             false => None,
         };
         let found = match &unpacked {
-            Some(unpacked) => walk::find(&unpacked.top()?, top)?,
-            None => walk::find(&canonical, top)?,
+            Some(unpacked) => home::find(&unpacked.top()?, top)?,
+            None => home::find(&canonical, top)?,
         };
         Ok(Self {
             given: path.to_owned(),

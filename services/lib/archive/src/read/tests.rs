@@ -530,3 +530,61 @@ fn blank_lines_may_precede_the_first_message() {
         assert_eq!(seen.contents, clean.contents);
     }
 }
+
+#[test]
+fn the_mail_directory_of_a_home_is_the_top() {
+    let mailboxes =
+        |plan: &Plan| Vec::from_iter(plan.mailboxes().map(MailboxName::as_str)).join(" ");
+    let plan = |names: &[&str]| {
+        let content = |name: &str| match name {
+            _ if name.contains("cur/") => eml("a"),
+            _ if name.ends_with("subscriptions") => b"Sent\n".to_vec(),
+            _ if name.ends_with(".sieve") => b"keep;".to_vec(),
+            _ => mbox(&["Subject: a"]),
+        };
+        let directory = tree(&Vec::from_iter(
+            names.iter().map(|name| (*name, content(name))),
+        ));
+        (
+            Plan::new(directory.path(), &MailboxName::inbox()).unwrap(),
+            directory,
+        )
+    };
+    let home = [
+        "Maildir/cur/1",
+        "Maildir/.Sent/cur/1",
+        "Maildir/subscriptions",
+        "sieve/a.sieve",
+    ];
+    for (names, expected) in [
+        (&home[..], "INBOX Sent"),
+        (&["mail/cur/1", "mail/.mail/cur/1"][..], "INBOX mail"),
+        (&["mail/inbox", "mail/Sent"][..], "INBOX Sent"),
+        (&["cur/1", "Maildir/cur/1"][..], "INBOX Maildir"),
+        (&["Inbox", "mail/Sent"][..], "INBOX mail/Sent"),
+    ] {
+        assert_eq!(mailboxes(&plan(names).0), expected, "{names:?}");
+    }
+    assert_eq!(plan(&home).0.subscriptions().map(BTreeSet::len), Some(1));
+
+    for (names, name, uid_next, expected) in [
+        (&home[..], "Maildir", 2, "Maildir Maildir/Sent"),
+        (&home[..], "Maildir/Sent", 2, "Maildir Maildir/Sent"),
+        (&home[..], "Maildir", 1, "INBOX Sent"),
+        (
+            &["mail/cur/1", "mail/.mail/cur/1"][..],
+            "mail",
+            2,
+            "INBOX mail",
+        ),
+    ] {
+        let (mut plan, _directory) = plan(names);
+        let existing = Existing {
+            name,
+            uid_validity: 1,
+            uid_next,
+        };
+        plan.resume_home(&[existing]).unwrap();
+        assert_eq!(mailboxes(&plan), expected, "{name}");
+    }
+}

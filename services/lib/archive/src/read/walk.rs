@@ -72,13 +72,17 @@ pub(super) struct Found {
     outlook: Vec<(usize, Vec<String>)>,
     /// PST and MSG files with their mailboxes. They are also among the skipped files.
     pub(super) native: Vec<(PathBuf, MailboxName)>,
+    /// The directory of a home that was taken as the top.
+    pub(super) home: Option<PathBuf>,
 }
 
-/// Searches a file or a directory, whose path is canonical.
-pub(super) fn find(root: &Path, top: &MailboxName) -> io::Result<Found> {
+/// Searches a file or a directory, whose path is canonical. The mailboxes in `home`, a directory directly below
+/// it, are named without that level.
+pub(super) fn find(root: &Path, top: &MailboxName, home: Option<&Path>) -> io::Result<Found> {
     let mut walk = Walk {
         root,
         top,
+        home,
         found: Found::default(),
     };
     if root.is_file() {
@@ -90,6 +94,7 @@ pub(super) fn find(root: &Path, top: &MailboxName) -> io::Result<Found> {
     walk.directory(root, root, 0)?;
     walk.name_outlook_folders();
     walk.subscriptions()?;
+    walk.found.home = home.map(Path::to_owned);
     // A Maildir goes first among the sources of one mailbox: only an empty mailbox can keep UIDs.
     walk.found.sources.sort_by_cached_key(|source| {
         let (mailbox, path) = (source.mailbox.clone(), source.path.clone());
@@ -124,6 +129,7 @@ pub(super) fn is_inside(root: &Path, path: &Path) -> bool {
 struct Walk<'a> {
     root: &'a Path,
     top: &'a MailboxName,
+    home: Option<&'a Path>,
     found: Found,
 }
 
@@ -176,6 +182,8 @@ impl Walk<'_> {
                 Ok(())
             } else if is_auxiliary_directory(&child) {
                 Ok(())
+            } else if self.home == Some(child.as_path()) {
+                self.directory(&child, &child, depth + 1)
             } else {
                 self.directory(base, &child, depth + 1)
             };
@@ -351,11 +359,9 @@ impl Walk<'_> {
             let is_source = self.found.sources.iter().any(|source| source.path == *path);
             path.is_file() && !path.is_symlink() && !is_source
         };
-        let Some(path) = SUBSCRIPTIONS
-            .iter()
-            .map(|name| self.root.join(name))
-            .find(is_list)
-        else {
+        let directories = self.home.into_iter().chain([self.root]);
+        let mut lists = directories.flat_map(|it| SUBSCRIPTIONS.map(|name| it.join(name)));
+        let Some(path) = lists.find(is_list) else {
             return Ok(());
         };
         let mut text = Vec::new();
@@ -408,7 +414,7 @@ impl Walk<'_> {
 
 /// A copy of a Maildir may lack its empty directories. In a tree of mbox files, `cur` and `new` are
 /// ordinary names.
-fn is_maildir(path: &Path) -> bool {
+pub(super) fn is_maildir(path: &Path) -> bool {
     let mut parts = ["cur", "new"].map(|part| path.join(part)).into_iter();
     if PARTS.iter().all(|part| path.join(part).is_dir()) {
         return true;

@@ -36,6 +36,19 @@ fn is_locked(field: &str) -> bool {
     rest != field && (rest.is_empty() || is_word || is_unusable || looks_hashed(rest))
 }
 
+/// Whether the row's password is locked, also behind its `{SCHEME}`.
+pub(super) fn locks(row: &Row, options: &AccountOptions) -> bool {
+    let field = row.password.expose().trim();
+    let behind = field.strip_prefix('{').and_then(|it| it.split_once('}'));
+    let is_marked = behind.is_some_and(|(_, value)| is_locked(value));
+    let is_mask = field.len() > 2 && field.bytes().all(|it| it == b'*');
+    let is_hash = row.layout == Layout::Hashes && row.scheme.is_none() && options.scheme.is_none();
+    !is_mask
+        && (is_locked(field)
+            || is_hash && field.starts_with('!')
+            || is_marked && GivenPassword::parse(field).is_err())
+}
+
 /// Whether the text is an MD5 or SHA digest in hexadecimal. MySQL puts `*` before its own.
 fn looks_like_digest(text: &str) -> bool {
     let text = text.trim_matches(['"', '\'']);

@@ -268,3 +268,24 @@ fn a_hash_in_a_password_column_is_imported_or_skipped() {
     assert_eq!(read[0], format!("account a@example.org [{django}]"));
     assert!(read[1].contains("looks like a hash"), "{read:?}");
 }
+
+#[test]
+fn a_mirrored_file_disables_locked_accounts() {
+    let options = AccountOptions {
+        locked_accounts: true,
+        ..options()
+    };
+    for password in ["!HASH", "*", "!", "!old", "*LK*", "{SHA512-CRYPT}!"] {
+        let read = read_with(&format!("a:{password}"), &options);
+        assert_eq!(
+            read,
+            ["account a@example.org, imported hash, disabled"],
+            "{password}"
+        );
+    }
+    assert_eq!(
+        read_with("a:{PLAIN}!", &options),
+        ["account a@example.org [!]"]
+    );
+    assert!(read_with("a:****", &options)[0].contains("is missing"));
+}

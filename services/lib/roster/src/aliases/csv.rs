@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::{AliasEntry, AliasKind, postfix, recipients};
-use crate::accounts::csv::ADDRESS;
+use super::{AliasContext, AliasEntry, AliasKind, postfix, recipients};
+use crate::accounts::csv::{ADDRESS, SWALLOWED};
 use crate::exchange::{self, proxies};
 use crate::status::{self, is_among};
 use crate::table::{self, Record, Table, Vocabulary, bare_address, trimmed};
@@ -57,8 +57,23 @@ pub(super) fn entries(
     delimiter: u8,
     mappings: &[Mapping],
     notes: &mut Notes,
+    context: &mut AliasContext,
 ) -> Result<Vec<AliasEntry>, Problem> {
     let table = Table::read(text, delimiter, &vocabulary(mappings), notes)?;
+    // A cell may list addresses on several lines, but those have no delimiter between two values.
+    let is_row = |line: &str| {
+        let delimiter = char::from(delimiter);
+        line.contains('@') && line.trim().trim_matches(delimiter).contains(delimiter)
+    };
+    let swallows = |row: &&Record| {
+        row.has_open_quote
+            || row
+                .cells()
+                .any(|(_, cell)| cell.lines().skip(1).any(is_row))
+    };
+    let swallowing = table.rows.iter().find(swallows);
+    context.doubt = swallowing.map(|row| Problem::new(row.line, SWALLOWED));
+    context.is_csv = true;
     if let Some(columns) = recipients::Columns::of(&table)? {
         return Ok(joined(columns.entries(&table, notes)));
     }
@@ -73,7 +88,7 @@ pub(super) fn entries(
     table.warn_of_unread(&read, notes);
     let mut entries = Vec::new();
     for row in &table.rows {
-        match columns.row(&table, row, notes) {
+        match columns.row(&table, row, notes, &mut context.inactive) {
             Ok((names, targets)) => entries.extend(names.into_iter().map(|name| AliasEntry {
                 line: row.line,
                 name,
@@ -204,6 +219,7 @@ impl Columns {
         table: &Table,
         row: &Record,
         notes: &mut Notes,
+        inactive: &mut Vec<String>,
     ) -> Result<(Vec<String>, Vec<String>), Problem> {
         if self.further.is_none() && table.is_too_wide(row) {
             return Err(Problem::new(row.line, TOO_WIDE));
@@ -220,7 +236,12 @@ impl Columns {
         let targets = cells.flat_map(|column| addresses(row.value(column)));
         let targets: Vec<String> = targets.map(qualified).collect();
         let names = self.names.iter().flat_map(|it| addresses(row.value(*it)));
-        let mut names: Vec<String> = names.map(qualified).collect();
+        // iRedMail writes a catch-all as the domain's name.
+        let names = names.map(|name| match name.eq_ignore_ascii_case(domain) {
+            true => format!("@{name}"),
+            false => qualified(name),
+        });
+        let mut names: Vec<String> = names.collect();
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.to_lowercase()));
         if self.is_by_user {
@@ -230,7 +251,7 @@ impl Columns {
             return Err(Problem::new(row.line, "the alias is missing"));
         } else if status::is_disabled(table, row)? {
             notes.warn(row.line, "the row is not active and is ignored");
-            names.clear();
+            inactive.append(&mut names);
         }
         Ok((names, targets))
     }

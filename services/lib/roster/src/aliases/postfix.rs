@@ -1,8 +1,8 @@
 //! The syntax of Postfix's virtual(5) and aliases(5) files.
 
 use super::AliasEntry;
-use crate::Notes;
 use crate::text::significant_lines;
+use crate::{Notes, Problem};
 
 /// The entries of either format; a colon after the name marks that of aliases(5).
 pub(super) fn entries(text: &str, notes: &mut Notes) -> Vec<AliasEntry> {
@@ -21,6 +21,14 @@ pub(super) fn entries(text: &str, notes: &mut Notes) -> Vec<AliasEntry> {
         .iter()
         .map(|(line, text)| entry(*line, text))
         .collect()
+}
+
+/// The problem of a file whose last entry announces another target.
+pub(super) fn open_end(text: &str) -> Option<Problem> {
+    let (line, last) = significant_lines(text).last()?;
+    let why = "the last entry ends with a comma, so the file may be truncated";
+    let is_open = without_comment(last).trim_end().ends_with(',');
+    is_open.then(|| Problem::new(line, why))
 }
 
 /// Postfix has no trailing comments, but people write them; their words must not become targets.

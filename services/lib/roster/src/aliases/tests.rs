@@ -101,3 +101,15 @@ fn every_repeated_column_is_read() {
     let read = read_with("email,email\na@,ann@", &["email=alias"]);
     assert_eq!(read, ["a@ -> ann@"]);
 }
+
+#[test]
+fn a_file_that_may_hide_entries_says_so() {
+    let doubt = |text: &str| {
+        let file = read_aliases(text.replace('@', "@example.org").as_bytes(), &[]).unwrap();
+        file.context.doubt.map(|it| it.line)
+    };
+    assert_eq!(doubt("a@ b@\nann@ ann@,\n"), Some(2));
+    assert_eq!(doubt("alias,target\na@,\"b@\n"), Some(2));
+    assert_eq!(doubt("alias,target\na@,\"b@\nc@,d@\"\n"), Some(2));
+    assert_eq!(doubt("alias,target\na@,\"b@,\nc@,\nd@\"\n"), None);
+}

@@ -104,6 +104,8 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Bucket/DiscardLost", &[ADMIN]),
     ("/postino.admin.v1.Bulk/AddAccounts", &[ADMIN, STORE]),
     ("/postino.admin.v1.Bulk/FindNames", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Bulk/GetPasswordHashes", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Bulk/ListMappings", &[ADMIN, STORE]),
     ("/postino.admin.v1.DeletedMail/ListDeletedMail", &[ADMIN]),
     ("/postino.admin.v1.DeletedMail/ReadDeletedMail", &[ADMIN]),
     ("/postino.admin.v1.DeletedMail/RecoverMail", &[ADMIN]),

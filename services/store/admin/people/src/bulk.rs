@@ -1,12 +1,16 @@
 //! `Bulk`: many accounts or names in one call.
 
+mod mappings;
 mod names;
 
+use futures::future::try_join_all;
 use postino_client::Channel;
 use postino_proto::admin::v1::bulk_client::BulkClient;
 use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::{
     AddAccountsRequest, AddAccountsResponse, BulkAccount, FindNamesRequest, FindNamesResponse,
+    GetPasswordHashResponse, GetPasswordHashesRequest, GetPasswordHashesResponse,
+    ListMappingsRequest, ListMappingsResponse,
 };
 use postino_proto::store::v1::CreateAccountCommand;
 use postino_store_admin_base::audit::BULK_ACCOUNTS;
@@ -14,16 +18,49 @@ use postino_store_admin_base::directory::credential;
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::is_passing;
 use postino_store_directory::bulk;
-use postino_store_request::lookup::addition_in_force;
+use postino_store_raft::Group;
+use postino_store_request::accounts::credential_of;
+use postino_store_request::lookup::{self, addition_in_force};
 use postino_store_request::names::account_address;
 use postino_store_state::levels;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::PeopleAdmin;
+
+/// Credentials that are read at once.
+const READS: usize = 32;
 
 impl PeopleAdmin {
     fn bulk_at(&self, endpoint: &str) -> Result<BulkClient<Channel>, Status> {
         Ok(BulkClient::new(self.shards.channel_to(endpoint)?))
+    }
+
+    pub(crate) async fn password_hash(
+        &self,
+        group: &Group,
+        address: &str,
+    ) -> Result<GetPasswordHashResponse, Status> {
+        let owner = lookup::owner(&self.shards, group, address).await?;
+        let found = credential_of(&self.shards, owner)
+            .await?
+            .unwrap_or_default();
+        Ok(GetPasswordHashResponse {
+            password_hash: found.password_hash,
+            import_id: found.import_id,
+        })
+    }
+
+    async fn hash_or_nothing(
+        &self,
+        group: &Group,
+        address: &str,
+    ) -> Result<GetPasswordHashResponse, Status> {
+        match self.password_hash(group, address).await {
+            Err(status) if status.code() == Code::NotFound => {
+                Ok(GetPasswordHashResponse::default())
+            }
+            found => found,
+        }
     }
 
     fn creation(&self, account: BulkAccount) -> Result<CreateAccountCommand, Status> {
@@ -88,5 +125,36 @@ impl Bulk for PeopleAdmin {
             names::find(rows, space, &request)
         });
         found.await.map(Response::new)
+    }
+
+    async fn get_password_hashes(
+        &self,
+        request: Request<GetPasswordHashesRequest>,
+    ) -> Result<Response<GetPasswordHashesResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, bulk_at.get_password_hashes);
+        if request.addresses.len() > BULK_ACCOUNTS {
+            let why = format!("a call reads at most {BULK_ACCOUNTS} hashes");
+            return Err(Status::invalid_argument(why));
+        }
+        let mut hashes = Vec::new();
+        for addresses in request.addresses.chunks(READS) {
+            let mut reads = Vec::new();
+            for address in addresses {
+                reads.push(self.hash_or_nothing(&group, address));
+            }
+            hashes.extend(try_join_all(reads).await?);
+        }
+        Ok(Response::new(GetPasswordHashesResponse { hashes }))
+    }
+
+    async fn list_mappings(
+        &self,
+        request: Request<ListMappingsRequest>,
+    ) -> Result<Response<ListMappingsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, bulk_at.list_mappings);
+        let page = self.shards.read(&group, move |rows, space| {
+            mappings::page(rows, space, &request)
+        });
+        page.await.map(Response::new)
     }
 }

@@ -10,7 +10,6 @@ use postino_proto::admin::v1::{
 use postino_proto::store::v1::SetDisabledCommand;
 use postino_proto::store::v1::command::Kind;
 use postino_store_cluster::control_or_forward;
-use postino_store_request::accounts::credential_of;
 use postino_store_request::lookup::{self, in_force};
 use tonic::{Request, Response, Status};
 
@@ -61,13 +60,7 @@ impl Accounts for PeopleAdmin {
         request: Request<GetPasswordHashRequest>,
     ) -> Result<Response<GetPasswordHashResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, accounts_at.get_password_hash);
-        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
-        let credential = credential_of(&self.shards, owner)
-            .await?
-            .unwrap_or_default();
-        Ok(Response::new(GetPasswordHashResponse {
-            password_hash: credential.password_hash,
-            import_id: credential.import_id,
-        }))
+        let found = self.password_hash(&group, &request.address).await;
+        found.map(Response::new)
     }
 }

@@ -26,6 +26,18 @@ pub(super) async fn commands_name_the_mail_that_they_miss(site: &Site) -> Result
         let printed = warnings(site, line).await?;
         assert!(printed.contains(warning), "{line}: {printed}");
     }
+    let switch = "account switch new@split.test --dry-run --for postfix";
+    let printed = warnings(site, switch).await?;
+    let named = "new@split.test forwards to bob@example.org. If Postfix's virtual_alias_maps";
+    assert!(printed.contains(named), "{printed}");
+    let table = format!("{switch}-virtual");
+    let table = site.run(&Vec::from_iter(table.split(' '))).await?;
+    assert!(
+        table
+            .trim_end()
+            .ends_with("\nnew@split.test new@split.test"),
+        "{table}"
+    );
     for line in [
         "account secure new@split.test --dry-run",
         "account offboard new@split.test --to u0@split.test --dry-run",

@@ -12,7 +12,7 @@ pub const LIMIT: usize = 500;
 pub const CONDITIONS: usize = 1000;
 /// The most characters of a condition's name.
 pub const NAME_LIMIT: usize = 40;
-/// The most accounts of one `AddAccounts` call.
+/// The most accounts of one call of `Bulk`.
 pub const BULK_ACCOUNTS: usize = 1000;
 
 /// A request whose arguments can be recorded.
@@ -45,16 +45,27 @@ impl Arguments for DiscoveryRequest {
     }
 }
 
+/// The record of a call for many accounts names each of them.
+fn bulk_arguments(addresses: &[&str]) -> Vec<AuditArgument> {
+    let named = addresses.iter().take(BULK_ACCOUNTS);
+    let all = AuditArgument {
+        value: Vec::from_iter(named.map(|address| argument("", address).value)).join(" "),
+        ..argument("addresses", "")
+    };
+    vec![argument("count", &addresses.len().to_string()), all]
+}
+
 impl Arguments for AddAccountsRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
-        let addresses = self.accounts.iter().take(BULK_ACCOUNTS);
-        let addresses = addresses.map(|account| argument("", &account.address).value);
-        // The record names every account.
-        let all = AuditArgument {
-            value: addresses.collect::<Vec<_>>().join(" "),
-            ..argument("addresses", "")
-        };
-        vec![argument("count", &self.accounts.len().to_string()), all]
+        bulk_arguments(&Vec::from_iter(
+            self.accounts.iter().map(|it| it.address.as_str()),
+        ))
+    }
+}
+
+impl Arguments for GetPasswordHashesRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        bulk_arguments(&Vec::from_iter(self.addresses.iter().map(String::as_str)))
     }
 }
 

@@ -1,0 +1,124 @@
+//! Joins the alias files of one command into one table. As in Postfix, the first entry for a name applies.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+use postino_roster::{AliasEntry, AliasFile, Mapping, alias_address, check_line_end};
+use postino_types::Domain;
+
+use super::inventory::Inventory;
+use super::report::Report;
+use super::{mirror, unreadable};
+use crate::AdminError;
+
+#[derive(Default)]
+pub(super) struct AliasFiles {
+    /// Lines are numbered through all files.
+    pub(super) entries: Vec<AliasEntry>,
+    /// The names of the rows that are turned off.
+    pub(super) inactive: Vec<String>,
+    /// The words of the lines that could not be read.
+    pub(super) skipped_names: HashSet<String>,
+    /// The lines of the entries that come from CSV.
+    csv_lines: HashSet<u64>,
+    lines: u64,
+}
+
+impl AliasFiles {
+    pub(super) fn read(
+        paths: &[PathBuf],
+        columns: &[Mapping],
+        is_mirror: bool,
+        report: &mut Report,
+    ) -> Result<Self, AdminError> {
+        let mut files = Self::default();
+        for path in paths {
+            let bytes = super::read(path)?;
+            let file = postino_roster::read_aliases(&bytes, columns);
+            let file = file.map_err(|problem| unreadable(path, &problem))?;
+            if is_mirror {
+                check_complete(path, &bytes, &file)?;
+            }
+            if paths.len() > 1 {
+                report.files.push((path.display().to_string(), files.lines));
+            }
+            files.add(file, report);
+        }
+        Ok(files)
+    }
+
+    pub(super) fn add(&mut self, mut file: AliasFile, report: &mut Report) {
+        for problem in file
+            .notes
+            .skipped
+            .iter_mut()
+            .chain(&mut file.notes.warnings)
+        {
+            problem.line += self.lines;
+        }
+        report.add_notes(&file.notes);
+        for mut entry in file.entries {
+            entry.line += self.lines;
+            if file.context.is_csv {
+                self.csv_lines.insert(entry.line);
+            }
+            self.entries.push(entry);
+        }
+        self.inactive.extend(file.context.inactive);
+        self.skipped_names.extend(file.context.skipped_names);
+        self.lines += file.context.lines;
+    }
+
+    /// The domains that the names are, or are in, whether hosted or not.
+    pub(super) fn domains(&self, default: Option<&Domain>) -> BTreeSet<String> {
+        let names = self.entries.iter().map(|it| &it.name).chain(&self.inactive);
+        let mut domains = BTreeSet::new();
+        for name in names {
+            match alias_address(name) {
+                Ok((_, domain)) => domains.extend([domain.to_string()]),
+                Err(_) => domains.extend(name.parse::<Domain>().ok().map(|it| it.to_string())),
+            }
+        }
+        domains.extend(default.map(Domain::to_string));
+        domains
+    }
+
+    /// The domains of the names that are addresses or catch-alls.
+    pub(super) fn used_domains(&self) -> HashSet<Domain> {
+        let names = self
+            .entries
+            .iter()
+            .filter_map(|it| alias_address(&it.name).ok());
+        names.map(|(_, domain)| domain).collect()
+    }
+
+    /// In CSV, a domain's name with addresses as targets is its catch-all. The row also declares a new domain.
+    pub(super) fn find_catch_alls(&mut self, inventory: &Inventory) {
+        let used = self.used_domains();
+        for mut entry in std::mem::take(&mut self.entries) {
+            let has_addresses =
+                !entry.targets.is_empty() && entry.targets.iter().all(|it| it.contains('@'));
+            if has_addresses
+                && self.csv_lines.contains(&entry.line)
+                && let Ok(domain) = entry.name.parse::<Domain>()
+                && (inventory.hosts(&domain) || used.contains(&domain))
+            {
+                if !inventory.hosts(&domain) {
+                    self.entries.push(entry.clone());
+                }
+                entry.name = format!("@{domain}");
+            }
+            self.entries.push(entry);
+        }
+    }
+}
+
+fn check_complete(path: &Path, bytes: &[u8], file: &AliasFile) -> Result<(), AdminError> {
+    if let Some(problem) = check_line_end(bytes).err().or(file.context.doubt.clone()) {
+        return Err(mirror::refusal(path, &problem));
+    }
+    match file.entries.is_empty() && file.context.inactive.is_empty() {
+        true => Err(mirror::empty(path)),
+        false => Ok(()),
+    }
+}

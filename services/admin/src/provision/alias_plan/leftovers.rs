@@ -1,0 +1,220 @@
+//! The aliases and forwarding that the files lack, in the domains of their entries' names.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use postino_proto::admin::v1::AddressMapping;
+use postino_roster::{AliasEntry, AliasKind, alias_address, names_in};
+use postino_types::{Domain, EmailAddress};
+
+use super::{names, qualified};
+use crate::provision::alias_files::AliasFiles;
+use crate::provision::change::{Change, Step};
+use crate::provision::inventory::{Inventory, key};
+use crate::provision::mappings::{Mappings, SWITCHED};
+use crate::provision::report::{Outcome, Report};
+
+/// What the files say about names.
+pub(in crate::provision) struct Named<'a> {
+    default_domain: Option<&'a Domain>,
+    pub(in crate::provision) domains: BTreeSet<String>,
+    /// The key of each entry's name, and whether its only target is the name itself.
+    keys: HashMap<String, bool>,
+    /// The words of the lines whose name is unknown.
+    skipped: HashSet<String>,
+}
+
+impl<'a> Named<'a> {
+    pub(in crate::provision) fn of(
+        files: &AliasFiles,
+        default_domain: Option<&'a Domain>,
+        inventory: &Inventory,
+    ) -> Self {
+        let mut named = Self {
+            default_domain,
+            domains: BTreeSet::new(),
+            keys: HashMap::new(),
+            skipped: files.skipped_names.clone(),
+        };
+        let used = files.used_domains();
+        let declared = |name: &str| {
+            let domain = name.parse::<Domain>().ok();
+            domain.filter(|it| inventory.hosts(it) || used.contains(it))
+        };
+        for entry in &files.entries {
+            if let Some(domain) = declared(&entry.name) {
+                named.domains.insert(domain.to_string());
+            } else if let Some((name, domain)) = named.address(&entry.name) {
+                let is_own = |text: &String| {
+                    let readings = names::readings(text, (&name, &domain), default_domain);
+                    readings.iter().any(|it| it.folded() == key(&name))
+                };
+                let is_plain = entry.kind == AliasKind::Any
+                    && !entry.targets.is_empty()
+                    && entry.targets.iter().all(is_own);
+                *named.keys.entry(key(&name)).or_insert(true) &= is_plain;
+                named.domains.insert(domain.to_string());
+            } else if entry.name.starts_with('/') {
+                named
+                    .skipped
+                    .extend(names_in(&entry.name.replace('\\', "")));
+            } else {
+                named.skipped.extend(names_in(&entry.name));
+            }
+        }
+        for name in &files.inactive {
+            let domain = declared(name).or_else(|| Some(named.address(name)?.1));
+            named.domains.extend(domain.map(|it| it.to_string()));
+        }
+        named
+    }
+
+    fn address(&self, name: &str) -> Option<(String, Domain)> {
+        alias_address(&qualified(name, self.default_domain)?).ok()
+    }
+
+    fn lacks(&self, key: &str, old: &AddressMapping) -> bool {
+        self.keys
+            .get(key)
+            .is_none_or(|is_plain| *is_plain && old.account)
+    }
+
+    fn is_skipped(&self, key: &str) -> bool {
+        let (local_part, domain) = key.rsplit_once('@').unwrap_or_default();
+        let short = if local_part.is_empty() {
+            domain
+        } else {
+            local_part
+        };
+        let has_all = |text: &str| names_in(text).all(|it| self.skipped.contains(&it));
+        has_all(key) || has_all(short)
+    }
+
+    /// Without `--mirror`: names the mail that still leaves.
+    pub(in crate::provision) fn warn(
+        &self,
+        stored: &Mappings,
+        inventory: &Inventory,
+        report: &mut Report,
+    ) {
+        for (key, old) in stored.all.iter().filter(|(key, old)| self.lacks(key, old)) {
+            if !old.outside.is_empty() {
+                let next = stored.protection(key, inventory);
+                report.warn(
+                    0,
+                    still_forwards(old, next.unwrap_or("--mirror removes that")),
+                );
+            }
+        }
+        for domain in &stored.partial {
+            let why = "is too large to check for forwarding that has no entry; --mirror --dry-run lists it";
+            report.warn(0, format!("{domain} {why}"));
+        }
+    }
+
+    /// The removals. The inventory loses the removed aliases, and `entries` those that must not be planned.
+    pub(in crate::provision) fn removals(
+        &self,
+        entries: &mut Vec<AliasEntry>,
+        stored: &Mappings,
+        inventory: &mut Inventory,
+        report: &mut Report,
+    ) -> Vec<Step> {
+        let (mut steps, mut removed) = (Vec::new(), HashSet::new());
+        for (key, old) in stored.all.iter().filter(|(key, old)| self.lacks(key, old)) {
+            let skipped = self
+                .is_skipped(key)
+                .then_some("a skipped line may be its entry");
+            match stored.protection(key, inventory).or(skipped) {
+                Some(why) if !old.outside.is_empty() => report.warn(0, still_forwards(old, why)),
+                Some(_) => {}
+                None => {
+                    inventory.aliases.remove(key);
+                    removed.insert(key.as_str());
+                    steps.push(Step::removal(0, old));
+                }
+            }
+        }
+        entries.retain(|entry| {
+            let Some((name, _)) = self.address(&entry.name) else {
+                return true;
+            };
+            let key = key(&name);
+            let why = match stored.all.get(&key) {
+                Some(old) if old.former => stored.protection(&key, inventory),
+                _ => inventory.groups.contains(&key).then_some("it is a group"),
+            };
+            if let Some(why) = why {
+                report.warn(entry.line, format!("{name} stays as it is: {why}"));
+            }
+            why.is_none() && !removed.contains(key.as_str())
+        });
+        steps
+    }
+
+    /// Adapts the planned steps to the removals, which come first, and to switched accounts.
+    pub(in crate::provision) fn join(
+        &self,
+        mut removals: Vec<Step>,
+        steps: Vec<Step>,
+        inventory: &Inventory,
+        report: &mut Report,
+    ) -> Vec<Step> {
+        let aliases = removals
+            .iter()
+            .filter(|it| matches!(it.change, Change::RemoveAlias));
+        let removed: HashSet<String> = aliases.map(|it| key(&it.name)).collect();
+        let is_set_aside = |target: &String| {
+            let keys = target
+                .parse::<EmailAddress>()
+                .map(|it| inventory.candidates(&it));
+            keys.is_ok_and(|keys| {
+                keys.iter()
+                    .any(|it| !it.starts_with('@') && removed.contains(it))
+            })
+        };
+        let mut domain_aliases = HashSet::new();
+        for mut step in steps {
+            let own = key(&step.name);
+            if let Change::Alias { targets } | Change::Forward { targets, .. } = &step.change {
+                // A gone target would return with its next holder.
+                let is_stale =
+                    inventory.gone_targets.contains_key(&own) || targets.iter().any(is_set_aside);
+                if is_stale && step.outcome == Outcome::Unchanged {
+                    step.outcome = Outcome::Changed;
+                }
+                if step.outcome != Outcome::Unchanged && inventory.is_switched(&own) {
+                    let why = format!(
+                        "the forwarding of {} differs, and stays: {SWITCHED}",
+                        step.name
+                    );
+                    report.warn(step.line, why);
+                    continue;
+                }
+            } else if matches!(step.change, Change::DomainAlias { .. }) {
+                domain_aliases.insert(step.name.clone());
+            }
+            removals.push(step);
+        }
+        for domain in self
+            .domains
+            .iter()
+            .filter(|it| !domain_aliases.contains(*it))
+        {
+            if let Some(main) = inventory.domain_aliases.get(domain) {
+                let why = format!(
+                    "{domain} stays a domain alias of {main}, although it has no such entry"
+                );
+                report.warn(0, why);
+            }
+        }
+        removals
+    }
+}
+
+fn still_forwards(old: &AddressMapping, next: &str) -> String {
+    let (address, outside) = (&old.address, old.outside.join(", "));
+    format!("{address} still forwards to {outside}, although no entry says so; {next}")
+}
+
+#[cfg(test)]
+mod tests;

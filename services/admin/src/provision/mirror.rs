@@ -1,0 +1,96 @@
+//! What `--mirror` does alike for accounts and aliases: it checks the files, and asks before it removes.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use postino_client::{AdminClient, CallError};
+use postino_proto::admin::v1::ListDomainsRequest;
+use postino_roster::Problem;
+
+use super::change::Step;
+use super::report::{Outcome, Report};
+use crate::confirmation::{confirm, is_interactive};
+use crate::target::Target;
+use crate::{AdminError, output};
+
+/// Up to this many removals need no `--yes`, whatever their share.
+const FEW: usize = 20;
+/// The most other domains that a report names.
+const OTHER_DOMAINS: usize = 20;
+
+/// The error for a file that may be incomplete.
+pub(super) fn refusal(file: &Path, problem: &Problem) -> AdminError {
+    AdminError::Input(format!("{}; nothing was changed", problem.in_file(file)))
+}
+
+pub(super) fn empty(file: &Path) -> AdminError {
+    let file = file.display();
+    AdminError::Input(format!("{file} has no entries; nothing was changed"))
+}
+
+pub(super) fn failed(error: CallError) -> AdminError {
+    match error.is_unknown_method() {
+        true => AdminError::Input("--mirror needs release 0.6 on all stores".to_owned()),
+        false => error.into(),
+    }
+}
+
+/// Asks on a terminal. Elsewhere, fails if most of the `existing` entries would go: a file that is truncated
+/// between two lines looks complete.
+pub(super) fn confirm_removals(
+    target: &Target,
+    steps: &[Step],
+    existing: usize,
+) -> Result<(), AdminError> {
+    let removals = Vec::from_iter(steps.iter().filter(|it| it.outcome == Outcome::Removed));
+    let count = removals.len();
+    if count > 0 && is_interactive(target) {
+        for step in removals {
+            output::aside(&format_args!("  {}", output::harmless(&step.subject)));
+        }
+        let entries = output::counted(count as u64, "entry", "entries");
+        return confirm(&format!("Remove {entries}?"));
+    }
+    if count > FEW && count * 2 > existing {
+        return Err(AdminError::Input(format!(
+            "this would remove {count} of {existing} entries, so a file may be incomplete or missing; nothing \
+             was changed. --dry-run lists them, and --yes removes them"
+        )));
+    }
+    Ok(())
+}
+
+/// Names the first hosted domains that the files lack.
+pub(super) async fn name_other_domains(
+    admin: &AdminClient,
+    named: &BTreeSet<String>,
+    report: &mut Report,
+) -> Result<(), AdminError> {
+    let (mut others, mut after_domain) = (Vec::new(), String::new());
+    let limit = (named.len() + OTHER_DOMAINS + 1).min(1000) as u32;
+    while others.len() <= OTHER_DOMAINS {
+        let page = admin
+            .list_domains(ListDomainsRequest {
+                after_domain,
+                limit,
+            })
+            .await?;
+        after_domain = page.domains.last().cloned().unwrap_or_default();
+        others.extend(page.domains.into_iter().filter(|it| !named.contains(it)));
+        if !page.more {
+            break;
+        }
+    }
+    if others.len() > OTHER_DOMAINS {
+        others.truncate(OTHER_DOMAINS);
+        others.push("and more".to_owned());
+    }
+    if !others.is_empty() {
+        let others = others.join(", ");
+        report.warn(
+            0,
+            format!("these domains have no entry, and stay as they are: {others}"),
+        );
+    }
+    Ok(())
+}
