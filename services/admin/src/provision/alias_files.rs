@@ -1,11 +1,13 @@
 //! Joins the alias files of one command into one table. As in Postfix, the first entry for a name applies.
 
 use std::collections::{BTreeSet, HashSet};
-use std::path::{Path, PathBuf};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
 
 use postino_roster::{AliasEntry, AliasFile, Mapping, alias_address, check_line_end};
 use postino_types::Domain;
 
+use super::change::Step;
 use super::inventory::Inventory;
 use super::report::Report;
 use super::{mirror, unreadable};
@@ -21,6 +23,8 @@ pub(super) struct AliasFiles {
     pub(super) skipped_names: HashSet<String>,
     /// The lines of the entries that come from CSV.
     csv_lines: HashSet<u64>,
+    /// Each file without inactive rows, with all its lines and those of its entries.
+    parts: Vec<(PathBuf, RangeInclusive<u64>, Vec<u64>)>,
     lines: u64,
 }
 
@@ -36,13 +40,20 @@ impl AliasFiles {
             let bytes = super::read(path)?;
             let file = postino_roster::read_aliases(&bytes, columns);
             let file = file.map_err(|problem| unreadable(path, &problem))?;
-            if is_mirror {
-                check_complete(path, &bytes, &file)?;
+            if is_mirror
+                && let Some(problem) = check_line_end(&bytes).err().or(file.context.doubt.clone())
+            {
+                return Err(mirror::refusal(path, &problem));
             }
             if paths.len() > 1 {
                 report.files.push((path.display().to_string(), files.lines));
             }
+            let (first, has_inactive) = (files.lines + 1, !file.context.inactive.is_empty());
+            let lines = Vec::from_iter(file.entries.iter().map(|it| it.line + files.lines));
             files.add(file, report);
+            if !has_inactive {
+                files.parts.push((path.clone(), first..=files.lines, lines));
+            }
         }
         Ok(files)
     }
@@ -67,6 +78,24 @@ impl AliasFiles {
         self.inactive.extend(file.context.inactive);
         self.skipped_names.extend(file.context.skipped_names);
         self.lines += file.context.lines;
+    }
+
+    /// Fails if a file has no entry that the plan uses. It may hold an error message in place of an export.
+    pub(super) fn check_used(&self, steps: &[Step], report: &Report) -> Result<(), AdminError> {
+        let planned: HashSet<u64> = steps.iter().map(|it| it.line).collect();
+        let skipped: HashSet<u64> = report.skipped.iter().map(|it| it.line).collect();
+        for (path, all, entries) in &self.parts {
+            if entries
+                .iter()
+                .all(|it| skipped.contains(it) && !planned.contains(it))
+            {
+                let first = report.skipped.iter().find(|it| all.contains(&it.line));
+                let cause =
+                    first.map(|it| format!("line {}: {}", it.line + 1 - all.start(), it.reason));
+                return Err(mirror::empty(path, cause));
+            }
+        }
+        Ok(())
     }
 
     /// The domains that the names are, or are in, whether hosted or not.
@@ -110,15 +139,5 @@ impl AliasFiles {
             }
             self.entries.push(entry);
         }
-    }
-}
-
-fn check_complete(path: &Path, bytes: &[u8], file: &AliasFile) -> Result<(), AdminError> {
-    if let Some(problem) = check_line_end(bytes).err().or(file.context.doubt.clone()) {
-        return Err(mirror::refusal(path, &problem));
-    }
-    match file.entries.is_empty() && file.context.inactive.is_empty() {
-        true => Err(mirror::empty(path)),
-        false => Ok(()),
     }
 }

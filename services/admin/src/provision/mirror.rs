@@ -23,9 +23,13 @@ pub(super) fn refusal(file: &Path, problem: &Problem) -> AdminError {
     AdminError::Input(format!("{}; nothing was changed", problem.in_file(file)))
 }
 
-pub(super) fn empty(file: &Path) -> AdminError {
-    let file = file.display();
-    AdminError::Input(format!("{file} has no entries; nothing was changed"))
+/// The error for a file without a valid entry. `cause` is why its first line was skipped.
+pub(super) fn empty(file: &Path, cause: Option<String>) -> AdminError {
+    let cause = cause.map(|it| format!(" ({})", output::harmless(&it)));
+    let (file, cause) = (file.display(), cause.unwrap_or_default());
+    AdminError::Input(format!(
+        "{file} has no valid entry{cause}; nothing was changed"
+    ))
 }
 
 pub(super) fn failed(error: CallError) -> AdminError {

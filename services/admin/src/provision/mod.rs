@@ -170,7 +170,7 @@ pub(crate) async fn import_accounts(
         let checked = postino_roster::check_line_end(&bytes);
         checked.map_err(|problem| mirror::refusal(&arguments.file, &problem))?;
         if keys.is_empty() && report.skipped.is_empty() {
-            return Err(mirror::empty(&arguments.file));
+            return Err(mirror::empty(&arguments.file, None));
         }
         let domains: BTreeSet<String> = keys
             .iter()
@@ -253,8 +253,12 @@ pub(crate) async fn import_aliases(
         Err(error) if error.is_unknown_method() && !is_mirror => Mappings::default(),
         stored => stored.map_err(mirror::failed)?,
     };
-    let mut entries =
-        alias_plan::recipients::checked(files.entries, domain, &inventory, &mut report);
+    let mut entries = alias_plan::recipients::checked(
+        std::mem::take(&mut files.entries),
+        domain,
+        &inventory,
+        &mut report,
+    );
     let accounts = alias_plan::forwarding_accounts(&entries, domain, &inventory);
     let lookups = accounts.into_iter().map(|address| async move {
         let request = GetForwardRequest {
@@ -280,6 +284,7 @@ pub(crate) async fn import_aliases(
     let steps = if is_mirror {
         let removals = named.removals(&mut entries, &stored, &mut inventory, &mut report);
         let steps = alias_plan::plan(&entries, domain, &inventory, &mut report);
+        files.check_used(&steps, &report)?;
         mirror::name_other_domains(admin, &named.domains, &mut report).await?;
         named.join(removals, steps, &inventory, &mut report)
     } else {

@@ -52,7 +52,9 @@ impl<'a> Named<'a> {
                     && !entry.targets.is_empty()
                     && entry.targets.iter().all(is_own);
                 *named.keys.entry(key(&name)).or_insert(true) &= is_plain;
-                named.domains.insert(domain.to_string());
+                if !entry.targets.is_empty() {
+                    named.domains.insert(domain.to_string());
+                }
             } else if entry.name.starts_with('/') {
                 named
                     .skipped
@@ -176,6 +178,12 @@ impl<'a> Named<'a> {
         for mut step in steps {
             let own = key(&step.name);
             if let Change::Alias { targets } | Change::Forward { targets, .. } = &step.change {
+                // Without a skipped row, an account could lose its copy of forwarded mail.
+                if step.outcome == Outcome::Changed && self.is_skipped(&own) {
+                    let why = "stays as it is: a skipped line may belong to its entry";
+                    report.warn(step.line, format!("{} {why}", step.name));
+                    continue;
+                }
                 // A gone target would return with its next holder.
                 let is_stale =
                     inventory.gone_targets.contains_key(&own) || targets.iter().any(is_set_aside);

@@ -8,6 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use anyhow::{Result, ensure};
 use fastrand::Rng;
+use futures::future::try_join_all;
 use postino_tests::imap::Imap;
 use postino_tests::program::{run, run_with};
 use postino_tests::{Postino, seed};
@@ -26,7 +27,7 @@ const SCHEMES: [&str; 3] = ["PLAIN", "SSHA256", "SHA256-CRYPT"];
 struct Name {
     /// The line of the passwd-file, after the address.
     login: Option<String>,
-    /// `$D` stands for the domain. A name leads only to itself and to later names, so there is no loop.
+    /// `%D` stands for the domain. A name leads only to itself and to later names, so there is no loop.
     targets: Vec<String>,
     /// An account is never removed, so its name does not become an alias.
     was_account: bool,
@@ -51,7 +52,7 @@ impl Site {
         let mut reachable = vec!["x@far.test".to_owned(), "y@far.test".to_owned()];
         for (number, name) in self.names.iter_mut().enumerate().rev() {
             let (own, hash) = (
-                format!("n{number}@$D"),
+                format!("n{number}@%D"),
                 &hashes[random.usize(..hashes.len())],
             );
             match random.u8(..12) {
@@ -87,26 +88,26 @@ impl Site {
     /// The passwd-file and two virtual tables.
     fn files(&self, domain: &str) -> Result<[String; 3]> {
         let mut files = [
-            "admin@$D:{PLAIN}admin-password\n".to_owned(),
-            "$D anything\n".to_owned(),
-            "admin@$D admin@$D\n".to_owned(),
+            "admin@%D:{PLAIN}admin-password\n".to_owned(),
+            "%D anything\n".to_owned(),
+            "admin@%D admin@%D\n".to_owned(),
         ];
         for (number, name) in self.names.iter().enumerate() {
             if let Some(login) = &name.login {
-                writeln!(files[0], "n{number}@$D:{login}")?;
+                writeln!(files[0], "n{number}@%D:{login}")?;
             }
             if !name.targets.is_empty() {
                 writeln!(
                     files[1 + number % 2],
-                    "n{number}@$D {}",
+                    "n{number}@%D {}",
                     name.targets.join(", ")
                 )?;
             }
         }
         if self.has_catch_all {
-            files[2] += "@$D all@far.test\n";
+            files[2] += "@%D all@far.test\n";
         }
-        Ok(files.map(|text| text.replace("$D", domain)))
+        Ok(files.map(|text| text.replace("%D", domain)))
     }
 }
 
@@ -236,9 +237,7 @@ async fn compare(postino: &Postino, sites: &[Site], warnings: &str) -> Result<()
         (0..NAMES).try_for_each(|name| writeln!(keys, "n{name}@{domain}"))?;
     }
     let entries = postfix_entries(postino, &keys).await?;
-    let dovecot = Dovecot::start(&passwd, "auth_failure_delay = 0\n").await?;
-    let config = dovecot.passwd().with_file_name("dovecot.conf");
-    let config = config.to_string_lossy();
+    let mut users = Vec::new();
     for (number, site) in sites.iter().enumerate() {
         for (index, name) in site.names.iter().enumerate() {
             let address = format!("n{index}@{}", domain("history", number));
@@ -258,15 +257,36 @@ async fn compare(postino: &Postino, sites: &[Site], warnings: &str) -> Result<()
                     "{kind}: {address}"
                 );
             }
-            for password in PASSWORDS.into_iter().filter(|_| name.was_account) {
-                let test = ["-c", &config, "auth", "test", &address, password];
-                let output = run("doveadm", &test).await?;
-                ensure!(output.text().contains("passdb: "), "{output:?}");
-                for kind in ["history", "last"] {
-                    let user = address.replace("history", kind);
-                    let is_in = Imap::login(postino.imap(), &user, password).await.is_ok();
-                    assert_eq!(is_in, output.code == 0, "{user} with {password}");
-                }
+            users.extend(name.was_account.then_some(address));
+        }
+    }
+    compare_logins(postino, &passwd, &users).await
+}
+
+async fn compare_logins(postino: &Postino, passwd: &str, users: &[String]) -> Result<()> {
+    let without_delays = "auth_failure_delay = 0\nservice anvil {\nunix_listener anvil-auth-penalty {\nmode = 0\n}\n}\n";
+    let dovecot = Dovecot::start(passwd, without_delays).await?;
+    let config = dovecot.passwd().with_file_name("dovecot.conf");
+    let config = config.to_string_lossy();
+    let test = async |user: &str, password: &str| -> Result<bool> {
+        let arguments = ["-c", &config, "auth", "test", user, password];
+        let output = run("doveadm", &arguments).await?;
+        ensure!(output.text().contains("passdb: "), "{output:?}");
+        // With `nologin`, the password is right, but Dovecot refuses the login.
+        Ok(output.code == 0 && !output.text().contains("nologin"))
+    };
+    // Dovecot reports failures twice a second.
+    for users in users.chunks(8) {
+        let attempts = users.iter().flat_map(|user| PASSWORDS.map(|it| (user, it)));
+        let verdicts = try_join_all(attempts.clone().map(|(user, it)| test(user, it))).await?;
+        for ((user, password), expected) in attempts.zip(verdicts) {
+            for user in [user.clone(), user.replace("history", "last")] {
+                let error = Imap::login(postino.imap(), &user, password).await.err();
+                assert_eq!(
+                    error.is_none(),
+                    expected,
+                    "{user} with {password}: {error:?}"
+                );
             }
         }
     }

@@ -123,6 +123,7 @@ async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
     expect(postino, "alias import ~/doubt", 0, &[]).await?;
     let few = write(postino, "few", "list0@doubt.test kept@target.test\n")?;
     write(postino, "empty", "# no entry\n")?;
+    write(postino, "error", "ERROR 1045 (28000): Access denied\n")?;
     write(postino, "cut", "list1@doubt.test x@far.te")?;
     for (files, code, part) in [
         (
@@ -130,7 +131,8 @@ async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
             0,
             "list1@doubt.test still forwards to x@far.test",
         ),
-        ("~/few ~/empty --mirror --yes", 1, "has no entries"),
+        ("~/few ~/empty --mirror --yes", 1, "has no valid entry"),
+        ("~/few ~/error --mirror --yes", 1, "no valid entry (line 1"),
         ("~/few ~/absent --mirror --yes", 1, "absent"),
         ("~/few ~/cut --mirror --yes", 1, "may be truncated"),
         ("~/few --mirror", 1, "would remove 29 of 30"),

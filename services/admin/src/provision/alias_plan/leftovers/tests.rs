@@ -83,6 +83,22 @@ fn a_skipped_line_keeps_its_entry() {
 }
 
 #[test]
+fn a_skipped_row_keeps_the_other_targets_of_its_entry() {
+    let changes = mirror(
+        "alias,target,active\nteam@,old@,n/a\nteam@,ben@,1",
+        |_, _| {},
+    );
+    assert!(
+        !changes.contains(&"Changed team@".to_owned()),
+        "{changes:?}"
+    );
+    assert!(
+        changes.iter().any(|it| it.starts_with("team@ stays")),
+        "{changes:?}"
+    );
+}
+
+#[test]
 fn managed_domains_renames_groups_and_switched_accounts_stay() {
     let managed = mirror("ben@ ben@", |stored, _| {
         stored.managed.insert("example.org".into());
