@@ -24,7 +24,8 @@ Peak memory is the resident set, which includes the shared pages of the program.
 
 Postino runs with recovery.period=0s, and only the first round of a soak has the uploads, which stay for a day.
 A soak prints the size of each table after each round; deploy/reference/growth.md has their bounds. A short one:
-  --soak 2 --seconds 10 --scale 0.1 --set store.database.deleted_size=16MiB --set store.database.write_buffer=8MiB
+  write-stop drafts append smtp --soak 1 --seconds 8 --scale 0.05 --clients 0.3
+      --set store.database.deleted_size=16MiB --set store.database.write_buffer=8MiB
 Unlike Postino, Dovecot has a static password, and Postfix takes submissions without a login.
 """
 
