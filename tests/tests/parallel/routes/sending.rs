@@ -202,7 +202,7 @@ pub(super) async fn one_login_sends_for_a_domain(
     ] {
         let listed = done(postino, line).await?;
         assert!(
-            listed.contains("\n@example.org") && listed.contains(BOB),
+            listed.contains(" @example.org ") && listed.contains(BOB),
             "{listed}"
         );
     }

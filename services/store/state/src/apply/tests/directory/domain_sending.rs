@@ -27,10 +27,9 @@ fn the_state_excludes_split_delivery_follows_a_rename_and_ends_with_its_domain()
     for command in [send_only("a", true), send_only("c", true), split("b")] {
         bench.done(command);
     }
-    for command in [split("a"), send_only("b", true)] {
+    for command in [split("a"), send_only("b", true), send_only("x", true)] {
         assert_eq!(bench.refused(command), RefusalKind::FailedPrecondition);
     }
-    assert_eq!(bench.refused(send_only("x", true)), RefusalKind::NotFound);
 
     for limit in [0, 10] {
         let (from, to) = ("a".into(), "n".into());
