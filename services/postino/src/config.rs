@@ -357,9 +357,8 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
                 &served,
                 std::time::SystemTime::now(),
             ));
+            warnings.extend(config.routing.warnings());
             output::warnings(&warnings);
-            output::warnings(&config.routing.warnings());
-            let warnings = [warnings, config.routing.warnings()].concat();
             let is_clean = warnings.is_empty() && skipped.is_empty();
             anyhow::ensure!(is_clean || !strict, "--strict accepts no warning");
             let mut good = serde_json::json!({ "good": true });

@@ -202,14 +202,13 @@ impl Step {
         match self.change {
             // A removal sets aside the targets that lead to the alias, so it comes before they are written.
             Change::Domain | Change::RemoveAlias => 0,
-            Change::Split | Change::ImportKey(_) | Change::GenerateKey => 1,
+            Change::Split | Change::SendOnly | Change::ImportKey(_) | Change::GenerateKey => 1,
             Change::Account { .. }
             | Change::Update { .. }
             | Change::Login(_)
             | Change::DomainAlias { .. }
             | Change::Name(_)
             | Change::Group { .. } => 2,
-            Change::SendOnly => 1,
             Change::Alias { .. }
             | Change::Members { .. }
             | Change::Forward { .. }
