@@ -9,7 +9,7 @@ use postino_proto::admin::v1::{AccountUsage, ListUsageRequest};
 use postino_proto::store::v1::AccountEntry;
 use serde_json::{Value, json};
 
-use super::{row, table_state, usage};
+use super::{Row, row, usage};
 use crate::time::{since, unix_ms};
 use crate::{AdminError, output, pages};
 use sorted::Sorted;
@@ -145,4 +145,15 @@ fn shown(usage: Option<AccountUsage>, entry: AccountEntry, json: bool) -> Value 
         None => {}
     }
     row
+}
+
+/// The table lacks the fields that tell a waiting account from others.
+fn table_state(row: &Row) -> &'static str {
+    match row.state {
+        "disabled" if row.suspended && row.old_address.is_empty() => "disabled,suspended",
+        "disabled" if !row.old_address.is_empty() => "disabled,waiting",
+        "waiting" if row.room => "room,waiting",
+        "waiting" if row.shared => "shared,waiting",
+        state => state,
+    }
 }

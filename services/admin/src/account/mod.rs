@@ -131,17 +131,6 @@ fn told(json: bool, sentence: &str, address: &str) {
     output::done(json, sentence, &json!({ "address": address }));
 }
 
-/// The table lacks the fields that tell a waiting account from others.
-fn table_state(row: &Row) -> &'static str {
-    match row.state {
-        "disabled" if row.suspended && row.old_address.is_empty() => "disabled,suspended",
-        "disabled" if !row.old_address.is_empty() => "disabled,waiting",
-        "waiting" if row.room => "room,waiting",
-        "waiting" if row.shared => "shared,waiting",
-        state => state,
-    }
-}
-
 async fn set_quota(
     admin: &AdminClient,
     address: String,
@@ -178,14 +167,6 @@ pub async fn add(
         })
         .await?;
     Ok(())
-}
-
-async fn with_usage(admin: &AdminClient, entries: Vec<AccountEntry>) -> Vec<Row> {
-    let mut usage = usage::of(admin, &entries).await;
-    let rows = entries
-        .into_iter()
-        .map(|it| row(usage.remove(&it.account), it));
-    rows.collect()
 }
 
 /// Whether a user's account is disabled, singly or with its domain.
