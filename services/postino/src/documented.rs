@@ -307,7 +307,8 @@ fn what_migrate_check_suggests_is_valid() -> Result<()> {
     for line in &lines {
         let line = line
             .replace("DOMAIN", "example.org")
-            .replace("ADDRESS", "ann@example.org");
+            .replace("ADDRESS", "ann@example.org")
+            .replace("FORMAT", "%u");
         if let Err(error) = Cli::try_parse_from(line.split(' ')) {
             faults.push(format!("{line}: {error}"));
         }

@@ -387,6 +387,15 @@ pub(super) fn uidl(given: &Given<'_>) -> Option<Advice> {
     )
 }
 
+pub(super) fn redirects(given: &Given<'_>) -> Option<Advice> {
+    let count: u32 = given.value.parse().ok()?;
+    let advice = Advice::same("").set("store.sieve_max_redirects", count.min(100));
+    Some(match count > 100 {
+        true => advice.but("Postino allows at most 100."),
+        false => advice,
+    })
+}
+
 pub(super) fn line_length(given: &Given<'_>) -> Option<Advice> {
     let bytes = values::bytes(&given.value).filter(|it| *it >= 8192)?;
     Some(Advice::same("").set_text("access.imap.max_line", size(bytes)))

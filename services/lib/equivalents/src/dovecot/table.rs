@@ -3,7 +3,7 @@
 use super::rules;
 use crate::advice::Topic::{Logins, Mailboxes, Other, Relaying, Routing, Tls};
 use crate::postfix;
-use crate::table::{Table, by_hand, lacking, needless, number, time, with};
+use crate::table::{Table, by_hand, lacking, needless, time, with};
 
 pub(crate) static TABLE: Table = Table(&[
     // Who may relay, and where mail goes.
@@ -48,7 +48,7 @@ pub(crate) static TABLE: Table = Table(&[
     // Limits and other settings.
     with(Other, "protocols", rules::protocols),
     with(Other, "imap_max_line_length", rules::line_length),
-    number("sieve_max_redirects", "store.sieve_max_redirects", 1),
+    with(Other, "sieve_max_redirects", rules::redirects),
     time("imap_idle_notify_interval", "access.imap.idle_keepalive"),
     // Not needed.
     needless("userdb{} userdb_* passdb_* passwd_file_path sieve_script_* namespace_* fields_*", "It is part of the advice for its section, or for the passwords."),

@@ -94,10 +94,6 @@ impl Move {
             return self.shell(&line).await;
         };
         let (arguments, file) = arguments.split_once(" >>").unwrap_or((arguments, ""));
-        let arguments = arguments.replace(
-            "$(cat batch.txt)",
-            &fs::read_to_string(self.file("batch.txt"))?,
-        );
         let absolute = |word: &str| {
             if word.ends_with(".txt") {
                 self.file(word)
