@@ -18,7 +18,7 @@ ELSEWHERE = "elsewhere.example"
 GRPC = ("store", "routing", "queue")
 CLIENTS = {"ingress": ("smtp", "submission", "submissions"), "access": ("imap", "imaps", "pop3", "pop3s")}
 # Saves CPU time in each login.
-CHEAP_HASHES = "auth.argon2.memory=64KiB"
+CHEAP_HASHES = "auth.argon2.memory=65536B"
 
 
 def until(what, condition, patience=PATIENCE):

@@ -79,7 +79,7 @@ served_serial() {
 
 configure() {
     local file=$scratch/$1/etc/postino/postino.toml
-    block "Several machines" 1 | sed "s/10.0.0.1/10.0.0.$1/" >"$scratch/listen"
+    block "Several machines" 1 | sed "1d; s/10.0.0.1/10.0.0.$1/" >"$scratch/listen"
     sed -i -E -e "s/^hostname = \"mail/hostname = \"mx$1/" -e "/^\[listen\]/r $scratch/listen" \
         -e 's/^# (\[tls\]|certificate =|key =)/\1/' "$file"
     block "Several machines" 2 | sed "s/room-1/room-$1/" >>"$file"

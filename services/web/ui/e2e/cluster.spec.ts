@@ -15,7 +15,7 @@ const test = base.extend<{ demo: Demo }>({
   demo: async ({}, use) => {
     const demo = new Demo();
     // With one mail shard, the test knows which store leads the account.
-    await demo.prepare(["store.shards=1", "auth.argon2.memory=64KiB"]);
+    await demo.prepare(["store.shards=1", "auth.argon2.memory=65536B"]);
     await use(demo);
     await demo.remove();
   },

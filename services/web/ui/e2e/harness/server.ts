@@ -12,7 +12,7 @@ export { PASSWORD };
 const STORES = Number(process.env.POSTINO_STORES ?? 0);
 if (!Number.isInteger(STORES) || STORES < 0) throw new Error("POSTINO_STORES must be a number of stores, such as 3.");
 /** Few shards and cheap password hashes save CPU time. Screenshots show the product's defaults. */
-const CHEAP = process.env.POSTINO_PICTURES ? [] : ["store.shards=3", "auth.argon2.memory=64KiB"];
+const CHEAP = process.env.POSTINO_PICTURES ? [] : ["store.shards=3", "auth.argon2.memory=65536B"];
 /** Mail from bank.test fails SPF and DMARC; mail from shop.test passes. Send it with `source: "127.0.0.2"`. */
 const RECORDS = [
   "example.org. MX 10 mail.example.org.",
