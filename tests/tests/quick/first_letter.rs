@@ -373,10 +373,12 @@ async fn settings_are_shown_checked_and_strict() -> Result<()> {
         ("--set=recovery.period=360s", None),
         (path.as_str(), None),
     ] {
-        let lenient = run(&binary, &["config", "check", argument]).await?;
+        // The tests' own variables would count as settings.
+        let check = ["-i", &binary, "config", "check", argument];
+        let lenient = run("env", &check).await?;
         let is_warned = warning.is_none_or(|it| lenient.stderr.contains(it));
         assert!(lenient.code == 0 && is_warned, "{}", lenient.stderr);
-        let strict = run(&binary, &["config", "check", "--strict", argument]).await?;
+        let strict = run("env", &[&check[..], &["--strict"]].concat()).await?;
         assert_eq!(strict.code == 0, warning.is_none(), "{}", strict.stderr);
     }
     let unknown = [
