@@ -11,7 +11,7 @@ mixed      `load imap` with 20 and 200 clients
 replicas   the rows with three stores and mTLS
 pipelined  200 UID STOREs, 333 UID FETCHes, 100 STATUS and 200 APPENDs, each in one write, and the real mbsync; three
            stores with mTLS, and syncs 2 ms slower on both sides. It prints its targets, and the stores' calls and
-           commits per round; those of mbsync include filling the mailbox.
+           commits per round.
 baseline   the rows of replicas beside the postino in --baseline instead of Dovecot, in alternating rounds, with CPU
            time; also first-sort, right after access restarts. With --baseline, it is the default part.
 

@@ -1,5 +1,6 @@
 """The IMAP benchmark's part pipelined: many commands in one write, and the real mbsync."""
 
+import itertools
 import re
 import statistics
 import time
@@ -65,6 +66,9 @@ class Pipelined:
             if not rows or row in rows:
                 self.report(row, ROUNDS, self.sender(row))
         if not rows or "mbsync" in rows:
+            for client, number in itertools.product(self.clients, range(MBSYNC_ROUNDS + 1)):
+                client.run(f"CREATE Sync{number}")
+                client.fill(f"Sync{number}", self.workload.literals[:DOWNLOADS])
             self.report("mbsync", MBSYNC_ROUNDS, self.mbsync)
 
     def sender(self, row: str) -> Callable[[Client, int], float]:
@@ -84,11 +88,9 @@ class Pipelined:
         print(line, flush=True)
 
     def mbsync(self, client: Client, number: int) -> float:
-        """Downloads a new mailbox, and then uploads flags and messages. Returns the seconds of both runs."""
+        """Downloads the round's mailbox, and then uploads flags and messages. Returns the seconds of both runs."""
         mailbox, (host, port) = f"Sync{number}", client.socket.getpeername()
         literals = self.workload.literals[:DOWNLOADS]
-        client.run(f"CREATE {mailbox}")
-        client.fill(mailbox, literals)
         maildir = self.lab.directory / f"maildir-{port}-{number}"
         settings = self.lab.write("mbsyncrc", MBSYNC.format(host=host, port=port, maildir=maildir, mailbox=mailbox))
 
