@@ -139,6 +139,7 @@ values:
     dkimKeys: []
     domains: []
     groups: []
+    sendOnlyDomains: []
   relay:
     enabled: false
     from: []

@@ -27,6 +27,7 @@ access:
 - pop3_extra
 - public
 - routing_client
+- store.sieve_max_redirects
 - store_client
 - telemetry
 - telemetry_reads
