@@ -153,6 +153,10 @@ relay:
   networks: []
   # Domains of envelope sender and From: DOMAIN, .DOMAIN for its subdomains, or "@hosted". Required.
   senderDomains: []
+  # Networks of mail servers that may use any sender, such as an old server that hands over its queue.
+  anySender: []
+  # false: no STARTTLS, for applications that fail on the certificate.
+  starttls: true
 
 # LMTP for a mail server in front, at the ClusterIP Service NAME-lmtp. `from` and `networks` as for relay.
 lmtp:

@@ -142,6 +142,7 @@ RULES = {
     "relay.port": PORT,
     "relay.from": OBJECTS,
     "relay.networks": CIDRS,
+    "relay.anySender": CIDRS,
     "relay.senderDomains": {"type": "array", "items": {"type": "string"}},
     "lmtp.port": PORT,
     "lmtp.from": OBJECTS,

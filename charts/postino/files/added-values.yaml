@@ -141,11 +141,13 @@ values:
     groups: []
     sendOnlyDomains: []
   relay:
+    anySender: []
     enabled: false
     from: []
     networks: []
     port: 25
     senderDomains: []
+    starttls: true
   rspamd:
     config:
       classifier-bayes.conf: expire = 8640000;

@@ -156,6 +156,8 @@ every process checks how they fit together.
 {{- $listen = set $listen $name (printf "%s:%d" $any (int $number)) -}}
 {{- $limits := dict "networks" (index $.Values $name).networks -}}
 {{- if eq $name "relay" }}{{- $limits = set $limits "sender_domains" $.Values.relay.senderDomains }}{{- end -}}
+{{- if and (eq $name "relay") $.Values.relay.anySender }}{{- $limits = set $limits "any_sender" $.Values.relay.anySender }}{{- end -}}
+{{- if and (eq $name "relay") (eq (toString $.Values.relay.starttls) "false") }}{{- $limits = set $limits "starttls" false }}{{- end -}}
 {{- $all = mergeOverwrite $all (dict "ingress" (dict $name $limits)) -}}
 {{- end -}}
 {{- $budgets := include "postino.memoryBudgets" (list $ $role $all) | fromJson -}}
