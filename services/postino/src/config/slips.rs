@@ -139,7 +139,8 @@ fn of_size(name: &str, number: u64, unit: &str, size: ByteSize, usual: ByteSize)
     let is_small = bytes.saturating_mul(FACTOR) <= usual;
     // A large machine has large caches, and a huge limit or rate is a way to turn it off.
     let may_be_large = name.contains("cache") || name.ends_with("rate") || usual >= 1 << 30;
-    let is_large = !may_be_large && bytes >= usual.saturating_mul(FACTOR);
+    // A long number was computed, as the Helm chart does for a large volume's reserve.
+    let is_large = !may_be_large && number < 10_000 && bytes >= usual.saturating_mul(FACTOR);
     if unit == "B" || !(is_small || is_large) {
         return None;
     }
@@ -224,6 +225,7 @@ mod tests {
             ("store.quota_size", "100 MiB"),
             ("store.database.block_cache", "32 GiB"),
             ("recovery.size_limit", "10 TiB"),
+            ("store.database.reserve", "171798691 KiB"),
             ("hostname", "6m"),
         ] {
             assert_eq!(slips(name, text), [""; 0], "{name}");
