@@ -229,7 +229,7 @@ impl Scene {
 
     /// Returns the mail client of the batch's last user, which has synchronised with the old server.
     async fn move_batch(&mut self, batch: Range<usize>) -> Result<User> {
-        let [copy, defer, close, copy_again, switch] = blocks("Move a batch")?;
+        let [copy, pause, list, defer, close, copy_again, switch] = blocks("Move a batch")?;
         let client = User {
             address: user(batch.end - 1),
             password: self.password(batch.end - 1).to_owned(),
@@ -241,7 +241,29 @@ impl Scene {
         let slow = &held[held.len() - 1..];
 
         self.both.follow(&copy).await?;
+        // This round stays in Postfix's queue, which has applied the forwarding.
+        let backlog = "sed 's/$/ retry:busy/' batch.txt >moving\npostfix reload";
+        self.both.follow(backlog).await?;
+        let invitation = format!(
+            "grep -rq {NEW_MEETING}-{} $(postconf -h queue_directory)/deferred",
+            self.rounds
+        );
         self.traffic().await?;
+        // It is sent in the background, and would wait for a retry if it met the pause.
+        let is_queued = async || self.both.follow(&invitation).await.ok();
+        until("Postfix has the invitation", seconds(180), is_queued).await?;
+        self.until_only(&held).await?;
+        let queued = self.both.follow_line(&list).await?;
+        ensure!(queued.text().contains(&client.address), "{queued:?}");
+        self.both.follow(": >moving\npostfix reload").await?;
+        self.both.follow(&pause).await?;
+        let greeting = smtp::Smtp::connect(self.both.postfix.address()).await;
+        ensure!(greeting.is_err(), "Postfix still accepts mail");
+        let is_delivered = async || {
+            let queued = self.both.follow_line(&list).await.ok()?;
+            (queued.stdout.is_empty() && queued.stderr.is_empty()).then_some(())
+        };
+        until("the batch has no queued mail", seconds(180), is_delivered).await?;
         self.until_only(slow).await?;
         self.both.follow(&defer).await?;
         let downloads = client.mbsync(self.both.dovecot.imap).await?;

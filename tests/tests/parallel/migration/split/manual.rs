@@ -80,6 +80,7 @@ impl Move {
                 "[10.0.0.5]:2526",
                 &format!("[{}]:{}", relay.ip(), relay.port()),
             )
+            .replace("smtp/inet", &format!("{}/inet", self.postfix.address()))
             .replace("/etc/postfix/", &files)
             .replace("/etc/dovecot/", &files);
         let Some(arguments) = line.strip_prefix("postino ") else {
