@@ -242,7 +242,7 @@ impl Scene {
 
         self.both.follow(&copy).await?;
         // This round stays in Postfix's queue, which has applied the forwarding.
-        let backlog = "sed 's/$/ retry:busy/' batch.txt >moving\npostfix reload";
+        let backlog = "postconf -e 'defer_transports = lmtp'\npostfix reload";
         self.both.follow(backlog).await?;
         let invitation = format!(
             "grep -rq {NEW_MEETING}-{} $(postconf -h queue_directory)/deferred",
@@ -252,10 +252,10 @@ impl Scene {
         // It is sent in the background, and would wait for a retry if it met the pause.
         let is_queued = async || self.both.follow(&invitation).await.ok();
         until("Postfix has the invitation", seconds(180), is_queued).await?;
-        self.until_only(&held).await?;
+        self.until_only(&["@split.test", "@slow.test"].map(String::from)).await?;
         let queued = self.both.follow_line(&list).await?;
         ensure!(queued.text().contains(&client.address), "{queued:?}");
-        self.both.follow(": >moving\npostfix reload").await?;
+        self.both.follow("postconf -X defer_transports\npostfix reload").await?;
         self.both.follow(&pause).await?;
         let greeting = smtp::Smtp::connect(self.both.postfix.address()).await;
         ensure!(greeting.is_err(), "Postfix still accepts mail");
