@@ -109,6 +109,10 @@ impl Session {
         let authorship = match (&granted, self.list_domain(&transaction.reverse_path)) {
             _ if is_passed_on => {
                 letter.origin.relay_listener = false;
+                // Nor does the client vouch for the author as an internal server.
+                if std::mem::take(&mut outcome.is_internal) {
+                    outcome.confirmed_domain = None;
+                }
                 Authorship::Outside
             }
             (Some(_), _) => Authorship::Own,

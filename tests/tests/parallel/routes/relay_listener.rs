@@ -26,8 +26,12 @@ async fn an_application_sends_signed_mail_from_the_listed_domains_only() -> Resu
             &format!("{}={}", sending::ROUTED, tickets.address()),
         ])
         .set("routing.relay_domains", ".test")
-        .set("ingress.relay.networks", "127.0.0.1/32,127.0.0.3/32")
-        .set("ingress.relay.any_sender", "127.0.0.2/31")
+        .set(
+            "ingress.relay.networks",
+            "127.0.0.1/32,127.0.0.3/32,127.0.0.4/32",
+        )
+        .set("ingress.relay.any_sender", "127.0.0.2/31,127.0.0.4/32")
+        .set("inbound.internal_servers", "127.0.0.4/32")
         .set("ingress.relay.starttls", false)
         .set("ingress.lmtp.networks", "127.0.0.1/32")
         .start()

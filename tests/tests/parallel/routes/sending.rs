@@ -274,14 +274,10 @@ pub(super) async fn rules_rewrite_before_signing(
         );
     }
 
-    // To the rules, what an old server passes on is an outsider's.
-    let subject = send(
-        &mut old_server(postino).await?,
-        SENDER,
-        &[FAR, BOB],
-        &header,
-    )
-    .await?;
+    // To the rules, what an old server passes on is an outsider's, even if it is an internal server.
+    let mut internal = Smtp::connect_from([127, 0, 0, 4].into(), postino.address("relay")).await?;
+    internal.expect("EHLO old.example.org", 250).await?;
+    let subject = send(&mut internal, SENDER, &[FAR, BOB], &header).await?;
     let remote = arrived(postfix, &subject).await?;
     assert_sent(&remote, SENDER, None);
     assert!(

@@ -252,10 +252,13 @@ impl Scene {
         // It is sent in the background, and would wait for a retry if it met the pause.
         let is_queued = async || self.both.follow(&invitation).await.ok();
         until("Postfix has the invitation", seconds(180), is_queued).await?;
-        self.until_only(&["@split.test", "@slow.test"].map(String::from)).await?;
+        self.until_only(&["@split.test", "@slow.test"].map(String::from))
+            .await?;
         let queued = self.both.follow_line(&list).await?;
         ensure!(queued.text().contains(&client.address), "{queued:?}");
-        self.both.follow("postconf -X defer_transports\npostfix reload").await?;
+        self.both
+            .follow("postconf -X defer_transports\npostfix reload")
+            .await?;
         self.both.follow(&pause).await?;
         let greeting = smtp::Smtp::connect(self.both.postfix.address()).await;
         ensure!(greeting.is_err(), "Postfix still accepts mail");
