@@ -5,6 +5,7 @@
 
 pub mod cursor;
 pub mod gather;
+mod group_mail;
 mod merge;
 pub mod page;
 mod pending;

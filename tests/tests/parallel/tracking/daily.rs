@@ -113,6 +113,36 @@ pub(super) async fn find_by_any_address(postino: &Postino) -> Result<()> {
     Ok(())
 }
 
+/// A member finds a group's refused and quarantined mail, and its delivered mail only once.
+pub(super) async fn find_by_member(postino: &Postino) -> Result<()> {
+    let [open, held, closed] = ["open", "review", "closed"].map(|it| format!("{it}@example.org"));
+    for command in [
+        format!("group add {open} {ALICE} --senders anyone"),
+        format!("group add {held} {ALICE} --senders anyone"),
+        format!("group add {closed} {ALICE} --senders members"),
+        format!("rule add review --recipient {held} --quarantine"),
+    ] {
+        json(postino, &command).await?;
+    }
+    let from = "list@remote.test";
+    for to in [&open, &held, &closed] {
+        let message = letter(&format!("id.{to}"), from, to, 600);
+        let sent = smtp::send(postino.smtp(), from, &[to.as_str()], &message).await;
+        assert_eq!(sent.is_ok(), *to != closed, "{to}: {sent:?}");
+    }
+    let has_all = async || {
+        let conditions = ["--to", ALICE, "--from", from];
+        let found = search(postino, &conditions).await.ok()?;
+        let mut states = values(&found, "state");
+        states.sort_unstable();
+        (states == ["delivered", "quarantined", "refused"]).then_some(())
+    };
+    until("the mail of three groups", seconds(30), has_all).await?;
+    let other = json(postino, &format!("trace --to {BOB} --from {from}")).await?;
+    assert_eq!(other, json!([]));
+    Ok(())
+}
+
 /// `account list --inactive` and `--sort size`, after Alice and Bob have logged in.
 pub(super) async fn list_accounts(postino: &Postino) -> Result<()> {
     let desk = "desk@example.org";

@@ -253,7 +253,8 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
     );
     daily::save_queued(&postino, id, &message).await?;
     daily::find_by_any_address(&postino).await?;
-    daily::list_accounts(&postino).await
+    daily::list_accounts(&postino).await?;
+    daily::find_by_member(&postino).await
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ use prost::Message as _;
 use tonic::{Request, Status};
 
 use super::gather::{SEARCH_TIMEOUT, gather};
+use super::group_mail::GroupMail;
 use super::{History, events_of, terms};
 
 const DEFAULT_LIMIT: usize = 50;
@@ -32,17 +33,19 @@ pub fn limit(search: &SearchHistoryRequest) -> usize {
     }
 }
 
-/// A shard's latest matching events, newest first: one more than the limit, if it has them.
+/// A shard's latest matching events, newest first: one more than the limit, if it has them. `groups` are the
+/// addresses of the groups that contain the recipient.
 pub fn hits(
     rows: &impl Rows,
     space: Space,
     search: &SearchHistoryRequest,
+    groups: &[String],
 ) -> Result<Vec<TrackingEvent>, DbError> {
     let (head, limit) = (tracking::head(rows, space)?, limit(search) + 1);
     let mut hits = Vec::new();
     for class in Class::ALL {
         let range = tracking::segments(space, class, head.extent(class)).reverse();
-        hits.extend(latest(rows, space, (class, &range), search, limit)?);
+        hits.extend(latest(rows, space, (class, &range), search, groups, limit)?);
     }
     hits.sort_by_key(|event| Reverse((event.at_ms, event.cursor)));
     hits.truncate(limit);
@@ -156,9 +159,11 @@ fn latest(
     space: Space,
     (class, range): (Class, &Range),
     search: &SearchHistoryRequest,
+    groups: &[String],
     limit: usize,
 ) -> Result<Vec<TrackingEvent>, DbError> {
     let wanted = terms::Wanted::new(search);
+    let mut group_mail = GroupMail::new(search, groups);
     let until_ms = match search.until_ms {
         0 => u64::MAX,
         until_ms => until_ms,
@@ -166,12 +171,12 @@ fn latest(
     let (mut hits, mut seen) = (Vec::new(), HashSet::new());
     visit(rows, range, |entry| {
         let is_in_time = entry.latest_ms >= search.since_ms && entry.earliest_ms <= until_ms;
-        if !is_in_time || !wanted.may_be_in(&entry.terms) {
+        if !is_in_time || !(wanted.may_be_in(&entry.terms) || group_mail.may_be_in(&entry.terms)) {
             return Ok(Flow::Continue(()));
         }
         for event in events_of(rows, space, class, entry)?.into_iter().rev() {
             if (search.since_ms..=until_ms).contains(&event.at_ms)
-                && wanted.matches(&event)
+                && (wanted.matches(&event) || group_mail.takes(&event))
                 && (event.queue_id.is_empty() || seen.insert(event.queue_id.clone()))
             {
                 hits.push(event);

@@ -34,6 +34,10 @@ pub fn of_domain(domain: &str) -> [u64; 2] {
     [term(TO, domain), term(FROM, domain)]
 }
 
+pub(super) fn of_recipient(address: &str) -> u64 {
+    term(TO, address)
+}
+
 /// An address, and its domain.
 fn forms(address: &str) -> impl Iterator<Item = &str> {
     let domain = address.rsplit_once('@').map(|(_, domain)| domain);

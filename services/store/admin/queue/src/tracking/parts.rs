@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 
+use postino_client::CallError;
 use postino_clock::now_ms;
 use postino_proto::admin::v1::{
     CountSourcesRequest, SearchHistoryRequest, SearchHistoryResponse, SourceCounts, SourceKind,
@@ -24,12 +25,12 @@ use postino_store_spool::lead_or_forward;
 use postino_store_spool::tracking::gather::{SEARCH_TIMEOUT, gather};
 use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
 use postino_store_state::levels::SEARCH_BY_SOURCE;
-use postino_types::ShardId;
+use postino_types::{EmailAddress, ShardId};
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use super::browse::Browse;
-use super::{TrackingAdmin, flow, sources};
+use super::{TrackingAdmin, flow, sources, status};
 use crate::stopped;
 
 impl TrackingAdmin {
@@ -47,6 +48,22 @@ impl TrackingAdmin {
             true => Ok(()),
             false => self.require_sources("a search by user"),
         }
+    }
+
+    /// The addresses of the groups that now contain a recipient, directly or by nesting.
+    #[postino_boxed::boxed]
+    async fn groups_of(&self, recipient: &str) -> Result<Vec<String>, CallError> {
+        let Ok(address) = recipient.parse::<EmailAddress>() else {
+            return Ok(Vec::new());
+        };
+        let Some(member) = self.everywhere.principal_at(&address).await? else {
+            return Ok(Vec::new());
+        };
+        let ids = self.everywhere.cached_groups_of(member).await?;
+        let groups = self.everywhere.cached_principals(&ids).await?;
+        let groups = groups.into_iter().flatten();
+        let groups = groups.filter(|group| !group.without_address);
+        Ok(groups.map(|group| group.address).collect())
     }
 
     /// The sources with the most matching messages.
@@ -266,8 +283,14 @@ impl ShardHistory for TrackingAdmin {
             lead_or_forward!(self.shards, request, ShardHistoryClient.find_events);
         self.history.catch_up(&group).await;
         let wanted = request.search.unwrap_or_default();
+        // An older store may not know groups.
+        let groups = match self.shards.level(group.shard()) >= SEARCH_BY_SOURCE {
+            true => self.groups_of(&wanted.to).await,
+            false => Ok(Vec::new()),
+        };
+        let groups = groups.map_err(|error| status(&error))?;
         let hits = self.shards.read(&group, move |snapshot, space| {
-            search::hits(snapshot, space, &wanted).map_err(broken)
+            search::hits(snapshot, space, &wanted, &groups).map_err(broken)
         });
         let (events, horizon_ms) = (search::shortened(hits.await?), 0);
         Ok(Response::new(FoundEvents { events, horizon_ms }))
