@@ -85,6 +85,8 @@ pub(super) struct Confinement<'a> {
     pub(super) address: &'a str,
     /// Whether the account's credential is disabled.
     pub(super) is_disabled: bool,
+    /// Whether it is suspended with its domain, which confines a shared account too.
+    pub(super) is_suspended: bool,
 }
 
 impl Confinement<'_> {
@@ -108,7 +110,9 @@ impl Confinement<'_> {
         }
         let why = if domain.is_some_and(|it| it.outside_forbidden) {
             FORBIDDEN
-        } else if self.is_disabled && !self.questions.ask(Question::IsShared(self.job.account)) {
+        } else if self.is_suspended
+            || (self.is_disabled && !self.questions.ask(Question::IsShared(self.job.account)))
+        {
             DISABLED
         } else {
             return None;

@@ -225,6 +225,7 @@ impl Delivery {
                 job,
                 own: &own,
                 address: &row.address,
+                is_suspended: credential.as_ref().is_some_and(|it| it.suspended),
                 is_disabled: credential.is_some_and(|it| it.disabled),
             },
             sent: state.sent_at(self.now_ms),

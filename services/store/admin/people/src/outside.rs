@@ -83,7 +83,7 @@ fn describe(
         let is_outside = target.contains("${")
             || outside::is_outside(rows, space, &own.domain, address).map_err(broken)?;
         let is_confined =
-            (entry.disabled || entry.suspended) && !entry.shared && kind != Kind::Forward;
+            (entry.suspended || (entry.disabled && !entry.shared)) && kind != Kind::Forward;
         let suspended = match is_outside {
             true if is_forbidden => FORBIDDEN,
             true if is_confined => DISABLED,

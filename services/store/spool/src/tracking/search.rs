@@ -33,9 +33,18 @@ pub fn limit(search: &SearchHistoryRequest) -> usize {
     }
 }
 
-/// A shard's latest matching events, newest first: one more than the limit, if it has them. `groups` are the
-/// addresses of the groups that contain the recipient.
+/// A shard's latest matching events, newest first: one more than the limit, if it has them.
 pub fn hits(
+    rows: &impl Rows,
+    space: Space,
+    search: &SearchHistoryRequest,
+) -> Result<Vec<TrackingEvent>, DbError> {
+    hits_of_member(rows, space, search, &[])
+}
+
+/// The same for a recipient that is a member of the groups with these addresses.
+#[doc(hidden)]
+pub fn hits_of_member(
     rows: &impl Rows,
     space: Space,
     search: &SearchHistoryRequest,

@@ -92,6 +92,7 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
 }
 
 /// The conditions of a search, but for its period.
+#[doc(hidden)]
 pub struct Wanted {
     terms: Vec<u64>,
     user: Option<u64>,
@@ -125,7 +126,7 @@ impl Wanted {
 }
 
 /// The terms that an event must all have, other than its user's.
-fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
+pub fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
     let [to, from] = [&search.to, &search.from].map(|it| it.strip_prefix('@').unwrap_or(it));
     let given = [
         (TO, to),

@@ -290,7 +290,7 @@ impl ShardHistory for TrackingAdmin {
         };
         let groups = groups.map_err(|error| status(&error))?;
         let hits = self.shards.read(&group, move |snapshot, space| {
-            search::hits(snapshot, space, &wanted, &groups).map_err(broken)
+            search::hits_of_member(snapshot, space, &wanted, &groups).map_err(broken)
         });
         let (events, horizon_ms) = (search::shortened(hits.await?), 0);
         Ok(Response::new(FoundEvents { events, horizon_ms }))
