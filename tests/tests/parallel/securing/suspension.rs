@@ -12,6 +12,7 @@ use super::{Office, SECRET};
 const UNA: &str = "una@late.test";
 const OFF: &str = "off@late.test";
 const NEW: &str = "new@late.test";
+const MOVED: &str = "moved-late@example.org";
 const DESK: &str = "desk@late.test";
 
 /// What Una and the shared mailbox log in with.
@@ -129,7 +130,17 @@ pub(super) async fn stops_all_logins_until_it_ends(office: &Office) -> Result<()
     let is_delivered = async || office.messages(UNA).await.ok().filter(|it| *it == 1);
     until("the delivery", seconds(60), is_delivered).await?;
 
+    let domain = office.json("domain show late.test").await?;
+    assert_eq!(domain["suspended"], true);
+    // A renamed or restored account takes the state of its domain.
+    office.done(&format!("account rename {NEW} {MOVED}")).await?;
+    office.imap(MOVED).await?;
+    office.done(&format!("account rename {MOVED} {NEW}")).await?;
+    assert!(office.imap(NEW).await.is_err());
+    office.done(&format!("account remove {NEW} --yes")).await?;
+
     office.done("account enable --domain late.test").await?;
+    office.done(&format!("account restore {NEW}")).await?;
     assert_eq!(keys.work(office).await?, [true; 5]);
     office.imap(NEW).await?;
     assert!(office.imap(OFF).await.is_err());

@@ -1,6 +1,7 @@
 //! The reads and changes of the directory that several subjects need.
 
 mod renames;
+mod suspension;
 
 use std::sync::Arc;
 

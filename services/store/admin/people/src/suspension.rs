@@ -5,16 +5,14 @@ use postino_proto::admin::v1::{
     ListAccountsRequest, SetDomainDisabledRequest, SetDomainDisabledResponse,
 };
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{AccountEntry, AccountState, SetDisabledCommand};
+use postino_proto::store::v1::{AccountState, SetDisabledCommand};
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
-use postino_store_directory::saga;
 use postino_store_raft::Group;
 use postino_store_request::lookup::{self, in_force};
 use postino_store_state::levels;
 use postino_store_state::model::Rows as _;
 use postino_store_state::model::directory::{self, DomainRow};
-use postino_types::ShardId;
 use tonic::Status;
 
 use crate::PeopleAdmin;
@@ -83,26 +81,6 @@ impl PeopleAdmin {
             disabled_singly: disabled.count().try_into().unwrap_or(PAGE),
             next,
         })
-    }
-
-    async fn suspend(
-        &self,
-        group: &Group,
-        entry: &AccountEntry,
-        change: &SetDisabledCommand,
-    ) -> Result<(), Status> {
-        let account = entry.account;
-        if entry.state() == AccountState::Creating {
-            saga::advance(&self.accounts, account).await?;
-        }
-        let command = Kind::SetDisabled(SetDisabledCommand {
-            account,
-            ..change.clone()
-        });
-        // The account's shard first: a listing must not show as suspended what can still log in.
-        let shard = ShardId::new(entry.shard);
-        self.shards.propose_anywhere(shard, command.clone()).await?;
-        self.shards.propose(group, command, None).await.map(drop)
     }
 
     /// An alias has no accounts, so the call would succeed and stop nothing.

@@ -72,13 +72,18 @@ impl RetentionAdmin {
         command: ChangeAccountStatusCommand,
     ) -> Result<(), Status> {
         let account = command.account;
+        let is_restore = command.change() == StatusChange::Restore;
         self.control(group, Kind::ChangeAccountStatus(command))
             .await?;
         saga::advance(&self.accounts, account).await.map_err(|status| {
             tracing::info!(account, %status, "an account change is still in progress");
             let why = "the change is recorded, and takes effect once the account's shard is available";
-            Fault::new(FaultKind::Unknown, why).into()
-        })
+            Status::from(Fault::new(FaultKind::Unknown, why))
+        })?;
+        match is_restore {
+            true => self.follow_suspension(group, account).await,
+            false => Ok(()),
+        }
     }
 
     /// Removes an account. Returns until when it can be restored, or 0 if it was erased.

@@ -29,7 +29,7 @@ impl DirectoryAdmin {
         if let Err(status) = saga::advance(&self.accounts, account).await {
             tracing::info!(account, %status, "an account change is still in progress");
         }
-        Ok(())
+        self.follow_suspension(group, account).await
     }
 
     /// Where the account or group of a rename is now. A repeated call finds the alias that the first one
