@@ -42,6 +42,8 @@ const ADMIN: Duration = Duration::from_secs(30);
 
 /// Everything in one process, with demo accounts.
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
+    let needs_terminal = hangup::has_terminal();
+    let hangups = hangup::catch().context("signals")?;
     let config = Config::load_for_dev(&arguments)?;
     // A new store has no mail to log, and the demo's admin actions would precede the greeting.
     let is_new = !data_directory(&config.data).join(store::DIRECTORY).exists();
@@ -51,6 +53,7 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     ingress::bind_for_dev(&mut process, &config.listen)?;
     access::bind_for_dev(&mut process, &config.listen)?;
     process.start().await?;
+    hangup::follow(&process, hangups, needs_terminal);
     // If a task fails meanwhile, `until_stopped` returns its error.
     let stopping = process.tiers.stopping();
     let file = stopping
@@ -98,7 +101,7 @@ pub(crate) async fn serve(arguments: ServeArgs) -> Result<()> {
     roles.dedup();
     let mut process = Process::prepare(config, roles).await?;
     process.start().await?;
-    hangup::follow(&process, hangups);
+    hangup::follow(&process, hangups, false);
     let file = PortsFile::write(process.data.path(), &process.ports()).context("ports.json")?;
     process.until_stopped(Some(file)).await
 }
