@@ -7,6 +7,7 @@ use postino_proto::admin::v1::{
     AdministratorEntry, FindNamesRequest, FoundDomain, ListAdministratorsRequest, ListGroupsRequest,
 };
 use postino_proto::store::v1::{LookupRequest, LookupResponse};
+use postino_types::Domain;
 use serde_json::Value;
 
 use crate::target::{ANSWER, Target, patiently};
@@ -14,6 +15,8 @@ use crate::{AdminError, output, pages};
 
 /// The wait for one optional part. A shard without a leader must not hide the other parts.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The wait for what only a hint needs.
+pub(crate) const HINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The directory's entry for a folded address.
 pub(crate) async fn lookup(target: &Target, address: String) -> Result<LookupResponse, AdminError> {
@@ -102,6 +105,27 @@ pub(crate) async fn domain_aliases(
         response => found = response?.domains.pop().unwrap_or_default(),
     }
     Ok((found.alias_of, found.aliases))
+}
+
+/// Why a name that was given as a domain can have no accounts. `None` also if the store does not say.
+pub(crate) async fn why_no_accounts(target: &Target, name: &str) -> Option<String> {
+    let unknown = format!("there is no domain {name}");
+    let Ok(domain) = name.parse::<Domain>() else {
+        return Some(unknown);
+    };
+    let ask = async {
+        let found = lookup(target, format!("@{domain}")).await.ok()?;
+        if !found.domain_is_local {
+            return Some(unknown);
+        }
+        let admin = target.admin().ok()?;
+        let (alias_of, _) = domain_aliases(&admin, domain.as_str()).await.ok()?;
+        (!alias_of.is_empty())
+            .then(|| format!("{domain} is an alias of {alias_of}, which has the accounts"))
+    };
+    tokio::time::timeout(HINT_TIMEOUT, Box::pin(ask))
+        .await
+        .ok()?
 }
 
 /// One line for each named field. A null field could not be read; a missing one is not set.

@@ -27,6 +27,10 @@ pub(crate) async fn save(
     chunks: Items<BodyChunk>,
     size: u64,
 ) -> Result<(), AdminError> {
+    if path == Path::new("-") {
+        let why = "--save does not write to standard output; it creates the file ./-";
+        output::warnings(&[why.to_owned()]);
+    }
     let mut content = spool(chunks, size).await?;
     let saved = content
         .rewind()

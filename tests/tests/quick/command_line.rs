@@ -72,7 +72,7 @@ async fn accounts_and_domains_are_shown() -> Result<()> {
     let expected = json!({
         "domain": "example.org", "alias_of": "", "domain_aliases": ["a.test"], "accounts": 2,
         "aliases": 1, "groups": 1, "catch_all": ["alice@example.org"], "split": false,
-        "send_only": false,
+        "send_only": false, "suspended": false,
         "administrators": ["bob@example.org"],
         "dkim_keys": shown(&postino, "domain dkim list example.org").await?,
         "limits": shown(&postino, "domain limits example.org").await?,

@@ -309,7 +309,13 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             Ok(())
         }
         Action::List { domain, options } => {
-            list::run(&target.admin()?, &domain.unwrap_or_default(), options, json).await
+            let domain = domain.unwrap_or_default();
+            list::run(&target.admin()?, &domain, options, json).await?;
+            if !domain.is_empty() {
+                let why = crate::details::why_no_accounts(target, &domain).await;
+                crate::output::warnings(why.as_slice());
+            }
+            Ok(())
         }
         Action::Remove {
             address,

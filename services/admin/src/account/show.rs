@@ -15,7 +15,7 @@ use crate::next_step::ALIASES;
 use crate::target::Target;
 use crate::{AdminError, account, output, referrers};
 
-const FIELDS: [&str; 22] = [
+const FIELDS: [&str; 23] = [
     "address",
     "name",
     "state",
@@ -37,6 +37,7 @@ const FIELDS: [&str; 22] = [
     "administers",
     "admin_role",
     "disabled",
+    "suspended",
     "legal_hold",
 ];
 
@@ -104,7 +105,10 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
         admin_role,
         row: account::row(usage.remove(&entry.account), entry),
     });
-    output::done(target.json, &details::lines(&details, &FIELDS), &details);
+    // The row leaves the field out when it is false.
+    let mut text = details.clone();
+    text["suspended"] = details.get("suspended").is_some().into();
+    output::done(target.json, &details::lines(&text, &FIELDS), &details);
     Ok(())
 }
 

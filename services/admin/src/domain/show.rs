@@ -13,10 +13,11 @@ use crate::details::{self, optional};
 use crate::target::Target;
 use crate::{AdminError, output, pages};
 
-const FIELDS: [&str; 12] = [
+const FIELDS: [&str; 13] = [
     "domain",
     "alias_of",
     "domain_aliases",
+    "suspended",
     "accounts",
     "aliases",
     "groups",
@@ -52,6 +53,9 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         optional("DKIM keys", dkim::list(&admin, name)),
     );
     let (alias_of, domain_aliases) = domain_aliases?;
+    let (accounts, suspended) = accounts?;
+    // Only its accounts show a domain's suspension.
+    let suspended = (accounts > 0 || !alias_of.is_empty()).then_some(suspended);
     let administrators = administrators.map(|mut all| {
         all.retain(|it| it.domains.iter().any(|domain| domain == name));
         Vec::from_iter(all.into_iter().map(|it| it.address))
@@ -61,7 +65,8 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         "domain": name,
         "alias_of": alias_of,
         "domain_aliases": domain_aliases,
-        "accounts": accounts?,
+        "suspended": suspended,
+        "accounts": accounts,
         "aliases": aliases?.len(),
         "groups": groups.map(|groups| groups.len()),
         "catch_all": catch_all,
@@ -77,14 +82,16 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
     Ok(())
 }
 
-async fn count_accounts(admin: &AdminClient, domain: &str) -> Result<usize, AdminError> {
-    let (mut count, mut after) = (0, String::new());
+/// The number of accounts, and whether any is suspended.
+async fn count_accounts(admin: &AdminClient, domain: &str) -> Result<(usize, bool), AdminError> {
+    let (mut count, mut suspended, mut after) = (0, false, String::new());
     loop {
         let (mut page, more) = pages::accounts_after(admin, domain, after).await?;
         count += page.len();
+        suspended |= page.iter().any(|it| it.suspended);
         match page.pop() {
             Some(last) if more => after = last.address,
-            _ => return Ok(count),
+            _ => return Ok((count, suspended)),
         }
     }
 }

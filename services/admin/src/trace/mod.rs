@@ -1,5 +1,6 @@
 //! `postino trace`: the story of a letter from the store's own records.
 
+mod addresses;
 mod event;
 mod outcomes;
 mod reports;

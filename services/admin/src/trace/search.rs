@@ -14,6 +14,7 @@ use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 use serde::Serialize;
 
+use super::addresses;
 use super::outcomes::{self, RecipientOutcome};
 use super::stopped::{self, Present, Stopped};
 use super::top::{self, Source};
@@ -81,19 +82,24 @@ struct Found<'a> {
 pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminError> {
     let client = arguments.client.map(|ip| ip.to_canonical().to_string());
     let request = SearchHistoryRequest {
-        to: arguments.to.unwrap_or_default(),
-        from: arguments.from.unwrap_or_default(),
+        to: addresses::bare(arguments.to),
+        from: addresses::bare(arguments.from),
         message_id: arguments.message_id.unwrap_or_default(),
         client: client.unwrap_or_default(),
-        user: arguments.user.unwrap_or_default(),
+        user: addresses::bare(arguments.user),
         queue_id: arguments.id.map(|id| id.to_string()).unwrap_or_default(),
         since_ms: arguments.since.map_or(0, unix_ms),
         until_ms: arguments.until.map_or(0, |until| unix_ms(until).max(1)),
         limit: arguments.limit.unwrap_or(0),
     };
     let admin = target.admin()?;
-    // Lets the events of the last moment reach the history.
-    tokio::time::sleep(2 * TRACKING_DELAY).await;
+    tokio::join!(
+        // Lets the events of the last moment reach the history.
+        tokio::time::sleep(2 * TRACKING_DELAY),
+        addresses::check_user(&target, &request.user),
+        addresses::name_aliases(&admin, &request.to),
+        addresses::name_aliases(&admin, &request.user),
+    );
     if let Some(source) = arguments.top {
         return top::show(&admin, request, source, target.json).await;
     }

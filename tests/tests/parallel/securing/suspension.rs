@@ -133,9 +133,13 @@ pub(super) async fn stops_all_logins_until_it_ends(office: &Office) -> Result<()
     let domain = office.json("domain show late.test").await?;
     assert_eq!(domain["suspended"], true);
     // A renamed or restored account takes the state of its domain.
-    office.done(&format!("account rename {NEW} {MOVED}")).await?;
+    office
+        .done(&format!("account rename {NEW} {MOVED}"))
+        .await?;
     office.imap(MOVED).await?;
-    office.done(&format!("account rename {MOVED} {NEW}")).await?;
+    office
+        .done(&format!("account rename {MOVED} {NEW}"))
+        .await?;
     assert!(office.imap(NEW).await.is_err());
     office.done(&format!("account remove {NEW} --yes")).await?;
 
