@@ -55,6 +55,16 @@ impl IngressAdded {
         );
         postino_config::check("ingress.relay", &[rule])
     }
+
+    /// Names the networks of `any_sender` that cannot connect, wholly or in part.
+    pub fn warnings(&self, relay: &RelayConfig) -> Vec<String> {
+        let allowed = IpNet::aggregate(&relay.networks);
+        let listed = self.relay.any_sender.iter();
+        listed
+            .filter(|it| !allowed.iter().any(|network| network.contains(*it)))
+            .map(|it| format!("ingress.relay.any_sender: {it} is not within ingress.relay.networks, and only those may connect"))
+            .collect()
+    }
 }
 
 /// Section `[ingress.lmtp]`: a mail server in front that delivers through `listen.lmtp`.
@@ -144,6 +154,21 @@ mod tests {
         assert!(!check(&["::/0"], &["a.test"]));
         assert!(!check(&["10.0.0.0/8"], &["*"]));
         assert!(!check(&["10.0.0.0/8"], &["a b"]));
+    }
+
+    #[test]
+    fn any_sender_outside_the_networks_gets_a_warning() {
+        let relay = RelayConfig {
+            networks: Vec::from(
+                ["10.0.0.0/24", "10.0.1.0/24"].map(|it| it.parse().expect("valid")),
+            ),
+            ..RelayConfig::default()
+        };
+        for (network, count) in [("10.0.0.0/23", 0), ("10.0.0.0/8", 1), ("::1/128", 1)] {
+            let mut added = IngressAdded::default();
+            added.relay.any_sender.push(network.parse().expect("valid"));
+            assert_eq!(added.warnings(&relay).len(), count, "{network}");
+        }
     }
 
     #[test]

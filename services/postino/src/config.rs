@@ -358,6 +358,7 @@ pub(crate) fn run(action: ConfigAction, json: bool) -> Result<()> {
                 std::time::SystemTime::now(),
             ));
             warnings.extend(config.routing.warnings());
+            warnings.extend(config.ingress.added.warnings(&config.ingress.relay));
             output::warnings(&warnings);
             let is_clean = warnings.is_empty() && skipped.is_empty();
             anyhow::ensure!(is_clean || !strict, "--strict accepts no warning");

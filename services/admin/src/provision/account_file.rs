@@ -12,7 +12,7 @@ use postino_roster::{Account, AccountKind, generate_password, password_list, wai
 use postino_types::Secret;
 
 use super::change::{Origin, Profile, Step};
-use super::existing::{self, Password};
+use super::existing::{self, KeptQuotas, Password};
 use super::inventory::{Inventory, domain_of};
 use super::mappings::Mappings;
 use super::report::Report;
@@ -36,6 +36,7 @@ pub(super) fn plan(
     report: &mut Report,
 ) -> Result<Plan, AdminError> {
     let (mut plan, mut waiting) = (Plan::default(), BTreeMap::new());
+    let mut kept_quotas = KeptQuotas::default();
     for account in accounts {
         let (line, address) = (account.line, account.address.to_string());
         let key = account.address.folded();
@@ -48,6 +49,9 @@ pub(super) fn plan(
             plan.steps.extend(match mirrored {
                 Some(stored) => {
                     let protection = existing::protection(&key, stored, inventory);
+                    if protection.is_none() {
+                        kept_quotas.add(&account, old);
+                    }
                     existing::mirror(account, old, password, protection, report)
                 }
                 None => Vec::from_iter(keep(account, old, password, report)),
@@ -91,6 +95,7 @@ pub(super) fn plan(
         }
         plan.steps.push(step);
     }
+    kept_quotas.report(report);
     for (domain, line) in waiting {
         let why = waiting_warning(&domain, "you run postino account switch");
         report.warn(line, why);
@@ -180,6 +185,32 @@ mod tests {
     use postino_roster::{AccountOptions, read_accounts};
 
     use super::*;
+
+    #[test]
+    fn a_mirror_names_the_quotas_that_the_file_lacks() {
+        let text = "a@example.org:{PLAIN}password\nb@example.org:{PLAIN}password\n";
+        let file = read_accounts(text.as_bytes(), &AccountOptions::default(), &|_| true).unwrap();
+        let mut inventory = Inventory::with_accounts(&["a", "b"]);
+        inventory
+            .accounts
+            .get_mut("a@example.org")
+            .unwrap()
+            .quota_octets = 2 << 30;
+        let (stored, mut report) = (Mappings::default(), Report::new("accounts", true));
+        let plan = plan(
+            file.accounts,
+            &inventory,
+            &HashMap::new(),
+            Some(&stored),
+            &mut report,
+        );
+        assert!(plan.unwrap().steps.is_empty());
+        let told = Vec::from_iter(report.warnings.iter().map(|it| it.reason.as_str()));
+        assert_eq!(
+            told,
+            ["these accounts have no quota in the file, and keep quota 2 GiB: a@example.org"]
+        );
+    }
 
     #[test]
     fn an_existing_account_is_skipped_and_gets_no_password() {

@@ -19,12 +19,15 @@ struct Mapping {
     line: u64,
     name: String,
     targets: Vec<EmailAddress>,
+    /// Whether unknown targets stay: they may have address routes, which only routing knows.
+    keeps_unknown: bool,
 }
 
 /// The directory as it will be after the import.
 struct Planner<'a> {
     inventory: &'a Inventory,
     default_domain: Option<&'a Domain>,
+    is_mirror: bool,
     domains: HashSet<String>,
     domain_aliases: HashMap<String, String>,
     /// Keys of the accounts, and of the aliases that reach a mailbox or another server.
@@ -54,12 +57,14 @@ pub(super) fn forwarding_accounts(
 pub(super) fn plan(
     entries: &[Entry],
     default_domain: Option<&Domain>,
+    is_mirror: bool,
     inventory: &Inventory,
     report: &mut Report,
 ) -> Vec<Step> {
     let mut planner = Planner {
         inventory,
         default_domain,
+        is_mirror,
         domains: inventory.domains.clone(),
         domain_aliases: inventory.domain_aliases.clone(),
         deliverable: inventory
@@ -201,10 +206,13 @@ impl Planner<'_> {
             return Err("the entry has no target".to_owned());
         }
         let (line, mut targets, mut seen) = (entry.line, Vec::new(), HashSet::new());
+        // Without an address, the line may be an error message in place of an export.
+        let mut has_address = entry.name.contains('@');
         for text in &entry.targets {
             match self.target(text, &name, &domain) {
                 Ok(target) if !seen.insert(target.clone()) => {}
                 Ok(target) => {
+                    has_address |= text.contains('@');
                     if !text.contains('@') && self.default_domain.is_none() {
                         report.warn(
                             line,
@@ -225,6 +233,7 @@ impl Planner<'_> {
             line,
             name,
             targets,
+            keeps_unknown: self.is_mirror && has_address,
         })
     }
 
@@ -248,11 +257,12 @@ impl Planner<'_> {
         loop {
             let known = self.deliverable.len();
             for mapping in mappings {
-                if mapping
-                    .targets
-                    .iter()
-                    .any(|one| self.exists(one) || self.is_caught(one) || self.is_passed_on(one))
-                {
+                if mapping.targets.iter().any(|one| {
+                    self.exists(one)
+                        || self.is_caught(one)
+                        || self.is_passed_on(one)
+                        || mapping.keeps_unknown && !self.is_named(one)
+                }) {
                     self.deliverable.insert(key(&mapping.name));
                 }
             }
@@ -275,6 +285,7 @@ impl Planner<'_> {
             has(&local) || has(&address.local().folded())
         };
         !self.domains.contains(address.domain().as_str())
+            || self.inventory.send_only.contains(address.domain().as_str())
             || local == "postmaster"
             || self.searched(address).any(is_known)
     }
@@ -286,10 +297,13 @@ impl Planner<'_> {
 
     /// Whether split delivery takes an address that does not exist. It would not end a loop of entries.
     fn is_passed_on(&self, address: &EmailAddress) -> bool {
+        self.inventory.split.contains(address.domain().as_str()) && !self.is_named(address)
+    }
+
+    fn is_named(&self, address: &EmailAddress) -> bool {
         let local = address.local().folded();
-        let is_named = |domain: &str| self.named.contains(&format!("{local}@{domain}"));
-        self.inventory.split.contains(address.domain().as_str())
-            && !self.searched(address).any(is_named)
+        self.searched(address)
+            .any(|domain| self.named.contains(&format!("{local}@{domain}")))
     }
 
     fn add(&mut self, mapping: Mapping, report: &mut Report) {
@@ -297,6 +311,7 @@ impl Planner<'_> {
             line,
             name,
             targets: given,
+            keeps_unknown,
         } = mapping;
         let own = key(&name);
         let is_account = self.inventory.accounts.contains_key(&own);
@@ -328,11 +343,18 @@ impl Planner<'_> {
                 let why = "no such account or alias; the old server gets its mail";
                 report.warn(line, format!("{name}: target {target}: {why}"));
                 targets.push(target.to_string());
-            } else {
+            } else if self.is_named(target) {
                 report.skip(
                     line,
                     format!("{name}: target {target}: no such account or alias"),
                 );
+            } else if keeps_unknown {
+                let why = "no such account or alias; it gets mail only if it has an address route";
+                report.warn(line, format!("{name}: target {target}: {why}"));
+                targets.push(target.to_string());
+            } else {
+                let why = "no such account or alias; if it has an address route, write it with its domain and pass --mirror";
+                report.skip(line, format!("{name}: target {target}: {why}"));
             }
         }
         match (is_account, targets.is_empty()) {

@@ -1,6 +1,6 @@
 //! Compares an account file's passwords, states and quotas with those of existing accounts.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use postino_client::credential::GivenPassword;
@@ -19,6 +19,8 @@ const ACCOUNTS_PER_CALL: usize = 250;
 const CALLS_AT_ONCE: usize = 4;
 /// The most accounts without an entry that a report names.
 const MISSING: usize = 1000;
+/// The most accounts that a report names for one quota.
+const SAME_QUOTA: usize = 20;
 
 /// An account's password, compared with the file's.
 #[derive(Debug, Clone, Copy)]
@@ -161,6 +163,36 @@ pub(super) fn mirror(
         report.record(line, Outcome::Unchanged, format!("account {address}{why}"));
     }
     steps
+}
+
+/// The accounts with a quota that their entries lack, by bytes and messages. Nothing records whether a quota is the
+/// default, an administrator's or an earlier file's, so it stays.
+#[derive(Default)]
+pub(super) struct KeptQuotas(BTreeMap<(u64, u64), Vec<String>>);
+
+impl KeptQuotas {
+    pub(super) fn add(&mut self, account: &Account, old: &AccountEntry) {
+        let quota = (old.quota_octets, old.quota_messages);
+        if account.quota.is_none() && quota != (0, 0) {
+            self.0
+                .entry(quota)
+                .or_default()
+                .push(account.address.to_string());
+        }
+    }
+
+    pub(super) fn report(self, report: &mut Report) {
+        for ((bytes, messages), mut addresses) in self.0 {
+            let more = addresses.len().saturating_sub(SAME_QUOTA);
+            addresses.truncate(SAME_QUOTA);
+            addresses.extend((more > 0).then(|| format!("and {more} more")));
+            let (quota, addresses) = (Quota { bytes, messages }, addresses.join(", "));
+            report.warn(
+                0,
+                format!("these accounts have no quota in the file, and keep {quota}: {addresses}"),
+            );
+        }
+    }
 }
 
 /// Only an account that a file has disabled is enabled: an operator may have disabled it after a break-in.

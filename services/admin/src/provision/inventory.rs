@@ -30,6 +30,8 @@ pub(super) struct Inventory {
     pub(super) forwards: HashMap<String, Forward>,
     /// Domains with split delivery, and their domain aliases.
     pub(super) split: HashSet<String>,
+    /// Filled only by [`Self::load_send_only`].
+    pub(super) send_only: HashSet<String>,
     /// The organisation of each domain that has one.
     pub(super) organisations: HashMap<String, String>,
     pub(super) groups: HashSet<String>,
@@ -111,6 +113,32 @@ impl Inventory {
                 _ => None,
             };
             addresses = keys.iter().filter_map(only).collect();
+        }
+        Ok(())
+    }
+
+    /// Finds the send-only ones among the domains of those loaded addresses that do not exist.
+    pub(super) async fn load_send_only(
+        &mut self,
+        target: &Target,
+        addresses: &[EmailAddress],
+    ) -> Result<(), AdminError> {
+        let unknown = addresses.iter().filter(|it| {
+            let key = it.folded();
+            self.hosts(it.domain())
+                && !self.accounts.contains_key(&key)
+                && !self.aliases.contains_key(&key)
+        });
+        let domains: HashSet<String> = unknown.map(|it| it.domain().to_string()).collect();
+        let lookups = domains.into_iter().map(|domain| async move {
+            let found = details::lookup(target, format!("@{domain}")).await;
+            (domain, found)
+        });
+        let mut results = futures::stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
+        while let Some((domain, found)) = results.next().await {
+            if found?.send_only {
+                self.send_only.insert(domain);
+            }
         }
         Ok(())
     }

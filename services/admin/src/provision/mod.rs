@@ -283,13 +283,13 @@ pub(crate) async fn import_aliases(
     }
     let steps = if is_mirror {
         let removals = named.removals(&mut entries, &stored, &mut inventory, &mut report);
-        let steps = alias_plan::plan(&entries, domain, &inventory, &mut report);
+        let steps = alias_plan::plan(&entries, domain, true, &inventory, &mut report);
         files.check_used(&steps, &report)?;
         mirror::name_other_domains(admin, &named.domains, &mut report).await?;
         named.join(removals, steps, &inventory, &mut report)
     } else {
         named.warn(&stored, &inventory, &mut report);
-        alias_plan::plan(&entries, domain, &inventory, &mut report)
+        alias_plan::plan(&entries, domain, false, &inventory, &mut report)
     };
     if !arguments.dry_run && !arguments.yes {
         mirror::confirm_removals(target, &steps, stored.all.len())?;

@@ -57,6 +57,17 @@ impl Finding {
         (self.verdict != Verdict::NotNeeded).then_some(self.topic)
     }
 
+    /// Findings for which this is equal are printed as one.
+    fn advice(&self) -> (&str, &str, &str, &[String], &[String]) {
+        (
+            self.heading(),
+            self.label(),
+            &self.text,
+            &self.settings,
+            &self.commands,
+        )
+    }
+
     fn heading(&self) -> &'static str {
         match self.shown_topic() {
             Some(Topic::Relaying) => "Who may relay",
@@ -93,6 +104,7 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn new(mut findings: Vec<Finding>) -> Self {
+        suggest_each_key_once(&mut findings);
         findings.sort_by_key(|it| {
             (
                 it.shown_topic().is_none(),
@@ -111,20 +123,52 @@ impl Report {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();
         let mut places = HashMap::new();
         for it in &self.findings {
-            let key = (
-                it.heading(),
-                it.label(),
-                &it.text,
-                &it.settings,
-                &it.commands,
-            );
-            let place = *places.entry(key).or_insert(groups.len());
+            let place = *places.entry(it.advice()).or_insert(groups.len());
             match groups.get_mut(place) {
                 Some(group) => group.push(it),
                 None => groups.push(vec![it]),
             }
         }
         groups
+    }
+}
+
+/// TOML takes a key only once. The first complete advice keeps it, and another value asks for a decision.
+fn suggest_each_key_once(findings: &mut [Finding]) {
+    let is_placeholder = |line: &str| line.ends_with(" = \"FILE\"");
+    let equivalents = findings
+        .iter_mut()
+        .filter(|it| it.verdict == Verdict::Equivalent);
+    let mut equivalents = Vec::from_iter(equivalents);
+    equivalents.sort_by_key(|it| it.settings.iter().any(|line| is_placeholder(line)));
+    let mut firsts: HashMap<String, (String, Finding)> = HashMap::new();
+    for finding in equivalents {
+        let given = finding.clone();
+        finding.settings.clear();
+        for line in &given.settings {
+            let key = line.split(" = ").next().unwrap_or_default();
+            let first = firsts.entry(key.to_owned());
+            let (taken, first) = &*first.or_insert_with(|| (line.clone(), given.clone()));
+            if first.advice() == given.advice() {
+                finding.settings.push(line.clone());
+                continue;
+            }
+            let name = &first.name;
+            let sentence = if taken == line || is_placeholder(line) {
+                format!("For `{key}`, see {name}.")
+            } else {
+                finding.needs_decision = true;
+                let next = if line.ends_with(']') {
+                    "Join the lists"
+                } else {
+                    "Choose one"
+                };
+                format!("This needs `{line}`, but {name} gives another value. {next}.")
+            };
+            finding.text = format!("{} {sentence}", finding.text)
+                .trim_start()
+                .to_owned();
+        }
     }
 }
 

@@ -51,7 +51,7 @@ fn postfix_values_are_translated() {
         recipient_delimiter -> Equivalent; directory.recipient_delimiters = "+-"
         smtpd_hard_error_limit -> Equivalent; ingress.max_errors = 20
         smtpd_milters -> Equivalent?; ingress.milters = [{ address = "unix:/run/clamav/milter.sock", on_failure = "accept" }]; postino domain dkim import DOMAIN FILE --selector NAME
-        smtpd_recipient_restrictions: reject_rbl_client -> Equivalent?; ingress.spam.dns_lists = ["KEY.zen.bl.example=127.0.0.[2..11]*6"]
+        smtpd_recipient_restrictions: reject_rbl_client -> Equivalent?
         smtpd_recipient_restrictions: check_policy_service -> Equivalent; ingress.spam.greylist = true
         smtpd_recipient_restrictions: reject_unknown_client_hostname -> NotNeeded
         smtpd_recipient_restrictions: reject_unknown_sender_domain -> Equivalent; inbound.reject_unknown_sender_domain = true
@@ -314,4 +314,28 @@ fn every_name_of_the_stock_configurations_is_known() {
         }
     }
     assert!(count > 400, "{count}");
+}
+
+#[test]
+fn a_key_is_suggested_once() {
+    let postfix = "smtpd_tls_cert_file = /a.pem\nsmtpd_tls_key_file = /a.key\n";
+    for (certificate, decisions) in [("/a.pem", 0), ("/b.pem", 1)] {
+        let dovecot = format!("# 2.3.19: /etc/dovecot/dovecot.conf\nssl_cert = <{certificate}\n");
+        let report = check(&[("dovecot", &dovecot), ("postfix", postfix)]).unwrap();
+        let printed = report.to_string();
+        let lines = printed
+            .lines()
+            .filter_map(|it| it.strip_prefix("          tls."));
+        assert_eq!(
+            Vec::from_iter(lines),
+            [r#"certificate = "/a.pem""#, r#"key = "/a.key""#]
+        );
+        assert_eq!(report.decisions, decisions, "{printed}");
+        assert!(printed.contains(certificate), "{printed}");
+    }
+    let lists = report(POSTFIX).to_string();
+    assert!(
+        lists.contains("KEY.zen.bl.example=127.0.0.[2..11]*6"),
+        "{lists}"
+    );
 }

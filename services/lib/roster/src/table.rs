@@ -111,6 +111,11 @@ impl Table {
         notes: &mut Notes,
     ) -> Result<Self, Problem> {
         let mut rows: Vec<Record> = records(text, delimiter, Style::Exact).collect();
+        let escaped = (delimiter == b'\t' && is_unquoted(text, &rows)).then(|| escape_quotes(text));
+        let text = escaped.as_deref().unwrap_or(text);
+        if escaped.is_some() {
+            rows = records(text, delimiter, Style::Exact).collect();
+        }
         if is_padded(&rows, find_header(&rows, words)) {
             rows = records(text, delimiter, Style::Padded).collect();
         }
@@ -224,6 +229,31 @@ impl Table {
             );
         }
     }
+}
+
+/// Whether quotes are text in a tab-separated file, as `mysql --batch` writes it: all lines have equally many
+/// fields, and reading the quotes as CSV breaks a row.
+fn is_unquoted(text: &str, rows: &[Record]) -> bool {
+    let is_broken = |row: &Record| {
+        row.has_open_quote
+            || row
+                .cells()
+                .any(|(at, cell)| row.is_partly_quoted(at) || cell.contains('\t'))
+    };
+    let lines = text.lines().filter(|line| !line.is_empty());
+    let mut tabs = lines.map(|line| line.matches('\t').count());
+    let first = tabs.next();
+    !text.starts_with('"') && rows.iter().any(is_broken) && tabs.all(|it| Some(it) == first)
+}
+
+/// Quotes the tab-separated fields that start with a quote.
+fn escape_quotes(text: &str) -> String {
+    let field = |field: &str| match field.starts_with('"') {
+        true => format!("\"{}\"", field.replace('"', "\"\"")),
+        false => field.to_owned(),
+    };
+    let line = |line: &str| Vec::from_iter(line.split('\t').map(field)).join("\t") + "\n";
+    text.lines().map(line).collect()
 }
 
 /// Whether a row is the header again, as in files that were joined.

@@ -38,6 +38,8 @@ const READ_AHEAD: usize = 32;
 const MAX_PENDING: u64 = 32 << 20;
 /// How long a dry run waits for the server.
 const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(5);
+const NO_SCRIPTS: &str = "Sieve scripts are imported only from an unpacked home directory; \
+    postino sieve import ADDRESS DIRECTORY imports them";
 const NO_SUBSCRIPTIONS: &str =
     "subscriptions are not imported: the cluster is below feature level 8";
 
@@ -328,7 +330,13 @@ impl Import<'_> {
     async fn handle(&mut self, event: Event) -> Result<(), AdminError> {
         match (event, self.sink) {
             (Event::Skipped(skipped), _) if self.is_script(&skipped) => {}
-            (Event::Skipped(skipped), _) => self.summary.skip(skipped),
+            (Event::Skipped(skipped), _) => {
+                if !skipped.is_mail && skipped.path.ends_with(".sieve") {
+                    self.summary
+                        .warn(skipped.path.clone(), NO_SCRIPTS.to_owned());
+                }
+                self.summary.skip(skipped);
+            }
             (Event::Warning { path, text }, _) => self.summary.warn(path, text),
             (Event::Open(mailbox, uids), None) => self.summary.found(&mailbox, uids.is_some()),
             (Event::Message(message), None) => self.summary.count(&message.mailbox, message.size),

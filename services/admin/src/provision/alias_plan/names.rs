@@ -46,7 +46,8 @@ pub(in crate::provision) async fn load(
     let domains = domains.iter().map(ToString::to_string);
     inventory.load_domains(target, domains).await?;
     inventory.load_addresses(target, names).await?;
-    inventory.load_recipients(target, addresses).await
+    inventory.load_recipients(target, addresses.clone()).await?;
+    inventory.load_send_only(target, &addresses).await
 }
 
 /// The addresses that a target of `name` may stand for.

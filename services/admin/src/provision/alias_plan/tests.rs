@@ -11,7 +11,7 @@ fn read_into(text: &str, domain: Option<&str>, inventory: &Inventory) -> Vec<Str
     report.add_notes(&file.notes);
     let domain: Option<Domain> = domain.map(|domain| domain.parse().unwrap());
     let entries = recipients::checked(file.entries, domain.as_ref(), inventory, &mut report);
-    let steps = plan(&entries, domain.as_ref(), inventory, &mut report);
+    let steps = plan(&entries, domain.as_ref(), false, inventory, &mut report);
     let steps = steps.into_iter().map(|step| step.subject);
     let skipped = report
         .skipped
@@ -201,4 +201,39 @@ fn forwarding_reaches_groups_and_the_old_server() {
         "warning 3: ben@: target list@: no such account or alias; the old server gets its mail",
     ];
     assert_eq!(read_export(rows), expected);
+}
+
+#[test]
+fn a_target_in_a_send_only_domain_stays() {
+    let mut inventory = Inventory::with_accounts(&[]);
+    inventory.domains.insert("so.test".to_owned());
+    inventory.send_only.insert("so.test".to_owned());
+    let read = read_into("a@example.org col@so.test", None, &inventory);
+    assert_eq!(read, ["alias a@ -> col@so.test"]);
+}
+
+#[test]
+fn a_mirror_keeps_targets_that_may_have_a_route() {
+    let text = "a@example.org b@example.org\nb@example.org ann@example.org, tickets@example.org\n\
+        c@example.org d@example.org\nd@example.org c@example.org\nERROR access denied";
+    let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
+    let (inventory, mut report) = (
+        Inventory::with_accounts(&["ann"]),
+        Report::new("entries", true),
+    );
+    let domain: Domain = "example.org".parse().unwrap();
+    let steps = plan(&file.entries, Some(&domain), true, &inventory, &mut report);
+    let steps = steps
+        .iter()
+        .map(|it| it.subject.replace("@example.org", "@"));
+    assert_eq!(
+        Vec::from_iter(steps),
+        ["alias a@ -> b@", "alias b@ -> ann@, tickets@"]
+    );
+    assert!(
+        report
+            .warnings
+            .iter()
+            .any(|it| it.line == 2 && it.reason.contains("address route"))
+    );
 }

@@ -204,6 +204,12 @@ impl Columns {
         {
             return Err(problem(SWALLOWED));
         }
+        let has_lines = || record.cells().any(|(_, cell)| cell.trim().contains('\n'));
+        if record.has_open_quote && (record.width() <= self.last || has_lines()) {
+            return Err(problem(
+                "a quote is not closed on this line; the rest of the file is skipped too",
+            ));
+        }
         if record.filled().any(|column| column > self.last) {
             return Err(problem(
                 "too many fields; quote a password that has the delimiter, and name further columns in a header row",

@@ -247,3 +247,24 @@ fn a_remark_is_no_password() {
         );
     }
 }
+
+#[test]
+fn a_quote_in_a_name_hides_no_column_or_row() {
+    let file = |first: &str, second: &str| {
+        format!(
+            "address\thash\tname\tactive\na@example.org\tHASH\t{first}\t0\nb@example.org\tHASH\t{second}\t0\n"
+        )
+    };
+    let expected =
+        ["a", "b"].map(|it| format!("account {it}@example.org, imported hash, disabled"));
+    for (first, second) in [
+        ("\"A", "B"),
+        ("A", "\"B"),
+        ("\"A", "B\""),
+        ("\"A", "\"B\" C"),
+    ] {
+        assert_eq!(read(&file(first, second)), expected, "{first} {second}");
+    }
+    let commas = read(&file("A", "\"B").replace('\t', ","));
+    assert!(commas[1].starts_with("skipped 3: a quote"), "{commas:?}");
+}

@@ -41,7 +41,7 @@ fn mirror(text: &str, prepare: impl Fn(&mut Mappings, &mut Inventory)) -> Vec<St
     files.find_catch_alls(&inventory);
     let named = Named::of(&files, None, &inventory);
     let removals = named.removals(&mut files.entries, &stored, &mut inventory, &mut report);
-    let steps = plan(&files.entries, None, &inventory, &mut report);
+    let steps = plan(&files.entries, None, true, &inventory, &mut report);
     let mut steps = named.join(removals, steps, &inventory, &mut report);
     steps.retain(|it| it.outcome != Outcome::Unchanged);
     let steps = steps

@@ -6,7 +6,7 @@ use postino_proto::admin::v1::CheckAliasResponse;
 use postino_resolver::{self as resolver, Form, Name, Purpose, Walk};
 use postino_store_db::{DbError, Space};
 use postino_store_state::model::directory::AddressRow;
-use postino_store_state::model::{Rows, addresses};
+use postino_store_state::model::{Rows, addresses, domain_sending};
 use postino_types::EmailAddress;
 
 /// The default of `routing.alias_targets`. The store does not know routing's settings.
@@ -42,7 +42,13 @@ pub(super) fn resolve(rows: &impl Rows, space: Space, address: &str) -> Result<T
         _ if step.address.is_postmaster() => Taker::Recipient,
         (resolver::Taker::Alias(targets), Form::CatchAll) => Taker::CatchAll(targets.clone()),
         (resolver::Taker::Alias(targets), _) => Taker::Alias(targets.clone()),
-        (resolver::Taker::Nobody, _) => Taker::Nobody,
+        (resolver::Taker::Nobody, _) => {
+            let domains = (address.domain().as_str(), &*step.address.domain);
+            match domain_sending::covering(rows, space, domains)?.send_only {
+                true => Taker::Recipient,
+                false => Taker::Nobody,
+            }
+        }
         _ => Taker::Recipient,
     })
 }
@@ -116,7 +122,7 @@ pub(super) fn check(row: &AddressRow, resolve: Resolve<'_>) -> Result<CheckAlias
         let key = target.to_ascii_lowercase();
         if !deliverable.contains(&key) {
             let why = match graph.missing.contains(&key) {
-                true => "no such account or alias",
+                true => "no such account or alias; it gets mail only if it has an address route",
                 false => "it leads only to missing addresses, or back to this one",
             };
             warnings.push(format!("{own}: target {target}: {why}"));
@@ -133,7 +139,7 @@ pub(super) fn check(row: &AddressRow, resolve: Resolve<'_>) -> Result<CheckAlias
     }
     let reached = graph.recipients.len();
     if reached == 0 && row.account == 0 && !is_postmaster(own) {
-        warnings.push(format!("{own} has no working target; its mail is refused"));
+        warnings.push(format!("{own} has no working target in the directory; without an address route, its mail is refused"));
     }
     if reached > USUAL_TARGETS {
         warnings.push(format!(
@@ -201,13 +207,13 @@ mod tests {
     fn targets_that_get_no_mail_are_named() {
         assert_eq!(warnings("U1 team n9"), [""; 0]);
         let expected = [
-            "list: target Gone: no such account or alias",
+            "list: target Gone: no such account or alias; it gets mail only if it has an address route",
             "list: target caught: only the catch-all takes this address",
         ];
         assert_eq!(warnings("u1 Gone caught"), expected);
         let expected = [
             "list: target loop: it leads only to missing addresses, or back to this one",
-            "list has no working target; its mail is refused",
+            "list has no working target in the directory; without an address route, its mail is refused",
         ];
         assert_eq!(warnings("loop"), expected);
     }
