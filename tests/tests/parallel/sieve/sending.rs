@@ -135,8 +135,7 @@ async fn a_redirect_uses_srs_and_stops_at_a_loop_or_the_limit() -> Result<()> {
 
 #[tokio::test]
 async fn accounts_that_redirect_to_each_other_keep_one_copy() -> Result<()> {
-    let builder = Postino::builder().set("store.sieve_max_redirects", 5);
-    let server = Server::start(builder.set("quota.warn_at", "[]")).await?;
+    let server = Server::start(Postino::builder().set("quota.warn_at", "[]")).await?;
     server
         .activate(ALICE, &format!("redirect \"{BOB}\";"))
         .await?;
@@ -178,6 +177,7 @@ async fn spam_causes_no_reply_redirect_or_bounce() -> Result<()> {
         .set("routing.dns", dns.address())
         .set("net.proxy_protocol_from", "127.0.0.2/32")
         .set("ingress.spam.no_reverse_dns", 3)
+        .set("store.sieve_max_redirects", 5)
         .arguments(["--route", "remote.test=127.0.0.1:1"]);
     let server = Server::start(builder).await?;
     let script = r#"require ["vacation", "spamtest", "relational", "comparator-i;ascii-numeric"];
