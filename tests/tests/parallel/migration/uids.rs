@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use postino_tests::imap::Imap;
 use postino_tests::letter::letter;
+use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD, Postino};
 use serde_json::{Value, json};
@@ -284,6 +285,20 @@ async fn a_message_that_was_left_behind_takes_no_uid_of_newer_mail() -> Result<(
         import_row(&postino, home.path()).await?,
         json!([0, 0, 0, "new"])
     );
+    let packed = tempfile::NamedTempFile::with_suffix(".tar")?;
+    let (packed, home) = (
+        packed.path().to_string_lossy(),
+        home.path().to_string_lossy(),
+    );
+    fs::create_dir(format!("{home}/sieve"))?;
+    fs::write(format!("{home}/sieve/main.sieve"), "keep;")?;
+    run("tar", &["-cf", &packed, "-C", &home, "."])
+        .await?
+        .success()?;
+    let output = postino
+        .command(&["import", BOB, &packed, "--dry-run"])
+        .await?;
+    assert!(output.stderr.contains("postino sieve import"), "{output:?}");
     assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
     Ok(())
 }

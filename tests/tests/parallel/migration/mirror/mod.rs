@@ -60,6 +60,7 @@ async fn mirrored_files_become_the_truth_within_bounds() -> Result<()> {
         Box::pin(sql::the_manuals_queries_import(&postino)),
         Box::pin(changes_in_postino_stay(&postino)),
         Box::pin(doubtful_files_remove_nothing(&postino)),
+        Box::pin(targets_at_other_servers_stay(&postino)),
     )?;
     Ok(())
 }
@@ -114,6 +115,26 @@ async fn changes_in_postino_stay(postino: &Postino) -> Result<()> {
         ["daniel@own.test"]
     );
     Ok(())
+}
+
+async fn targets_at_other_servers_stay(postino: &Postino) -> Result<()> {
+    expect(postino, "domain add sends.test", 0, &[]).await?;
+    expect(postino, "domain send-only sends.test on", 0, &[]).await?;
+    write(
+        postino,
+        "sent",
+        "on.test anything\na@on.test col@sends.test\n",
+    )?;
+    expect(postino, "alias import ~/sent", 0, &[]).await?;
+    assert_eq!(recipients(postino, "a@on.test").await?, ["col@sends.test"]);
+    let added = command(postino, "alias add b@on.test col@sends.test").await?;
+    ensure!(added.code == 0 && added.stderr.is_empty(), "{added:?}");
+    write(postino, "sent", "a@on.test tickets@on.test\n")?;
+    let parts = [
+        "a@on.test -> tickets@on.test",
+        "only if it has an address route",
+    ];
+    expect(postino, "alias import ~/sent --mirror --yes", 0, &parts).await
 }
 
 async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
