@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use postino_message::ByteRange;
+use postino_message::preview::TextParts;
 
 /// Ranges at most this many bytes apart are read together.
 const GAP: u64 = 64 << 10;
@@ -14,6 +15,8 @@ pub struct Octets {
     pieces: Vec<(u64, Bytes)>,
     /// Only making the preview shows whether the pieces are enough for it, so the result is kept.
     pub(crate) preview: OnceLock<String>,
+    /// Each step towards the preview needs these.
+    pub(crate) text_parts: OnceLock<TextParts>,
 }
 
 impl From<Bytes> for Octets {
@@ -21,7 +24,7 @@ impl From<Bytes> for Octets {
     fn from(start: Bytes) -> Self {
         Self {
             pieces: vec![(0, start)],
-            preview: OnceLock::new(),
+            ..Self::default()
         }
     }
 }

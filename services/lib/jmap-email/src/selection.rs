@@ -223,7 +223,7 @@ impl Selection {
         let (mut ranges, mut values, mut shown) = (self.outline(record), 0, 0);
         let start = octets.start_of(ByteRange::at(0, record.size)).len() as u64;
         if self.wants("preview") && start < record.size {
-            let most = text::preview_ranges(record).into_iter();
+            let most = text::preview_ranges(record, octets).into_iter();
             ranges.extend(most.map(|it| ByteRange::new(it.start.max(start), it.end)));
         }
         for (_, part) in own_parts(record) {

@@ -1,7 +1,7 @@
 //! The text of parts: `bodyValues` and `preview` (RFC 8621 section 4.1.4).
 
 use postino_message::decode::{CharsetDecoder, TextDecoder};
-use postino_message::preview::Preview;
+use postino_message::preview::{Preview, TextParts};
 use postino_message::{ByteRange, Email, Part};
 use serde_json::{Value, json};
 
@@ -95,14 +95,19 @@ fn is_known_charset(label: &str) -> bool {
     text != "éé "
 }
 
+fn new_preview<'a>(record: &'a Email, octets: &Octets) -> Preview<'a> {
+    let parts = octets.text_parts.get_or_init(|| TextParts::of(record));
+    Preview::with_parts(record, parts, PREVIEW)
+}
+
 /// The most that the preview needs.
-pub(crate) fn preview_ranges(record: &Email) -> Vec<ByteRange> {
-    Preview::new(record, PREVIEW).ranges()
+pub(crate) fn preview_ranges(record: &Email, octets: &Octets) -> Vec<ByteRange> {
+    new_preview(record, octets).ranges()
 }
 
 /// The ranges that the preview still needs. The start that comes with a record is mostly enough.
 pub(crate) fn preview_rest(record: &Email, octets: &Octets) -> Vec<ByteRange> {
-    let mut preview = Preview::new(record, PREVIEW);
+    let mut preview = new_preview(record, octets);
     if octets.missing(preview.ranges()).is_empty() {
         return Vec::new();
     }
@@ -118,7 +123,7 @@ pub(crate) fn preview(record: &Email, octets: &Octets) -> String {
     if let Some(made) = octets.preview.get() {
         return made.clone();
     }
-    let mut preview = Preview::new(record, PREVIEW);
+    let mut preview = new_preview(record, octets);
     preview.feed_from(|range| octets.start_of(range));
     preview.finish()
 }

@@ -36,11 +36,33 @@ enum Reader {
     Signed(Vec<u8>),
 }
 
+/// The positions in [`Email::parts`] of the text parts that a preview tries, in that order.
+#[derive(Debug, Clone)]
+pub struct TextParts(Vec<usize>);
+
+impl TextParts {
+    /// Parses the BODYSTRUCTURE.
+    pub fn of(email: &Email) -> Self {
+        let mut found = Vec::new();
+        if let Some(root) = Outline::read(&email.bodystructure) {
+            // A message that is not multipart has one part, 1.
+            let mut path = Vec::from_iter(root.children.is_empty().then_some(1));
+            find_text(email, &root, Place::default(), &mut path, &mut found);
+        }
+        Self(found)
+    }
+}
+
 impl<'a> Preview<'a> {
     /// A preview of at most `length` characters.
     pub fn new(email: &'a Email, length: usize) -> Self {
+        Self::with_parts(email, &TextParts::of(email), length)
+    }
+
+    /// The same, for a caller that has kept the message's text parts.
+    pub fn with_parts(email: &'a Email, text: &TextParts, length: usize) -> Self {
         let Some(part) = opaque_part(email) else {
-            return Self::of_text(email, Words::new(length));
+            return Self::of_text(email, text, Words::new(length));
         };
         Self {
             parts: vec![(part, part.body.partial(0, SIGNED_DATA))],
@@ -49,15 +71,10 @@ impl<'a> Preview<'a> {
         }
     }
 
-    fn of_text(email: &'a Email, words: Words) -> Self {
-        let mut found = Vec::new();
-        if let Some(root) = Outline::read(&email.bodystructure) {
-            // A message that is not multipart has one part, 1.
-            let mut path = Vec::from_iter(root.children.is_empty().then_some(1));
-            find_text(email, &root, Place::default(), &mut path, &mut found);
-        }
+    fn of_text(email: &'a Email, text: &TextParts, words: Words) -> Self {
+        let found = text.0.iter().filter_map(|index| email.parts.get(*index));
         let limits = std::iter::once(FIRST_PART).chain(std::iter::repeat(LATER_PART));
-        let limited = found.into_iter().zip(limits);
+        let limited = found.zip(limits);
         let mut parts =
             Vec::from_iter(limited.map(|(part, most)| (part, part.body.partial(0, most))));
         parts.reverse();
@@ -158,7 +175,7 @@ impl<'a> Preview<'a> {
     /// The content of signed-data.
     fn read_entity(&mut self, entity: &[u8]) {
         let email = keep_whole(entity).email;
-        let mut inner = Preview::of_text(&email, self.words.restart());
+        let mut inner = Preview::of_text(&email, &TextParts::of(&email), self.words.restart());
         inner.feed_from(|range| {
             let start = usize::try_from(range.start).unwrap_or(usize::MAX);
             entity.get(start..).unwrap_or_default()
@@ -175,12 +192,12 @@ fn add(text: &str, html: Option<&mut HtmlLines>, words: &mut Words) {
 }
 
 /// Appends the text parts that a reader sees. A plain alternative comes after the HTML that replaces it.
-fn find_text<'a>(
-    email: &'a Email,
+fn find_text(
+    email: &Email,
     node: &Outline<'_>,
     place: Place<'_>,
     path: &mut Vec<u32>,
-    found: &mut Vec<&'a Part>,
+    found: &mut Vec<usize>,
 ) {
     if found.len() >= PARTS {
         return;
@@ -189,11 +206,11 @@ fn find_text<'a>(
     let index = email
         .parts
         .binary_search_by(|it| it.path.as_slice().cmp(path.as_slice()));
-    let part = index.ok().map(|index| &email.parts[index]);
-    if let Some(part) = part.filter(|it| it.kind != PartKind::Multipart) {
+    let part = index.ok().map(|index| (index, &email.parts[index]));
+    if let Some((index, part)) = part.filter(|(_, it)| it.kind != PartKind::Multipart) {
         let is_text = matches!(part.content_type.as_str(), "text/plain" | "text/html");
         let is_blank = part.body.len() <= 2 * part.lines;
-        found.extend((is_text && !is_blank && !is_attachment(node, place)).then_some(part));
+        found.extend((is_text && !is_blank && !is_attachment(node, place)).then_some(index));
         return;
     }
     let is_fallback =
