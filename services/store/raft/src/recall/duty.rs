@@ -70,6 +70,20 @@ struct Heard {
     not_jumped: bool,
 }
 
+impl State {
+    fn has_duty(&self) -> bool {
+        self.nodes.values().any(|it| it.duty.is_some())
+    }
+}
+
+impl Heard {
+    /// The token of this node, unless it is among `known`.
+    fn owed(&self, node: u64, known: &[VolumeToken]) -> Option<VolumeToken> {
+        let token = self.duty?.token;
+        Some(VolumeToken { node, token }).filter(|it| !known.contains(it))
+    }
+}
+
 impl Duties {
     /// Reads the files. `is_old` says that the marker of an old volume exists.
     pub(crate) fn load(me: u64, directory: PathBuf, level: u32, is_old: bool) -> io::Result<Self> {
@@ -106,8 +120,7 @@ impl Duties {
         heard.confirmed = if is_confirmed { now } else { 0 };
         if heard.duty != duty {
             (heard.duty, heard.since) = (duty, now);
-            self.any
-                .send_replace(state.nodes.values().any(|it| it.duty.is_some()));
+            self.any.send_replace(state.has_duty());
         }
     }
 
@@ -122,7 +135,7 @@ impl Duties {
     pub(crate) fn retain(&self, keep: impl Fn(u64) -> bool) {
         let mut state = self.state();
         state.nodes.retain(|id, _| *id == self.me || keep(*id));
-        let any = state.nodes.values().any(|it| it.duty.is_some());
+        let any = state.has_duty();
         self.any
             .send_if_modified(|was| std::mem::replace(was, any) != any);
     }
@@ -218,10 +231,7 @@ impl Duties {
     /// The tokens of these nodes that are not among `known`.
     pub fn owed(&self, nodes: &[u64], known: &[VolumeToken]) -> Vec<VolumeToken> {
         let state = self.state();
-        let token = |&node: &u64| {
-            let token = state.nodes.get(&node)?.duty?.token;
-            Some(VolumeToken { node, token }).filter(|it| !known.contains(it))
-        };
+        let token = |&node: &u64| state.nodes.get(&node)?.owed(node, known);
         nodes.iter().filter_map(token).collect()
     }
 
@@ -231,10 +241,7 @@ impl Duties {
         let heard = voters
             .iter()
             .filter_map(|node| Some((*node, state.nodes.get(node)?)));
-        let (owing, others): (Vec<_>, Vec<_>) = heard.partition(|&(node, heard)| {
-            let token = heard.duty.map(|duty| duty.token);
-            token.is_some_and(|token| !known.contains(&VolumeToken { node, token }))
-        });
+        let (owing, others): (Vec<_>, Vec<_>) = heard.partition(|&(node, heard)| heard.owed(node, known).is_some());
         let Some(since) = owing.iter().map(|(_, heard)| heard.since).max() else {
             return Ruling::Serve;
         };

@@ -158,16 +158,14 @@ impl View {
     }
 
     pub fn side_of_domain(&self, domain: &str) -> Side {
-        let Some(domains) = &self.0 else {
+        let Some(domains) = self.0.as_ref().filter(|_| !self.owns_domain(domain)) else {
             return Side::Own;
         };
         match folded(domain).as_deref() {
-            None => Side::Remote,
-            Some(name) if domains.own.contains(name) => Side::Own,
             Some(name) if domains.lost.contains(name) || domains.hosted.may_have(name) => {
                 Side::Other
             }
-            Some(_) => Side::Remote,
+            _ => Side::Remote,
         }
     }
 
@@ -241,7 +239,7 @@ impl View {
         // Global rules have no domain, so they are hidden too.
         event
             .rules
-            .retain(|rule| self.side_of_domain(&rule.domain) == Side::Own);
+            .retain(|rule| self.owns_domain(&rule.domain));
         // The trace has all recipients.
         event.trace_id.clear();
         Some(event)
