@@ -28,7 +28,8 @@ const PAUSE: u32 = 3;
 const SEARCH_PAUSE: u32 = 50;
 /// The interval between checks of the feature level, and before a failed pass is repeated.
 const RETRY: Duration = Duration::from_secs(1);
-/// The interval between passes. An account that moves here may bring an incomplete catalog.
+/// The longest interval between passes. An account that moves here may bring an incomplete catalog. Each
+/// interval is random, so that the shards of a node do not all work at once.
 const AGAIN: Duration = Duration::from_secs(600);
 
 /// Held for a page of a full pass and its pause, so that the cost does not grow with the shards of a node.
@@ -42,7 +43,7 @@ pub(crate) async fn run(shards: &Shards, group: &Group) {
     let mut upkeep = Upkeep::new(shards, group);
     loop {
         match upkeep.pass(now_ms()).await {
-            Ok(()) => sleep(AGAIN).await,
+            Ok(()) => sleep(AGAIN.mul_f64(1.0 - fastrand::f64() / 2.0)).await,
             Err(status) => {
                 tracing::debug!(shard = %group.shard(), %status, "the pass over the accounts is repeated later");
                 sleep(RETRY).await;
