@@ -61,9 +61,21 @@ async fn new_key(
     })
 }
 
+/// Runs `work` at the lowest priority: an RSA key takes a core for 0.2 s or more, and commits must not wait
+/// for that. It gets a thread of its own, since a thread cannot raise its priority again.
+fn behind_mail<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let lowered = || {
+        // At the usual priority, the result is the same.
+        let _ = rustix::process::setpriority_process(Some(rustix::thread::gettid()), 19);
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(lowered).join())
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
 async fn generated(domain: &str, request: &GenerateDkimKeyRequest) -> Result<DkimKey, Status> {
     let algorithm: Algorithm = request.algorithm.parse().map_err(invalid)?;
-    let make = move || SigningKey::generate(algorithm);
+    let make = move || behind_mail(|| SigningKey::generate(algorithm));
     new_key(domain, &request.selector, make).await
 }
 
