@@ -29,6 +29,8 @@ use postino_types::{QueueId, ShardId};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
+pub(crate) use answer::earliest_event_ms;
+
 /// Both ends of `DomainMail`. Clones share the indexes.
 #[derive(Clone)]
 pub struct DomainMailAdmin {

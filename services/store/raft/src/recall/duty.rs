@@ -241,7 +241,8 @@ impl Duties {
         let heard = voters
             .iter()
             .filter_map(|node| Some((*node, state.nodes.get(node)?)));
-        let (owing, others): (Vec<_>, Vec<_>) = heard.partition(|&(node, heard)| heard.owed(node, known).is_some());
+        let (owing, others): (Vec<_>, Vec<_>) =
+            heard.partition(|&(node, heard)| heard.owed(node, known).is_some());
         let Some(since) = owing.iter().map(|(_, heard)| heard.since).max() else {
             return Ruling::Serve;
         };

@@ -180,6 +180,10 @@ impl View {
 
     /// Whether a recipient is shown. `original` is the address in RCPT; empty if it is the same.
     fn shows(&self, sender: Side, address: &str, original: &str) -> bool {
+        // Neither lookup could make it visible.
+        if sender != Side::Own && !self.owns(original) {
+            return self.owns(address);
+        }
         match (self.side(address), self.side(original)) {
             (Side::Own, _) | (Side::Remote, Side::Own) => true,
             // Where another domain forwards its mail is that domain's business.
@@ -211,8 +215,14 @@ impl View {
         }
         // The From field decides nothing: with it, any sender could show a message to any domain.
         let claimed = event.sender.as_deref().unwrap_or_default();
-        let sender = self.sender(claimed, &event.user);
         let original = &event.original_recipient;
+        // Most events of a batch are other customers', and must cost no lookup.
+        let owns = |address: &String| self.owns(address);
+        let is_named = self.owns(claimed) || owns(&event.user) || owns(original);
+        if !is_named && !event.recipients.iter().any(owns) {
+            return None;
+        }
+        let sender = self.sender(claimed, &event.user);
         let had_recipients = !event.recipients.is_empty();
         event
             .recipients
@@ -237,9 +247,7 @@ impl View {
             event.helo.clear();
         }
         // Global rules have no domain, so they are hidden too.
-        event
-            .rules
-            .retain(|rule| self.owns_domain(&rule.domain));
+        event.rules.retain(|rule| self.owns_domain(&rule.domain));
         // The trace has all recipients.
         event.trace_id.clear();
         Some(event)
@@ -429,6 +437,26 @@ mod tests {
         assert_eq!(shown.aliases.len(), 1);
         assert_eq!(shown.aliases[0].recipient, "info@own.test");
         assert_eq!(shown.aliases[0].targets, ["a@own.test", "y@far.test"]);
+    }
+
+    #[test]
+    fn the_recipients_of_other_customers_cost_no_lookup() {
+        let hosted = Hosted::new(|domain| match domain {
+            "far.test" => Ok(false),
+            _ => panic!("{domain} was looked up"),
+        });
+        let view = View::new(vec!["own.test".into()], hosted);
+        let shown = |sender: &str, recipients: [&str; 2]| {
+            let event = view.event(TrackingEvent {
+                sender: Some(sender.into()),
+                recipients: recipients.map(String::from).into(),
+                ..TrackingEvent::default()
+            });
+            event.map(|it| it.recipients)
+        };
+        assert_eq!(shown("x@one.test", ["a@two.test", "b@three.test"]), None);
+        let shared = shown("x@far.test", ["a@two.test", "b@own.test"]);
+        assert_eq!(shared.unwrap(), ["b@own.test"]);
     }
 
     #[test]

@@ -8,9 +8,7 @@ use postino_clock::now_ms;
 use postino_proto::admin::v1::DestinationCount;
 use postino_proto::console::v1::domain_mail_request::Question;
 use postino_proto::console::v1::domain_mail_server::DomainMail;
-use postino_proto::console::v1::{
-    DomainLettersRequest, DomainMailRequest, DomainMailResponse, FoundEvents,
-};
+use postino_proto::console::v1::{DomainLettersRequest, DomainMailRequest, DomainMailResponse};
 use postino_proto::store::v1::{ListLettersResponse, ShardTimeline};
 use postino_store_admin_base::console::View;
 use postino_store_admin_base::console::hosted::Hosted;
@@ -35,6 +33,13 @@ use crate::tracking::browse::Browse;
 const PAGE_BYTES: usize = 1 << 20;
 /// Milliseconds by which an event may precede the time in its queue id, since clocks differ.
 const CLOCK_SKEW_MS: u64 = 300_000;
+
+/// No event of these messages is older, in Unix milliseconds.
+pub(crate) fn earliest_event_ms(ids: &[String]) -> u64 {
+    let minted = |id: &String| id.parse().map_or(0, QueueId::unix_millis);
+    let earliest = ids.iter().map(minted).min().unwrap_or(u64::MAX);
+    earliest.min(now_ms()).saturating_sub(CLOCK_SKEW_MS)
+}
 
 /// The domains and shards of one call. Its methods wait for the disk.
 pub(super) struct Reading {
@@ -96,7 +101,7 @@ impl DomainMailAdmin {
                 Question::Browse(it) => {
                     let search = it.search.unwrap_or_default();
                     let browse = Browse::new(view.clone(), search, it.budget)?;
-                    answer.found = Some(reading.browse(&browse)?);
+                    reading.browse(&browse, &mut answer)?;
                 }
                 Question::Flow(it) => {
                     reading.index_events()?;
@@ -158,9 +163,13 @@ impl Reading {
         Ok(all)
     }
 
-    fn browse(&self, browse: &Browse) -> Result<FoundEvents, Status> {
+    fn browse(&self, browse: &Browse, answer: &mut DomainMailResponse) -> Result<(), Status> {
         let mut batches = self.batches(|batch| batch.latest_ms >= browse.since_ms())?;
         batches.sort_by_key(|(_, batch)| Reverse(batch.latest_ms));
+        for (replica, batch) in batches.iter().filter(|(_, it)| it.class == Class::Mail) {
+            let latest = answer.latest_mail_ms.entry(replica.group.shard().get());
+            latest.or_insert(batch.latest_ms);
+        }
         let (mut scan, mut entries) = (browse.scan(), Entries::default());
         for (replica, batch) in batches {
             if scan.ends_at(batch.latest_ms) {
@@ -171,14 +180,13 @@ impl Reading {
                 scan.add(replica.events(&batch)?);
             }
         }
-        Ok(scan.finish())
+        answer.found = Some(scan.finish());
+        Ok(())
     }
 
     /// The events of these messages in the domains' batches, which include all that the view shows.
     fn timelines(&self, ids: &[String]) -> Result<Vec<ShardTimeline>, Status> {
-        let minted = |id: &String| id.parse().map_or(0, QueueId::unix_millis);
-        let since_ms = ids.iter().map(minted).min().unwrap_or(u64::MAX);
-        let since_ms = since_ms.min(now_ms()).saturating_sub(CLOCK_SKEW_MS);
+        let since_ms = earliest_event_ms(ids);
         let (mut timelines, mut entries) = (Timelines::new(ids), Entries::default());
         let wanted = |batch: &Batch| batch.class == Class::Mail && batch.latest_ms >= since_ms;
         for (replica, batch) in self.batches(wanted)? {

@@ -2,7 +2,7 @@
 //! the request combines them.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
 
 use postino_client::CallError;
@@ -31,6 +31,7 @@ use tonic::{Request, Response, Status};
 
 use super::browse::Browse;
 use super::{TrackingAdmin, flow, sources, status};
+use crate::domain_mail::earliest_event_ms;
 use crate::stopped;
 
 impl TrackingAdmin {
@@ -198,17 +199,20 @@ impl TrackingAdmin {
         let (nodes, question) = (&self.domain_mail, Question::Browse(request));
         let answers = nodes.ask(&shards, domains, question, SEARCH_TIMEOUT).await;
         let mut unavailable_shards = answers.unavailable;
-        let found = browse.combine(
-            answers
-                .parts
-                .into_iter()
-                .filter_map(|it| it.found)
-                .collect(),
-        );
+        let (mut found, mut latest_ms) = (Vec::new(), BTreeMap::new());
+        for part in answers.parts {
+            found.extend(part.found);
+            latest_ms.extend(part.latest_mail_ms);
+        }
+        let found = browse.combine(found);
         let hits = browse.shown(&found);
         let ids = hits.iter().map(|hit| hit.queue_id.clone());
         let queue_ids: Vec<String> = ids.filter(|id| !id.is_empty()).collect();
         shards.retain(|shard| !queue_ids.is_empty() && !unavailable_shards.contains(&shard.get()));
+        // The nodes have not looked at what is older than the search.
+        let (since_ms, unseen_ms) = (earliest_event_ms(&queue_ids), browse.since_ms());
+        let is_needed = |shard: u32| latest_ms.get(&shard).is_some_and(|ms| *ms >= since_ms);
+        shards.retain(|shard| since_ms < unseen_ms || is_needed(shard.get()));
         let question = Question::Timelines(ReadTimelinesRequest {
             shard: 0,
             queue_ids,
