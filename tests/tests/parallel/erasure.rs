@@ -29,7 +29,8 @@ struct Markers(BTreeMap<String, String>);
 
 impl Markers {
     fn word(&mut self, name: &str) -> String {
-        let word: String = std::iter::repeat_with(fastrand::lowercase)
+        let mut random = postino_tests::seed::fork();
+        let word: String = std::iter::repeat_with(|| random.lowercase())
             .take(24)
             .collect();
         self.0.insert(name.to_owned(), word.clone());
