@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use postino_client::CallError;
 use postino_clock::now_ms;
@@ -27,12 +28,16 @@ use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
 use postino_store_state::levels::SEARCH_BY_SOURCE;
 use postino_types::{EmailAddress, ShardId};
 use prost::Message as _;
+use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use super::browse::Browse;
-use super::{TrackingAdmin, flow, sources, status};
+use super::{TrackingAdmin, flow, sources};
 use crate::domain_mail::earliest_event_ms;
 use crate::stopped;
+
+/// How long a search waits for the recipient's groups.
+const GROUPS_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl TrackingAdmin {
     /// Refuses what the leader of some shard may not know yet.
@@ -289,10 +294,14 @@ impl ShardHistory for TrackingAdmin {
         let wanted = request.search.unwrap_or_default();
         // An older store may not know groups.
         let groups = match self.shards.level(group.shard()) >= SEARCH_BY_SOURCE {
-            true => self.groups_of(&wanted.to).await,
-            false => Ok(Vec::new()),
+            true => timeout(GROUPS_TIMEOUT, self.groups_of(&wanted.to)).await,
+            false => Ok(Ok(Vec::new())),
         };
-        let groups = groups.map_err(|error| status(&error))?;
+        // The recipient's own mail must be found also while the directory does not answer.
+        let groups = groups.ok().and_then(Result::ok).unwrap_or_else(|| {
+            tracing::info!("a search leaves out groups, since the directory does not answer");
+            Vec::new()
+        });
         let hits = self.shards.read(&group, move |snapshot, space| {
             search::hits_of_member(snapshot, space, &wanted, &groups).map_err(broken)
         });
