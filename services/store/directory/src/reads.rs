@@ -1,7 +1,5 @@
 //! `DirectoryReads`: answers with the changes since a version, and the last state during an outage.
 
-mod memo;
-
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +33,6 @@ use prost::Message;
 use tokio::time::{sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use self::memo::Memo;
 use super::currency::Currency;
 use super::service::find;
 
@@ -241,9 +238,8 @@ fn answer_all(
     request: &ReadDirectoryRequest,
 ) -> Result<Vec<DirectoryAnswer>, Status> {
     let (mut answers, mut bytes) = (Vec::with_capacity(request.questions.len()), 0);
-    let rows = Memo::new(rows);
     for question in request.questions.iter().flat_map(|it| &it.about) {
-        let rows = Recorder::new(&rows, space);
+        let rows = Recorder::new(rows, space);
         let mut answer = answer_one(&rows, space, question)?;
         if request.with_subjects {
             answer.subjects = rows.into_subjects();
