@@ -1,6 +1,7 @@
 //! `DirectoryReads`: answers with the changes since a version, and the last state during an outage.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use postino_clock::now_ms;
@@ -52,6 +53,8 @@ pub struct DirectoryReader {
     pub(crate) shards: Shards,
     notifier: Arc<Notifier>,
     currency: Arc<Currency>,
+    /// Whether shard 0 has been seen at the level that this service needs. A level never falls.
+    has_level: Arc<AtomicBool>,
 }
 
 impl DirectoryReader {
@@ -59,6 +62,7 @@ impl DirectoryReader {
     pub fn new(shards: Shards, notifier: Arc<Notifier>) -> Self {
         Self {
             currency: Arc::new(Currency::load(shards.db().clone())),
+            has_level: Arc::default(),
             shards,
             notifier,
         }
@@ -139,30 +143,39 @@ impl DirectoryReads for DirectoryReader {
             return self.read_stale(group, request).await.map(Response::new);
         }
         let notifier = Arc::clone(&self.notifier);
-        let read = self.shards.read_small(&group, move |rows, space| {
-            let applied = applied_index(rows, space).map_err(broken)?;
-            let first = first_version(rows, space)?;
-            let (changes, since) = (notifier.directory(), request.since.checked_sub(first));
-            let changed = since.and_then(|since| changes.since(space, applied, since));
-            let subjects = || {
-                let mut changed = changes.subjects_since(space, applied, since?)?;
-                for change in &mut changed.subjects {
-                    change.version += first;
+        let index = self.shards.barrier(&group).await?;
+        let read = self
+            .shards
+            .look_small(ShardId::CONTROL, move |rows, space| {
+                let applied = applied_index(rows, space).map_err(broken)?;
+                if applied < index {
+                    return Err(elsewhere(&group));
                 }
-                Some(changed)
-            };
-            Ok(ReadDirectoryResponse {
-                version: first + applied,
-                answers: answer_all(rows, space, &request)?,
-                changed_subjects: request.with_subjects.then(subjects).flatten(),
-                all_changed: changed.is_none(),
-                changed_slots: changed.unwrap_or_default(),
-            })
-        });
+                let first = first_version(rows, space)?;
+                let (changes, since) = (notifier.directory(), request.since.checked_sub(first));
+                let changed = since.and_then(|since| changes.since(space, applied, since));
+                let subjects = || {
+                    let mut changed = changes.subjects_since(space, applied, since?)?;
+                    for change in &mut changed.subjects {
+                        change.version += first;
+                    }
+                    Some(changed)
+                };
+                Ok(ReadDirectoryResponse {
+                    version: first + applied,
+                    answers: answer_all(rows, space, &request)?,
+                    changed_subjects: request.with_subjects.then(subjects).flatten(),
+                    all_changed: changed.is_none(),
+                    changed_slots: changed.unwrap_or_default(),
+                })
+            });
         let response = read.await?;
         // An older store would add an address without waiting for cached absences to expire.
-        if self.shards.level(ShardId::CONTROL) < levels::LARGE_DIRECTORY {
-            return Err(Status::unimplemented("this needs feature level 9"));
+        if !self.has_level.load(Ordering::Relaxed) {
+            if self.shards.level(ShardId::CONTROL) < levels::LARGE_DIRECTORY {
+                return Err(Status::unimplemented("this needs feature level 9"));
+            }
+            self.has_level.store(true, Ordering::Relaxed);
         }
         Ok(Response::new(response))
     }

@@ -35,11 +35,12 @@ impl IdentityService {
 
 impl LoginRecords {
     pub(crate) fn stores_sources(&self, shard: u32) -> bool {
-        self.shards.level(ShardId::new(shard)) >= levels::KNOWN_SOURCES
+        self.level(shard) >= levels::KNOWN_SOURCES
     }
 
-    pub(crate) fn stores_logins(&self, shard: u32) -> bool {
-        self.shards.level(ShardId::new(shard)) >= levels::STORED_LOGINS
+    /// Reads a row.
+    pub(crate) fn level(&self, shard: u32) -> u32 {
+        self.shards.level(ShardId::new(shard))
     }
 
     /// Notes an accepted login and its sources, and stores them if either is new.
@@ -51,10 +52,11 @@ impl LoginRecords {
     ) -> Result<(), Status> {
         let seen = self.seen(account);
         let mut seen = seen.lock().await;
-        let may_be_new = list::note(&mut seen.logins, event) && self.stores_logins(account.shard);
+        let level = self.level(account.shard);
+        let may_be_new = list::note(&mut seen.logins, event) && level >= levels::STORED_LOGINS;
         let (mut noted, now_ms) = (seen.clone(), now_ms());
         let sources = sources.filter(|login| {
-            record::note(&mut noted, *login, now_ms) && self.stores_sources(account.shard)
+            record::note(&mut noted, *login, now_ms) && level >= levels::KNOWN_SOURCES
         });
         if may_be_new || sources.is_some() {
             let (mut stored, version) = self.read(Some(account)).await?;
@@ -66,7 +68,8 @@ impl LoginRecords {
                 if is_hourly {
                     (at_ms, stored.at_ms) = (now_ms, now_ms);
                 }
-                self.save(account, (stored, version), &mut noted).await?;
+                self.save(account, level, (stored, version), &mut noted)
+                    .await?;
             }
             noted.at_ms = at_ms;
         }

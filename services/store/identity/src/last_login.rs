@@ -20,6 +20,7 @@ use postino_store_cluster::shards::{Shards, broken, internal};
 use postino_store_db::Space;
 use postino_store_request::accounts::{self, read_account};
 use postino_store_request::required;
+use postino_store_state::levels;
 use postino_store_state::model::{Rows, documents};
 use prost::Message as _;
 use tokio::sync::Mutex;
@@ -87,17 +88,18 @@ impl LoginRecords {
         Ok((last, document.version))
     }
 
-    /// Commits a record that was read, with all that this node has seen since.
+    /// Commits a record that was read, with all that this node has seen since and the shard's `level` allows.
     pub(crate) async fn save(
         &self,
         account: Account,
+        level: u32,
         (mut stored, version): (LoginRecord, u64),
         seen: &mut LoginRecord,
     ) -> Result<(), Status> {
-        if self.stores_sources(account.shard) {
+        if level >= levels::KNOWN_SOURCES {
             self.retention.merge(&mut stored, seen, now_ms());
         }
-        let stores_logins = self.stores_logins(account.shard);
+        let stores_logins = level >= levels::STORED_LOGINS;
         if stores_logins {
             list::merge(&mut stored.logins, &seen.logins);
         }
@@ -187,7 +189,9 @@ impl LastLogins for LoginRecords {
         if is_due(last, now_ms()) {
             last.at_ms = now_ms();
             stored.at_ms = last.at_ms;
-            self.save(account, (stored, version), &mut seen).await?;
+            let level = self.level(account.shard);
+            self.save(account, level, (stored, version), &mut seen)
+                .await?;
         }
         seen.at_ms = last.at_ms;
         Ok(Response::new(last))
