@@ -104,6 +104,7 @@ domain list: GET /domains
 domain show: GET /domains/{domain}
 domain limits: PUT /domains/{domain}/limits
 domain split: (a step of a migration, which needs a route in the settings)
+domain send-only: (changes where all customers' mail for the domain goes, like domain split; the API shows it)
 domain remove: DELETE /domains/{domain}
 domain rename: POST /domains/{domain}/rename
 domain dns: GET /domains/{domain}/dns
