@@ -110,6 +110,11 @@ impl Scene {
             let listed = self.both.shell("postqueue -j").await.ok()?.success().ok()?;
             for line in listed.lines() {
                 let entry: serde_json::Value = serde_json::from_str(line).ok()?;
+                // After a reload during its delivery, a message waits there for the next queue run.
+                if entry["queue_name"] == "incoming" {
+                    let flush = "postconf -h defer_transports | grep -q . || postqueue -f";
+                    self.both.shell(flush).await.ok()?;
+                }
                 let is_expected = |it: &serde_json::Value| {
                     let address = it["address"].as_str().unwrap_or_default();
                     deferred.iter().any(|end| address.ends_with(end.as_str()))
@@ -266,8 +271,8 @@ impl Scene {
             let queued = self.both.follow_line(&list).await.ok()?;
             (queued.stdout.is_empty() && queued.stderr.is_empty()).then_some(())
         };
-        until("the batch has no queued mail", seconds(180), is_delivered).await?;
         self.until_only(slow).await?;
+        until("the batch has no queued mail", seconds(180), is_delivered).await?;
         self.both.follow(&defer).await?;
         let downloads = client.mbsync(self.both.dovecot.imap).await?;
         ensure!(downloads.contains("BODY.PEEK"), "{downloads}");
