@@ -38,9 +38,16 @@ impl LoginRecords {
         self.level(shard) >= levels::KNOWN_SOURCES
     }
 
-    /// Reads a row.
+    /// The shard's feature level, up to the highest that matters here. It never falls, so that one is kept.
     pub(crate) fn level(&self, shard: u32) -> u32 {
-        self.shards.level(ShardId::new(shard))
+        if self.upgraded.get(&shard).is_none() {
+            let level = self.shards.level(ShardId::new(shard));
+            if level < levels::STORED_LOGINS {
+                return level;
+            }
+            self.upgraded.insert(shard, ());
+        }
+        levels::STORED_LOGINS
     }
 
     /// Notes an accepted login and its sources, and stores them if either is new.

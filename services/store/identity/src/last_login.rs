@@ -32,6 +32,8 @@ use super::recent_logins::list;
 
 /// The id of the only document of its kind.
 const ID: &str = "last";
+/// Shards whose feature level is cached.
+const SHARDS: u64 = 4096;
 /// A process reports a login's time and its details at once, in the background. A time that is due
 /// waits this long, so that both usually share a commit.
 const SOURCES_DELAY: Duration = Duration::from_millis(100);
@@ -55,6 +57,8 @@ pub(crate) struct LoginRecords {
     pub(crate) shards: Shards,
     pub(crate) retention: Retention,
     seen: Cache<u64, Arc<Mutex<LoginRecord>>>,
+    /// The shards that are known to store logins.
+    pub(crate) upgraded: Cache<u32, ()>,
 }
 
 impl LoginRecords {
@@ -65,6 +69,7 @@ impl LoginRecords {
             shards,
             retention: Retention { network_ms },
             seen: Cache::builder(config.entries).time_to_idle(known).build(),
+            upgraded: Cache::builder(SHARDS).build(),
         }
     }
 
