@@ -258,6 +258,9 @@ pub const DOMAIN_MAIL: u32 = 13;
 /// The level at which every store searches the history by user, and counts it by source. No command needs it.
 #[doc(hidden)]
 pub const SEARCH_BY_SOURCE: u32 = 13;
+/// The level at which the segments of the history are indexed by search term.
+#[doc(hidden)]
+pub const TERM_INDEX: u32 = 13;
 /// The level at which an account's login document has its accepted logins. An older leader would drop them.
 #[doc(hidden)]
 pub const STORED_LOGINS: u32 = 13;

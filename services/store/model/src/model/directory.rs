@@ -13,7 +13,7 @@
 //! | Directory 9, shard                  | [`MoveRow`]: a replica that is moving          |
 //! | Directory 10, time, number          | `postino.admin.v1.AuditEvent`, never changed   |
 //! | Directory 11, 12                    | see `records`                                  |
-//! | Directory 20 to 22                  | see `tracking`                                 |
+//! | Directory 20 to 24                  | see `tracking` and `term_index`                |
 //! | Directory 80, 81                    | see `names`                                    |
 //! | Directory 146, 147                  | see `organisations`                            |
 //! | Directory 200                       | see `grants`                                   |

@@ -47,6 +47,7 @@
 //! | `domain_limits` | Directory       | the limits and the usage of domains                     |
 //! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
+//! | `term_index` | Directory          | the history's segments by search term                   |
 //! | `pending_events` | Spool          | tracking events that are not in the history yet         |
 //! | `applications` | Mailbox, Spool   | idempotency keys, suppressions, sent messages, events   |
 //! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
@@ -129,6 +130,8 @@ pub mod split;
 pub mod spool;
 #[doc(hidden)]
 pub mod targets;
+#[doc(hidden)]
+pub mod term_index;
 pub mod tracking;
 pub mod uidl;
 

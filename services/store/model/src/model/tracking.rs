@@ -6,7 +6,8 @@
 //! | Directory 21, class, first cursor  | [`SegmentRow`]: the index of consecutive batches  |
 //! | Directory 22, class, first cursor  | a batch: `TrackingEvents`, never changed          |
 //!
-//! A search reads the segments, and only the batches that have its terms. Segments expire as a whole.
+//! A search reads the segments that `term_index` names, and only the batches that have its terms. Segments expire
+//! as a whole.
 
 use bytes::Bytes;
 use postino_store_db::{DbError, Family, Key, Space};

@@ -28,6 +28,12 @@ impl GroupMail {
         }
     }
 
+    /// For each group, the terms that an event of its mail has.
+    pub(super) fn terms(&self) -> Vec<Vec<u64>> {
+        let of_group = |group: &u64| [vec![*group], self.others.terms()].concat();
+        self.groups.iter().map(of_group).collect()
+    }
+
     /// Whether a batch with this index may have an event of such a message.
     pub(super) fn may_be_in(&self, index: &[u8]) -> bool {
         self.groups.iter().any(|it| terms::has(index, *it)) && self.others.may_be_in(index)

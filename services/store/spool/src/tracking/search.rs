@@ -8,7 +8,7 @@ use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::store::v1::shard_events_server::ShardEvents;
 use postino_proto::store::v1::{ReadTimelinesRequest, ShardTimeline, TrackingEvent};
 use postino_store_db::{DbError, Family, Space};
-use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
+use postino_store_state::model::tracking::{BatchEntry, Class, SegmentRow};
 use postino_store_state::model::{Flow, Range, Rows, decode};
 use postino_types::ShardId;
 use prost::Message as _;
@@ -16,6 +16,7 @@ use tonic::{Request, Status};
 
 use super::gather::{SEARCH_TIMEOUT, gather};
 use super::group_mail::GroupMail;
+use super::segments::Segments;
 use super::{History, events_of, terms};
 
 const DEFAULT_LIMIT: usize = 50;
@@ -50,11 +51,9 @@ pub fn hits_of_member(
     search: &SearchHistoryRequest,
     groups: &[String],
 ) -> Result<Vec<TrackingEvent>, DbError> {
-    let (head, limit) = (tracking::head(rows, space)?, limit(search) + 1);
-    let mut hits = Vec::new();
+    let (mut hits, limit) = (Vec::new(), limit(search) + 1);
     for class in Class::ALL {
-        let range = tracking::segments(space, class, head.extent(class)).reverse();
-        hits.extend(latest(rows, space, (class, &range), search, groups, limit)?);
+        hits.extend(latest(rows, space, class, search, groups, limit)?);
     }
     hits.sort_by_key(|event| Reverse((event.at_ms, event.cursor)));
     hits.truncate(limit);
@@ -166,7 +165,7 @@ pub fn visit(
 fn latest(
     rows: &impl Rows,
     space: Space,
-    (class, range): (Class, &Range),
+    class: Class,
     search: &SearchHistoryRequest,
     groups: &[String],
     limit: usize,
@@ -178,7 +177,9 @@ fn latest(
         until_ms => until_ms,
     };
     let (mut hits, mut seen) = (Vec::new(), HashSet::new());
-    visit(rows, range, |entry| {
+    let mut alternatives = group_mail.terms();
+    alternatives.push(wanted.terms());
+    Segments::new(rows, space, class).batches(&alternatives, |entry| {
         let is_in_time = entry.latest_ms >= search.since_ms && entry.earliest_ms <= until_ms;
         if !is_in_time || !(wanted.may_be_in(&entry.terms) || group_mail.may_be_in(&entry.terms)) {
             return Ok(Flow::Continue(()));
@@ -205,14 +206,19 @@ pub(super) fn timelines(
     space: Space,
     ids: &[String],
 ) -> Result<Vec<ShardTimeline>, DbError> {
-    let range = &tracking::segments(space, Class::Mail, tracking::head(rows, space)?.mail);
+    let alternatives = Vec::from_iter(ids.iter().map(|id| vec![terms::of_queue_id(id)]));
+    let mut entries = Vec::new();
     let mut found = Timelines::new(ids);
-    visit(rows, range, |entry| {
+    Segments::new(rows, space, Class::Mail).batches(&alternatives, |entry| {
         if found.may_be_in(entry) {
-            found.add(events_of(rows, space, Class::Mail, entry)?);
+            entries.push(entry.clone());
         }
         Ok(Flow::Continue(()))
     })?;
+    // A timeline that is too long keeps its beginning.
+    for entry in entries.iter().rev() {
+        found.add(events_of(rows, space, Class::Mail, entry)?);
+    }
     Ok(found.finish())
 }
 

@@ -34,6 +34,18 @@ pub fn of_domain(domain: &str) -> [u64; 2] {
     [term(TO, domain), term(FROM, domain)]
 }
 
+/// The term of the events that an account, or an account of a domain, has submitted.
+#[doc(hidden)]
+pub fn of_user(user: &str) -> u64 {
+    term(USER, user)
+}
+
+/// Whether a batch with this index has the terms of users.
+#[doc(hidden)]
+pub fn has_users(index: &[u8]) -> bool {
+    has(index, users_mark())
+}
+
 pub(super) fn of_recipient(address: &str) -> u64 {
     term(TO, address)
 }
@@ -79,7 +91,7 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
         }
     }
     if !event.user.is_empty() {
-        terms.extend(forms(&event.user).map(|user| term(USER, user)));
+        terms.extend(forms(&event.user).map(of_user));
     }
     let others = [
         (MESSAGE_ID, &event.message_id),
@@ -104,13 +116,18 @@ impl Wanted {
         let user = search.user.strip_prefix('@').unwrap_or(&search.user);
         Self {
             terms: of_search(search),
-            user: (!search.user.is_empty()).then(|| term(USER, user)),
+            user: (!search.user.is_empty()).then(|| of_user(user)),
         }
+    }
+
+    /// The terms that a matching event has.
+    pub fn terms(&self) -> Vec<u64> {
+        self.terms.iter().chain(&self.user).copied().collect()
     }
 
     /// Whether a batch with this index may have a matching event.
     pub fn may_be_in(&self, index: &[u8]) -> bool {
-        let may_have = |user| has(index, user) || !has(index, users_mark());
+        let may_have = |user| has(index, user) || !has_users(index);
         self.terms.iter().all(|term| has(index, *term)) && self.user.is_none_or(may_have)
     }
 

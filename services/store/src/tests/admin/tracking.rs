@@ -14,7 +14,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_admin_queue::tracking::browse;
 use postino_store_cluster::config::StoreConfig;
-use postino_store_state::levels::SPREAD_TRACKING;
+use postino_store_state::levels::{SPREAD_TRACKING, TERM_INDEX};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response};
@@ -59,15 +59,20 @@ async fn append(store: &Store, shard: u32, numbers: std::ops::Range<u64>) {
     appended.unwrap();
 }
 
-async fn filled(directory: &std::path::Path) -> Store {
+async fn at_level(directory: &std::path::Path, level: u32) -> Store {
     let store = Store::alone(StoreConfig::default(), directory).await;
     store.cluster().init(3).await.unwrap();
     store.ready().await;
     let (shards, began) = (&store.services().admin.shards, Instant::now());
-    while (0..4).any(|shard| shards.level(ShardId::new(shard)) < SPREAD_TRACKING) {
+    while (0..4).any(|shard| shards.level(ShardId::new(shard)) < level) {
         assert!(began.elapsed() < Duration::from_secs(60));
         sleep(Duration::from_millis(20)).await;
     }
+    store
+}
+
+async fn filled(directory: &std::path::Path) -> Store {
+    let store = at_level(directory, SPREAD_TRACKING).await;
     for batch in 0..12 {
         let shard = u32::try_from(batch % 4).unwrap();
         append(&store, shard, batch * 100..(batch + 1) * 100).await;
@@ -319,5 +324,72 @@ async fn a_search_for_parts_reads_a_limited_period_per_page_and_misses_nothing()
         assert_eq!(found.join(" "), expected, "{search:?}");
         assert!((3..12).contains(&pages), "{pages} pages of {search:?}");
     }
+    store.shutdown(Duration::from_millis(100)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_reads_no_more_rows_beside_ten_times_the_mail_of_others() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = at_level(directory.path(), TERM_INDEX).await;
+    let (admin, history) = (&store.services().admin, store.services().spool.history());
+    // The other mail has the same sender's domain, and both classes.
+    let own = |n| TrackingEvent {
+        sender: Some("news@from.test".into()),
+        recipients: vec!["bob+shop@own.test".into()],
+        user: "ann@own.test".into(),
+        client: "192.0.2.7".into(),
+        ..event(n)
+    };
+    let batch = Some(AppendEventsRequest {
+        events: vec![own(0), own(1)],
+        ..AppendEventsRequest::default()
+    });
+    let request = Request::new(AppendShardEventsRequest { shard: 1, batch });
+    history.append_shard_events(request).await.unwrap();
+    let searches = [
+        ["bob@own.test", "", "", ""],
+        ["own.test", "from.test", "", ""],
+        ["", "news@from.test", "", ""],
+        ["", "", "ann@own.test", ""],
+        ["", "", "", "192.0.2.7"],
+    ];
+    let mut costs = Vec::new();
+    for batches in [1..6, 6..60] {
+        for batch in batches {
+            append(&store, 1, batch * 1200..(batch + 1) * 1200).await;
+        }
+        for [to, from, user, client] in searches.map(|it| it.map(str::to_owned)) {
+            let search = SearchHistoryRequest {
+                to,
+                from,
+                user,
+                client,
+                ..SearchHistoryRequest::default()
+            };
+            let console = SearchMessagesRequest {
+                search: Some(search.clone()),
+                ..SearchMessagesRequest::default()
+            };
+            // Background jobs read rows too.
+            let mut least = u64::MAX;
+            for _ in 0..5 {
+                let before = admin.shards.db().rows_read();
+                let found = admin.tracking.search_history(Request::new(search.clone()));
+                assert_eq!(found.await.unwrap().into_inner().timelines.len(), 2);
+                let page =
+                    admin
+                        .tracking
+                        .browse(Default::default(), console.clone(), browse::SCANNED);
+                assert_eq!(page.await.unwrap().timelines.len(), 2, "{search:?}");
+                least = least.min(admin.shards.db().rows_read() - before);
+            }
+            costs.push(least);
+        }
+    }
+    let (few, many) = costs.split_at(searches.len());
+    assert!(
+        many.iter().zip(few).all(|(many, few)| many <= few),
+        "{costs:?}"
+    );
     store.shutdown(Duration::from_millis(100)).await;
 }

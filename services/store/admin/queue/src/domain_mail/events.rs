@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use bytes::Bytes;
 use postino_proto::store::v1::TrackingEvent;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_spool::tracking::segments::Segments;
 use postino_store_spool::tracking::{events_of, pending_events, terms};
 use postino_store_state::model::tracking::{self, BatchEntry, Class, Extent, SegmentRow};
-use postino_store_state::model::{Flow, Range, Rows, decode};
+use postino_store_state::model::{Flow, Rows};
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -53,15 +53,14 @@ struct ClassIndex {
     older: HashMap<Key, Vec<Batch>>,
 }
 
-/// Calls `each` with the batches of a range of segments, latest first.
+/// Calls `each` with the batches of the segments that may have the terms of an alternative, latest first.
 fn visit(
-    rows: &impl Rows,
+    (rows, space): (&impl Rows, Space),
     class: Class,
-    segments: Range,
+    alternatives: &[Vec<u64>],
     mut each: impl FnMut(Batch, &BatchEntry) -> Result<Flow, DbError>,
 ) -> Result<(), DbError> {
-    rows.visit(Family::Directory, &segments.reverse(), &mut |_, row| {
-        let row: SegmentRow = decode(Bytes::copy_from_slice(row))?;
+    Segments::new(rows, space, class).visit(alternatives, &mut |row| {
         let segment = row.batches.first().map_or(0, |entry| entry.first);
         for entry in row.batches.iter().rev() {
             let batch = Batch {
@@ -91,8 +90,7 @@ impl ClassIndex {
         }
         let (mut new, mut events, mut gap) = (BTreeMap::new(), 0, None);
         let mut end = self.end;
-        let segments = tracking::segments(space, class, extent);
-        visit(rows, class, segments, |batch, entry| {
+        visit((rows, space), class, &[Vec::new()], |batch, entry| {
             if batch.first <= self.end {
                 return Ok(Flow::Break(()));
             }
@@ -170,20 +168,26 @@ fn search(
     domain: &str,
     start: u64,
 ) -> Result<Vec<Batch>, DbError> {
-    let (wanted, key, mut found) = (terms::of_domain(domain), Key::of_domain(domain), Vec::new());
-    let segments = tracking::segments(space, class, tracking::head(rows, space)?.extent(class));
-    let segments = segments.below(tracking::segment(space, class, start));
+    let ([to, from], key) = (terms::of_domain(domain), Key::of_domain(domain));
+    let (wanted, mut found) = ([to, from, terms::of_user(domain)], Vec::new());
     let has_key = |event: &TrackingEvent| Key::of_event(event).any(|it| Some(it) == key);
-    visit(rows, class, segments, |batch, entry| {
-        let has_domain = match class {
-            _ if batch.first >= start => false,
-            Class::Mail => wanted.iter().any(|term| terms::has(&entry.terms, *term)),
-            // A refusal may be visible by its user alone, which older batches do not index.
-            Class::Refusals => events_of(rows, space, class, entry)?.iter().any(has_key),
-        };
-        found.extend(has_domain.then_some(batch));
-        Ok(Flow::Continue(()))
-    })?;
+    visit(
+        (rows, space),
+        class,
+        &wanted.map(|term| vec![term]),
+        |batch, entry| {
+            let has_domain = match class {
+                _ if batch.first >= start => false,
+                // A refusal may be visible by its user alone, which older batches do not index.
+                Class::Refusals if !terms::has_users(&entry.terms) => {
+                    events_of(rows, space, class, entry)?.iter().any(has_key)
+                }
+                _ => wanted.iter().any(|term| terms::has(&entry.terms, *term)),
+            };
+            found.extend(has_domain.then_some(batch));
+            Ok(Flow::Continue(()))
+        },
+    )?;
     Ok(found)
 }
 

@@ -8,9 +8,10 @@ use postino_proto::console::v1::{FoundEvents, SearchMessagesRequest, TimelinePag
 use postino_proto::store::v1::TrackingEvent;
 use postino_store_admin_base::console::View;
 use postino_store_db::{DbError, Space};
-use postino_store_spool::tracking::search::{self, RESPONSE_BYTES, visit};
+use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
+use postino_store_spool::tracking::segments::Segments;
 use postino_store_spool::tracking::{cursor, events_of, terms};
-use postino_store_state::model::tracking::{self, BatchEntry, Class};
+use postino_store_state::model::tracking::{BatchEntry, Class};
 use postino_store_state::model::{Flow, Rows};
 use prost::Message as _;
 use tonic::Status;
@@ -178,10 +179,9 @@ impl Browse {
         if !self.has_budget() {
             return Ok(0);
         }
-        let (head, mut batches) = (tracking::head(rows, space)?, Vec::new());
+        let mut batches = Vec::new();
         for class in Class::ALL {
-            let segments = tracking::segments(space, class, head.extent(class));
-            visit(rows, &segments, |entry| {
+            Segments::new(rows, space, class).batches(&[self.wanted.terms()], |entry| {
                 if self.may_match(entry, class) {
                     batches.push((entry.latest_ms, entry.count));
                 }
@@ -194,12 +194,10 @@ impl Browse {
 
     /// The hits of one shard.
     pub(super) fn find(&self, rows: &impl Rows, space: Space) -> Result<FoundEvents, DbError> {
-        let head = tracking::head(rows, space)?;
-        let segments = |class| tracking::segments(space, class, head.extent(class));
         let mut scan = self.scan();
         scan.horizon_ms = self.horizon(rows, space)?;
         for class in Class::ALL {
-            visit(rows, &segments(class).reverse(), |entry| {
+            Segments::new(rows, space, class).batches(&[self.wanted.terms()], |entry| {
                 if entry.latest_ms >= scan.horizon_ms
                     && self.may_match(entry, class)
                     && !scan.hits.is_past(entry.latest_ms, self.limit)

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use postino_proto::admin::v1::{CountSourcesRequest, SourceCount, SourceCounts, SourceKind};
 use postino_proto::store::v1::TrackingEvent;
 use postino_store_db::{DbError, Space};
-use postino_store_spool::tracking::search::visit;
+use postino_store_spool::tracking::segments::Segments;
 use postino_store_spool::tracking::{events_of, terms};
-use postino_store_state::model::tracking::{self, Class};
+use postino_store_state::model::tracking::Class;
 use postino_store_state::model::{Flow, Rows};
 
 /// Sources that the shards report together, unless there are so many shards that each gets its minimum.
@@ -130,8 +130,7 @@ pub(super) fn count(
         terms::Wanted::new(&search),
         Counter::new(request.kind(), limit),
     );
-    let segments = tracking::segments(space, Class::Mail, tracking::head(rows, space)?.mail);
-    visit(rows, &segments.reverse(), |entry| {
+    Segments::new(rows, space, Class::Mail).batches(&[wanted.terms()], |entry| {
         let is_in_time = entry.latest_ms >= search.since_ms && entry.earliest_ms <= until_ms;
         if is_in_time && wanted.may_be_in(&entry.terms) {
             for event in events_of(rows, space, Class::Mail, entry)?

@@ -2,7 +2,7 @@
 
 use crate::model::{
     account_status, aliases, directory, external, grants, groups, names, records, samples,
-    share_links, tracking,
+    share_links, term_index, tracking,
 };
 
 const TAGS: &[u8] = &[
@@ -23,6 +23,8 @@ const TAGS: &[u8] = &[
     tracking::HEAD,
     tracking::SEGMENT,
     tracking::BATCH,
+    term_index::TERM,
+    term_index::START,
     samples::SUMMARY,
     samples::SAMPLE,
     samples::MESSAGE,

@@ -10,7 +10,7 @@ use prost::Message as _;
 use super::{Findings, Shard};
 use crate::apply::queue::spool::put_progress;
 use crate::model::spool::{self, LetterRow, ProgressRow};
-use crate::model::{Flow, Rows, applications, decode, quarantine, records, tracking};
+use crate::model::{Flow, Rows, applications, decode, quarantine, records, term_index, tracking};
 
 pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
     drop_tracking(shard, findings)?;
@@ -68,7 +68,13 @@ pub(super) fn list_old(
 
 /// The history's head counts its rows, so it cannot do without some of them.
 pub(super) fn drop_tracking(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
-    let tags = [tracking::HEAD, tracking::SEGMENT, tracking::BATCH];
+    let tags = [
+        tracking::HEAD,
+        tracking::SEGMENT,
+        tracking::BATCH,
+        term_index::TERM,
+        term_index::START,
+    ];
     if shard.may_lack_tags(Family::Directory, &tags) {
         shard.clear_tags(Family::Directory, &tags)?;
         findings.lost(shard.number(), "", "the shard's tracking history is lost");

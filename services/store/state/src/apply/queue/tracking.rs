@@ -8,8 +8,9 @@ use postino_store_db::{DbError, Family};
 use prost::Message as _;
 
 use crate::apply::batch::commit::{Commit, Outcome};
+use crate::levels::TERM_INDEX;
 use crate::model::tracking::{self, BatchEntry, Class, Extent, HeadRow, SegmentRow, Writer};
-use crate::model::{Rows, decode, fixed};
+use crate::model::{Rows, decode, fixed, term_index};
 
 /// A segment takes no more batches once its row has this size, since each one rewrites the row.
 const SEGMENT_ROW: usize = 4 << 10;
@@ -17,6 +18,8 @@ const SEGMENT_ROW: usize = 4 << 10;
 const SEGMENT_SHARE: u64 = 32;
 /// Segments of a class that one command deletes at most.
 const AT_ONCE: usize = 32;
+/// Rows of the index by term after which a command deletes no further segment of a class.
+const TERMS_AT_ONCE: usize = 32 << 10;
 /// Writers whose repeated requests are recognised.
 const WRITERS: usize = 128;
 
@@ -82,18 +85,22 @@ fn add(
     let (space, now_ms) = (commit.space(), commit.now_ms());
     let key = tracking::segment(space, class, extent.open);
     let open: Option<SegmentRow> = commit.rows.row(Family::Directory, key)?;
-    let open = open.filter(|segment| {
+    let has_space = |segment: &SegmentRow| {
         segment.encoded_len() < SEGMENT_ROW
             && segment.bytes < limits.bytes / SEGMENT_SHARE
             && now_ms.abs_diff(segment.opened_ms) < limits.ms / SEGMENT_SHARE
-    });
-    let mut segment = open.unwrap_or_else(|| {
-        extent.open = first;
-        SegmentRow {
-            opened_ms: now_ms,
-            ..SegmentRow::default()
+    };
+    let mut segment = match open {
+        Some(segment) if has_space(&segment) => segment,
+        closed => {
+            index(commit, class, closed.as_ref(), first)?;
+            extent.open = first;
+            SegmentRow {
+                opened_ms: now_ms,
+                ..SegmentRow::default()
+            }
         }
-    });
+    };
     let bytes = (batch.events.len() + batch.terms.len()) as u64;
     extent.bytes += bytes;
     segment.bytes += bytes;
@@ -115,13 +122,39 @@ fn add(
     Ok(())
 }
 
+/// Indexes the segment that closes when the one at `next` opens. The index starts with a new segment, since the
+/// batches of an older release lack the terms of users.
+fn index(
+    commit: &mut Commit<'_>,
+    class: Class,
+    closed: Option<&SegmentRow>,
+    next: u64,
+) -> Result<(), DbError> {
+    let space = commit.space();
+    if commit.shard.level() < TERM_INDEX {
+        return Ok(());
+    }
+    if term_index::start(&commit.rows, space, class)?.is_none() {
+        commit.put(
+            Family::Directory,
+            term_index::start_key(space, class),
+            &next,
+        );
+    } else if let Some(segment) = closed {
+        for key in term_index::keys(space, class, segment) {
+            commit.rows.put(Family::Directory, key, fixed(&[]));
+        }
+    }
+    Ok(())
+}
+
 fn expire(
     commit: &mut Commit<'_>,
     class: Class,
     extent: &mut Extent,
     limits: Limits,
 ) -> Result<(), DbError> {
-    let space = commit.space();
+    let (space, mut terms) = (commit.space(), 0);
     for _ in 0..AT_ONCE {
         let segments = tracking::segments(space, class, *extent);
         let Some((key, row)) = commit.rows.head(Family::Directory, &segments)? else {
@@ -138,6 +171,16 @@ fn expire(
         }
         extent.bytes = extent.bytes.saturating_sub(segment.bytes);
         commit.rows.delete_raw(Family::Directory, key);
+        let start = term_index::start(&commit.rows, space, class)?;
+        if start.is_some_and(|start| start <= extent.expired) {
+            for key in term_index::keys(space, class, &segment) {
+                commit.rows.delete(Family::Directory, key);
+                terms += 1;
+            }
+        }
+        if terms >= TERMS_AT_ONCE {
+            break;
+        }
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::model::tracking::{self, Class, HeadRow};
+use crate::model::{Range, term_index};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -103,4 +104,56 @@ fn rows_are_golden() {
         hex(tracking::segment(bench.space, Class::Mail, 1)),
         "010880d095ffbc311080d095ffbc311864220e080110021a047465726d20052804"
     );
+}
+
+/// Opens a segment with two batches, and closes the one before it.
+fn open_segment(bench: &mut Bench) {
+    bench.now_ms += DAY_MS / 4;
+    for terms in ["aaaabbbb", "bbbb"] {
+        let mail = batch().map(|batch| TrackingBatch {
+            terms: terms.into(),
+            ..batch
+        });
+        append(bench, AppendEventsCommand { mail, ..limits() });
+    }
+}
+
+/// The rows of the index by term, as their keys without the shard, and their values.
+fn indexed(bench: &Bench) -> Vec<String> {
+    let key = || bench.space.key();
+    let range = Range::prefix(key()).from(key().u8(term_index::TERM));
+    let range = range.below(key().u8(term_index::START + 1));
+    let rows = bench.db.page(Family::Directory, &range, 100).unwrap();
+    let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
+    let prefix = key().as_slice().len();
+    Vec::from_iter(
+        rows.iter()
+            .map(|(key, row)| format!("{} {}", hex(&key[prefix..]), hex(row))),
+    )
+}
+
+#[test]
+fn segments_that_open_at_level_13_are_indexed_until_they_expire() {
+    const START: &str = "1800 010809";
+    let mut bench = control();
+    open_segment(&mut bench);
+    open_segment(&mut bench);
+    assert_eq!(indexed(&bench), [""; 0]);
+
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 13 }));
+    open_segment(&mut bench);
+    assert_eq!(indexed(&bench), [START]);
+    open_segment(&mut bench);
+    let golden = [
+        "1700616161610000000000000009 01",
+        "1700626262620000000000000009 01",
+        START,
+    ];
+    assert_eq!(indexed(&bench), golden);
+
+    bench.now_ms += DAY_MS + 1;
+    assert_eq!(append(&mut bench, limits()).mail.bytes, 0);
+    assert_eq!(indexed(&bench), [START]);
+    open_segment(&mut bench);
+    assert_eq!(indexed(&bench), [START]);
 }
