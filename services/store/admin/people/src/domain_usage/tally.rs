@@ -6,7 +6,9 @@ use bytes::Bytes;
 use futures::{StreamExt as _, stream};
 use postino_proto::admin::v1::ListUsageRequest;
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{AccountState, RecordDomainUsageCommand, SetQuotaCommand};
+use postino_proto::store::v1::{
+    AccountState, DomainLimits, RecordDomainUsageCommand, SetQuotaCommand,
+};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
@@ -102,7 +104,10 @@ impl<'a> Tally<'a> {
     async fn place(&mut self, ids: Vec<u64>) -> Result<BTreeMap<u64, Member>, Status> {
         let shards = &self.source.shards;
         let read = shards.look(ShardId::CONTROL, move |rows, space| {
-            let each = ids.into_iter().map(|id| Ok((id, member(rows, space, id)?)));
+            let mut known = HashMap::new();
+            let each = ids
+                .into_iter()
+                .map(|id| Ok((id, member(rows, space, id, &mut known)?)));
             each.collect::<Result<Vec<_>, DbError>>().map_err(broken)
         });
         let mut members = BTreeMap::new();
@@ -238,12 +243,22 @@ fn accounts_of(rows: &impl Rows, space: Space, domain: &str) -> Result<Vec<u64>,
     Ok(ids)
 }
 
-fn member(rows: &impl Rows, space: Space, account: u64) -> Result<Option<Member>, DbError> {
+/// `known` keeps the limits by domain, so that its other accounts need no read for them.
+fn member(
+    rows: &impl Rows,
+    space: Space,
+    account: u64,
+    known: &mut HashMap<String, Option<DomainLimits>>,
+) -> Result<Option<Member>, DbError> {
     let row = directory::find_account(rows, space, account)?;
     let Some(row) = row.filter(|row| row.state == i32::from(AccountState::Active)) else {
         return Ok(None);
     };
-    let Some((limits, _)) = domain_limits::find(rows, space, &row.domain)? else {
+    if !known.contains_key(&row.domain) {
+        let found = domain_limits::find(rows, space, &row.domain)?;
+        known.insert(row.domain.clone(), found.map(|(limits, _)| limits));
+    }
+    let Some(limits) = &known[&row.domain] else {
         return Ok(None);
     };
     let quota = SetQuotaCommand {
@@ -252,7 +267,7 @@ fn member(rows: &impl Rows, space: Space, account: u64) -> Result<Option<Member>
         messages: row.quota_messages,
     };
     Ok(Some(Member {
-        quota: (!domain_limits::allows_quota(&limits, row.quota_octets)).then_some(quota),
+        quota: (!domain_limits::allows_quota(limits, row.quota_octets)).then_some(quota),
         is_moving: row.moving.is_some(),
         shard: row.shard,
         domain: row.domain,
