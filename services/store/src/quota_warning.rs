@@ -31,28 +31,29 @@ use prost::Message as _;
 use tokio::time::{Instant, sleep_until};
 use tonic::{Code, Status};
 
-use crate::worklist::{PAGE, Worklist};
+use crate::worklist::{self, PAGE, Worklist};
 pub use config::QuotaConfig;
 
 /// The id of the account's document.
 const DOCUMENT: &str = "last";
 /// A threshold warns again after the usage was more than this many points below it.
 const HYSTERESIS: u32 = 5;
-/// After a page of a full pass, the next one waits for this many times as long as its reads took.
-const PAUSE: u32 = 50;
 
 /// Runs until the future is dropped. `interval` is the pause between rounds.
 pub(crate) async fn run(shards: Shards, config: QuotaConfig, interval: Duration) {
-    let (mut warner, mut page_at) = (Warner::new(&shards, &config), Instant::now());
+    let mut warner = Warner::new(&shards, &config);
     while !config.warn_at.is_empty() {
         warner.round().await;
         let round_at = Instant::now() + interval;
-        while page_at < round_at {
-            sleep_until(page_at).await;
-            let Some(took) = warner.scan().await else {
+        loop {
+            let page_at = Instant::now() + worklist::pause();
+            if page_at >= round_at {
                 break;
-            };
-            page_at = Instant::now() + took * PAUSE;
+            }
+            sleep_until(page_at).await;
+            if !warner.scan().await {
+                break;
+            }
         }
         sleep_until(round_at).await;
     }
@@ -114,8 +115,8 @@ impl<'a> Warner<'a> {
         }
     }
 
-    /// Examines the next page of a full pass. Returns how long its reads took; `None` if there is no page.
-    pub(crate) async fn scan(&mut self) -> Option<Duration> {
+    /// Examines the next page of a full pass. Returns whether there was one.
+    pub(crate) async fn scan(&mut self) -> bool {
         for Replica { list, led, .. } in self.replicas.values_mut() {
             let Some(group) = led.as_ref().filter(|_| list.is_scanning()) else {
                 continue;
@@ -128,22 +129,22 @@ impl<'a> Warner<'a> {
                 .copied()
                 .min()
                 .unwrap_or(u32::MAX);
-            let page = list.scan(self.shards, move |_, _, _, row| Ok(percent(row) >= lowest));
+            let page = list.scan(self.shards, move |it| Ok(percent(&it.row) >= lowest));
             let examined = match page.await {
-                Ok((ids, took)) => {
-                    let examined = examine(self.shards, group, self.config, list, ids).await;
-                    examined.map(|more| took + more)
-                }
+                Ok(ids) => examine(self.shards, group, self.config, list, ids).await,
                 Err(status) => Err(status),
             };
             match examined {
-                Ok(took) => return Some(took),
+                Ok(took) => {
+                    worklist::count_read(took);
+                    return true;
+                }
                 Err(status) => {
                     tracing::debug!(shard = %group.shard(), %status, "quotas are checked again later");
                 }
             }
         }
-        None
+        false
     }
 }
 

@@ -24,8 +24,6 @@ use crate::worklist::{self, Worklist};
 const PAGE: u32 = 256;
 /// After each command the job pauses for this many times the step's duration.
 const PAUSE: u32 = 3;
-/// The same after a page of a full pass.
-const SEARCH_PAUSE: u32 = 50;
 /// The interval between checks of the feature level, and before a failed pass is repeated.
 const RETRY: Duration = Duration::from_secs(1);
 /// The longest interval between passes. An account that moves here may bring an incomplete catalog. Each
@@ -100,13 +98,11 @@ impl<'a> Upkeep<'a> {
 
     async fn scan(&mut self) -> Result<(), Status> {
         let _turn = SCANNING.lock().await;
-        let page = self.list.scan(self.shards, |rows, space, id, row| {
-            Ok(!row.is_cataloged() || !blobs::list(rows, space, id)?.is_empty())
+        sleep(worklist::pause()).await;
+        let page = self.list.scan(self.shards, |account| {
+            Ok(!account.row.is_cataloged() || account.has_blobs()?)
         });
-        let (_, took) = page.await?;
-        if self.list.is_scanning() {
-            sleep(took * SEARCH_PAUSE).await;
-        }
+        page.await?;
         Ok(())
     }
 

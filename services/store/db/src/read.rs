@@ -84,6 +84,8 @@ type Rows<'a> = DBRawIteratorWithThreadMode<'a, Rocks>;
 enum State {
     Start,
     Inside,
+    /// The iterators are at the next row already.
+    Sought,
     End,
 }
 
@@ -157,6 +159,23 @@ impl<'a> Scan<'a> {
         Ok(Some((key, value)))
     }
 
+    /// The first row from `key` on, which may be the last row again. It never goes back, and costs much
+    /// less than a new scan. For forward scans, and not for bodies.
+    #[doc(hidden)]
+    pub fn skip_to(&mut self, key: &[u8]) -> Result<Option<LentRow<'_>>, DbError> {
+        debug_assert!(self.direction == Direction::Forward && self.family != Family::Bodies);
+        if self.state == State::End {
+            return Ok(None);
+        }
+        for rows in &mut self.columns {
+            if self.state == State::Start || rows.key().is_some_and(|at| at < key) {
+                rows.seek(key);
+            }
+        }
+        self.state = State::Sought;
+        self.advance()
+    }
+
     /// Goes to the next row, and returns whether there is one.
     fn step(&mut self) -> Result<bool, DbError> {
         if let Some(budget) = self.budget {
@@ -180,6 +199,7 @@ impl<'a> Scan<'a> {
                 hidden.for_each(pass);
                 pass(&mut rest[0]);
             }
+            (State::Sought, _) => {}
             (State::End, _) => return Ok(false),
         }
         self.state = State::End;

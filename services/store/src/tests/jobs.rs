@@ -191,7 +191,7 @@ async fn a_round_reads_no_more_rows_among_many_accounts() {
             bench.provide("d0.test", "shared").await;
             let before = shards.db().rows_read();
             warner.round().await;
-            while warner.scan().await.is_some() {}
+            while warner.scan().await {}
             upkeep.pass(now_ms()).await.unwrap();
             usage.round().await.unwrap();
             assert_eq!(bench.offered_domain().await, "d0.test");
@@ -244,7 +244,7 @@ async fn changes_come_first_and_a_new_leader_finds_the_earlier_ones() {
     bench.deliver(late, 8_000).await;
     warner.round().await;
     assert_eq!(messages(), [1, 2]);
-    while warner.scan().await.is_some() {}
+    while warner.scan().await {}
     assert_eq!(messages(), [2, 2]);
     usage.round().await.unwrap();
     assert_eq!(bench.usage("d0.test"), (stored(), true));
