@@ -170,7 +170,7 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use postino_store_db::{Db, DbSettings};
-    use prost::Message as _;
+    use postino_store_state::model::encode;
 
     use super::*;
 
@@ -186,7 +186,7 @@ mod tests {
         let mut batch = db.batch();
         for id in [1, 2, 3, 7, 9, u64::MAX] {
             let key = account::account(space, id);
-            batch.put(Family::Mailbox, key, row.encode_to_vec());
+            batch.put(Family::Mailbox, key, encode(&row));
         }
         // Account 3 has a row behind the place of blobs. Account 5 has no row of its own.
         for key in [

@@ -504,6 +504,7 @@ fn own_level(kind: &Kind) -> u32 {
             &[
                 (it.floor > 0, SPREAD_TRACKING),
                 (it.pending_to.is_some(), PENDING_EVENTS),
+                (!it.index_secret.is_empty(), TERM_INDEX),
             ],
         ),
         Kind::ControlRecipients(it) => {
@@ -841,6 +842,15 @@ mod tests {
                 assert_eq!(needed(&moved), first.2.max(second.2), "{moved:?}");
             }
         }
+    }
+
+    #[test]
+    fn the_secret_of_the_index_by_term_needs_level_13() {
+        let command = Kind::AppendEvents(postino_proto::store::v1::AppendEventsCommand {
+            index_secret: "s".into(),
+            ..Default::default()
+        });
+        assert_eq!(needed(&command), 13);
     }
 
     #[test]

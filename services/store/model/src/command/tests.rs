@@ -839,6 +839,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 pending_from: None,
                 pending_to: None,
                 sent: Vec::new(),
+                index_secret: bytes(""),
             }),
             "01e2082109010000000000000010021a0c0a016510011a0174200428032200280530063807",
         ),
@@ -1675,6 +1676,13 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 ..Default::default()
             }),
             "01 e20803 923a00",
+        ),
+        (
+            Kind::AppendEvents(proto::AppendEventsCommand {
+                index_secret: bytes("s"),
+                ..Default::default()
+            }),
+            "01 e20804 f2420173",
         ),
         (
             application(ApplicationChange::Unsent(proto::SentMessage {

@@ -144,7 +144,8 @@ fn joined(parts: Vec<ShardTimeline>) -> Timeline {
     }
 }
 
-/// Calls `each` with the batches of a range of segments, each segment's latest batch first.
+/// Calls `each` with the batches of a range of segments, each segment's latest batch first. Searches use the
+/// index by term instead; this remains for programs written against a release.
 pub fn visit(
     rows: &impl Rows,
     range: &Range,

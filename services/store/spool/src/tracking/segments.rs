@@ -4,8 +4,9 @@ use std::collections::BinaryHeap;
 
 use bytes::Bytes;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::term_index::{self, TermIndex};
 use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
-use postino_store_state::model::{Flow, Range, Rows, decode, term_index};
+use postino_store_state::model::{Flow, Range, Rows, decode};
 
 use super::terms;
 
@@ -16,7 +17,7 @@ pub struct Segments<'a, R> {
     class: Class,
 }
 
-type Visitor<'a> = dyn FnMut(&SegmentRow) -> Result<Flow, DbError> + 'a;
+type Each<'a> = dyn FnMut(&SegmentRow) -> Result<Flow, DbError> + 'a;
 
 impl<'a, R: Rows> Segments<'a, R> {
     /// `rows` must be a snapshot.
@@ -42,26 +43,31 @@ impl<'a, R: Rows> Segments<'a, R> {
 
     /// Calls `each` with every segment that has all terms of one of the alternatives, latest first. It also gets
     /// the segments that are not indexed.
-    pub fn visit(&self, alternatives: &[Vec<u64>], each: &mut Visitor<'_>) -> Result<(), DbError> {
+    pub fn visit(&self, alternatives: &[Vec<u64>], each: &mut Each<'_>) -> Result<(), DbError> {
         let (rows, space, class) = (self.rows, self.space, self.class);
         let extent = tracking::head(rows, space)?.extent(class);
         let all = tracking::segments(space, class, extent).reverse();
-        let start = term_index::start(rows, space, class)?;
-        let Some(start) = start.filter(|_| !alternatives.iter().any(Vec::is_empty)) else {
+        let index = term_index::head(rows, space, class)?;
+        let Some(index) = index.filter(|_| !alternatives.iter().any(Vec::is_empty)) else {
             return self.scan(&all, each).map(drop);
         };
         let key = |first| tracking::segment(space, class, first);
-        let (open, older) = (all.clone().from(key(extent.open)), all.below(key(start)));
-        let indexed = start.max(extent.expired + 1)..extent.open;
+        let (open, older) = (
+            all.clone().from(key(extent.open)),
+            all.below(key(index.start)),
+        );
+        let indexed = index.start.max(extent.expired + 1)..extent.open;
         if self.scan(&open, each)?.is_break()
-            || self.look_up(alternatives, indexed, each)?.is_break()
+            || self
+                .look_up(&index, alternatives, indexed, each)?
+                .is_break()
         {
             return Ok(());
         }
         self.scan(&older, each).map(drop)
     }
 
-    fn scan(&self, range: &Range, each: &mut Visitor<'_>) -> Result<Flow, DbError> {
+    fn scan(&self, range: &Range, each: &mut Each<'_>) -> Result<Flow, DbError> {
         let mut flow = Flow::Continue(());
         self.rows.visit(Family::Directory, range, &mut |_, row| {
             flow = each(&decode(Bytes::copy_from_slice(row))?)?;
@@ -72,13 +78,17 @@ impl<'a, R: Rows> Segments<'a, R> {
 
     fn look_up(
         &self,
+        index: &TermIndex,
         alternatives: &[Vec<u64>],
         within: std::ops::Range<u64>,
-        each: &mut Visitor<'_>,
+        each: &mut Each<'_>,
     ) -> Result<Flow, DbError> {
         let mut next = BinaryHeap::new();
         for terms in alternatives {
-            next.extend(self.latest(terms, within.clone())?.map(|it| (it, terms)));
+            next.extend(
+                self.latest(index, terms, within.clone())?
+                    .map(|it| (it, terms)),
+            );
         }
         let mut visited = None;
         while let Some((first, terms)) = next.pop() {
@@ -89,7 +99,7 @@ impl<'a, R: Rows> Segments<'a, R> {
             {
                 return Ok(Flow::Break(()));
             }
-            let earlier = self.latest(terms, within.start..first)?;
+            let earlier = self.latest(index, terms, within.start..first)?;
             next.extend(earlier.map(|it| (it, terms)));
         }
         Ok(Flow::Continue(()))
@@ -99,12 +109,13 @@ impl<'a, R: Rows> Segments<'a, R> {
     /// limits the cost.
     fn latest(
         &self,
+        index: &TermIndex,
         terms: &[u64],
         mut within: std::ops::Range<u64>,
     ) -> Result<Option<u64>, DbError> {
         let mut agreeing = 0;
         for term in terms.iter().cycle().map(|term| terms::short(*term)) {
-            let found = term_index::latest(self.rows, self.space, self.class, term, within.clone());
+            let found = index.latest(self.rows, self.space, self.class, term, within.clone());
             let Some(first) = found? else { break };
             if first + 1 < within.end {
                 (within.end, agreeing) = (first + 1, 0);
@@ -136,8 +147,9 @@ mod tests {
         let (mut batch, mut head) = (db.batch(), HeadRow::default());
         (head.mail.expired, head.mail.open) = (EXPIRED, OPEN);
         batch.put(Family::Directory, tracking::head_key(space), encode(&head));
-        let key = term_index::start_key(space, CLASS);
-        batch.put(Family::Directory, key, encode(&start));
+        let (key, secret) = (term_index::head_key(space, CLASS), vec![7]);
+        let index = TermIndex { start, secret };
+        batch.put(Family::Directory, key, encode(&index));
         for first in EXPIRED + 1..=OPEN {
             let divisors = (1..=first).filter(|it| first.is_multiple_of(*it));
             let segment = SegmentRow {
@@ -150,8 +162,8 @@ mod tests {
             };
             let key = tracking::segment(space, CLASS, first);
             batch.put(Family::Directory, key, encode(&segment));
-            if (start..OPEN).contains(&first) {
-                for key in term_index::keys(space, CLASS, &segment) {
+            if first < OPEN {
+                for key in index.keys(space, CLASS, &segment) {
                     batch.put(Family::Directory, key, fixed(&[]));
                 }
             }

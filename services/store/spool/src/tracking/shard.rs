@@ -20,7 +20,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::{broken, elsewhere, internal};
 use postino_store_raft::Group;
-use postino_store_state::levels::SPREAD_TRACKING;
+use postino_store_state::levels::{SPREAD_TRACKING, TERM_INDEX};
 use postino_store_state::model::tracking;
 use postino_types::ShardId;
 use prost::Message as _;
@@ -33,6 +33,8 @@ use crate::lead_or_forward;
 
 /// Bytes of one request.
 const REQUEST_LIMIT: usize = 768 << 10;
+/// Bytes of the secret of the index by term.
+const INDEX_SECRET: usize = 16;
 /// How far the clocks of a shard's replicas may differ.
 const CLOCK_SKEW_MS: u64 = 500;
 
@@ -82,6 +84,11 @@ impl History {
         // A mail shard below the level refuses the floor, and so the events.
         if !group.shard().is_control() || self.is_spread() {
             command.floor = cursor::number_at(now_ms()).max(*floor);
+        }
+        if self.shards.level(group.shard()) >= TERM_INDEX {
+            let mut secret = vec![0; INDEX_SECRET];
+            getrandom::fill(&mut secret).map_err(internal)?;
+            command.index_secret = secret.into();
         }
         let shards = self.shards.clone();
         // A task, so that the lock is held even if the caller goes away.

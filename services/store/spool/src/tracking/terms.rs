@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use postino_proto::admin::v1::SearchHistoryRequest;
 use postino_proto::store::v1::TrackingEvent;
+use postino_types::Domain;
 
 const TO: u64 = 1;
 const FROM: u64 = 2;
@@ -63,6 +64,31 @@ fn untagged(address: &str) -> Option<String> {
     (!base.is_empty()).then(|| format!("{base}@{domain}"))
 }
 
+/// An address or a domain with the domain in ASCII, if it is in Unicode. A refusal keeps the client's spelling.
+fn in_ascii(address: &str) -> Option<String> {
+    let (local, domain) = address.split_at(address.rfind('@').map_or(0, |at| at + 1));
+    let domain = Some(domain).filter(|it| !it.is_ascii())?;
+    Some(format!("{local}{}", domain.parse::<Domain>().ok()?))
+}
+
+/// An address or a domain of a search, as it is indexed.
+fn searched(text: &str) -> String {
+    let text = text.strip_prefix('@').unwrap_or(text);
+    in_ascii(text).unwrap_or_else(|| text.to_owned())
+}
+
+/// The other addresses by which a search finds this one.
+fn variants(address: &str) -> impl Iterator<Item = String> {
+    let ascii = in_ascii(address);
+    [
+        untagged(address),
+        ascii.as_deref().and_then(untagged),
+        ascii,
+    ]
+    .into_iter()
+    .flatten()
+}
+
 /// The term of every batch that indexes users. Those from before 0.6.0 do not.
 fn users_mark() -> u64 {
     term(USER, "")
@@ -78,12 +104,12 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
             .chain(original)
             .chain(event.targets())
     };
-    let bases = Vec::from_iter(named().filter_map(|to| untagged(to)));
+    let bases = Vec::from_iter(named().flat_map(|to| variants(to)));
     let recipients = || named().chain(&bases);
     terms.extend(recipients().flat_map(|to| forms(to)).map(|to| term(TO, to)));
     let author = Some(&event.header_from).filter(|address| !address.is_empty());
     for sender in event.sender.iter().chain(author) {
-        for sender in std::iter::once(sender).chain(&untagged(sender)) {
+        for sender in std::iter::once(sender).chain(&Vec::from_iter(variants(sender))) {
             terms.extend(forms(sender).map(|from| term(FROM, from)));
             // A busy sender and a busy recipient are in every batch, but seldom in one event.
             let from = term(FROM, sender);
@@ -113,10 +139,9 @@ pub struct Wanted {
 impl Wanted {
     /// The conditions of a request.
     pub fn new(search: &SearchHistoryRequest) -> Self {
-        let user = search.user.strip_prefix('@').unwrap_or(&search.user);
         Self {
             terms: of_search(search),
-            user: (!search.user.is_empty()).then(|| of_user(user)),
+            user: (!search.user.is_empty()).then(|| of_user(&searched(&search.user))),
         }
     }
 
@@ -144,7 +169,7 @@ impl Wanted {
 
 /// The terms that an event must all have, other than its user's.
 pub fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
-    let [to, from] = [&search.to, &search.from].map(|it| it.strip_prefix('@').unwrap_or(it));
+    let (to, from) = (&searched(&search.to), &searched(&search.from));
     let given = [
         (TO, to),
         (FROM, from),
@@ -239,6 +264,19 @@ mod tests {
                 wanted.matches(&events[0]),
             ];
             assert_eq!(found, [is_found; 2], "{to} {from} {user}");
+        }
+    }
+
+    #[test]
+    fn a_domain_is_found_in_unicode_and_in_ascii() {
+        let event = TrackingEvent {
+            sender: Some("ann@xn--bcher-kva.test".into()),
+            recipients: vec!["bob+shop@Bücher.test".into()],
+            ..TrackingEvent::default()
+        };
+        for domain in ["bücher.test", "xn--bcher-kva.test"] {
+            assert!(wanted(&format!("bob@{domain}"), &format!("ann@{domain}"), "").matches(&event));
+            assert!(wanted(domain, domain, "").matches(&event));
         }
     }
 

@@ -24,7 +24,7 @@ const TAGS: &[u8] = &[
     tracking::SEGMENT,
     tracking::BATCH,
     term_index::TERM,
-    term_index::START,
+    term_index::HEAD,
     samples::SUMMARY,
     samples::SAMPLE,
     samples::MESSAGE,

@@ -68,16 +68,18 @@ pub(super) fn list_old(
 
 /// The history's head counts its rows, so it cannot do without some of them.
 pub(super) fn drop_tracking(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
-    let tags = [
-        tracking::HEAD,
-        tracking::SEGMENT,
-        tracking::BATCH,
-        term_index::TERM,
-        term_index::START,
-    ];
-    if shard.may_lack_tags(Family::Directory, &tags) {
+    let tags = [tracking::HEAD, tracking::SEGMENT, tracking::BATCH];
+    let (is_lost, index) = (
+        shard.may_lack_tags(Family::Directory, &tags),
+        [term_index::TERM, term_index::HEAD],
+    );
+    if is_lost {
         shard.clear_tags(Family::Directory, &tags)?;
         findings.lost(shard.number(), "", "the shard's tracking history is lost");
+    }
+    // Searches then scan the segments, and the next segment starts a new index.
+    if is_lost || shard.may_lack_tags(Family::Directory, &index) {
+        shard.clear_tags(Family::Directory, &index)?;
     }
     Ok(())
 }

@@ -4,13 +4,13 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AppendEventsCommand, Done, TrackingBatch};
-use postino_store_db::{DbError, Family};
+use postino_store_db::{DbError, Family, Key};
 use prost::Message as _;
 
 use crate::apply::batch::commit::{Commit, Outcome};
-use crate::levels::TERM_INDEX;
+use crate::model::term_index::{self, TermIndex};
 use crate::model::tracking::{self, BatchEntry, Class, Extent, HeadRow, SegmentRow, Writer};
-use crate::model::{Rows, decode, fixed, term_index};
+use crate::model::{Rows, decode, fixed};
 
 /// A segment takes no more batches once its row has this size, since each one rewrites the row.
 const SEGMENT_ROW: usize = 4 << 10;
@@ -49,6 +49,9 @@ pub(in crate::apply) fn append(commit: &mut Commit<'_>, command: AppendEventsCom
             let first = head.cursor + 1;
             head.cursor += u64::from(batch.count);
             add(commit, class, extent, first, batch, limits)?;
+            if extent.open == first {
+                start_index(commit, class, first, &command.index_secret)?;
+            }
         }
         expire(commit, class, extent, limits)?;
     }
@@ -93,7 +96,11 @@ fn add(
     let mut segment = match open {
         Some(segment) if has_space(&segment) => segment,
         closed => {
-            index(commit, class, closed.as_ref(), first)?;
+            if let Some(segment) = closed {
+                for key in index_keys(commit, class, &segment)? {
+                    commit.rows.put(Family::Directory, key, fixed(&[]));
+                }
+            }
             extent.open = first;
             SegmentRow {
                 opened_ms: now_ms,
@@ -122,30 +129,28 @@ fn add(
     Ok(())
 }
 
-/// Indexes the segment that closes when the one at `next` opens. The index starts with a new segment, since the
-/// batches of an older release lack the terms of users.
-fn index(
+/// The index starts with a new segment, since the batches of an older release lack the terms of users.
+fn start_index(
     commit: &mut Commit<'_>,
     class: Class,
-    closed: Option<&SegmentRow>,
-    next: u64,
+    start: u64,
+    secret: &[u8],
 ) -> Result<(), DbError> {
     let space = commit.space();
-    if commit.shard.level() < TERM_INDEX {
-        return Ok(());
-    }
-    if term_index::start(&commit.rows, space, class)?.is_none() {
-        commit.put(
-            Family::Directory,
-            term_index::start_key(space, class),
-            &next,
-        );
-    } else if let Some(segment) = closed {
-        for key in term_index::keys(space, class, segment) {
-            commit.rows.put(Family::Directory, key, fixed(&[]));
-        }
+    if !secret.is_empty() && term_index::head(&commit.rows, space, class)?.is_none() {
+        let (key, secret) = (term_index::head_key(space, class), secret.to_vec());
+        commit.put(Family::Directory, key, &TermIndex { start, secret });
     }
     Ok(())
+}
+
+fn index_keys(
+    commit: &Commit<'_>,
+    class: Class,
+    segment: &SegmentRow,
+) -> Result<Vec<Key>, DbError> {
+    let index = term_index::head(&commit.rows, commit.space(), class)?;
+    Ok(index.map_or_else(Vec::new, |index| index.keys(commit.space(), class, segment)))
 }
 
 fn expire(
@@ -171,12 +176,9 @@ fn expire(
         }
         extent.bytes = extent.bytes.saturating_sub(segment.bytes);
         commit.rows.delete_raw(Family::Directory, key);
-        let start = term_index::start(&commit.rows, space, class)?;
-        if start.is_some_and(|start| start <= extent.expired) {
-            for key in term_index::keys(space, class, &segment) {
-                commit.rows.delete(Family::Directory, key);
-                terms += 1;
-            }
+        for key in index_keys(commit, class, &segment)? {
+            commit.rows.delete(Family::Directory, key);
+            terms += 1;
         }
         if terms >= TERMS_AT_ONCE {
             break;

@@ -107,14 +107,21 @@ fn rows_are_golden() {
 }
 
 /// Opens a segment with two batches, and closes the one before it.
-fn open_segment(bench: &mut Bench) {
+fn open_segment(bench: &mut Bench, secret: &'static str) {
     bench.now_ms += DAY_MS / 4;
     for terms in ["aaaabbbb", "bbbb"] {
         let mail = batch().map(|batch| TrackingBatch {
             terms: terms.into(),
             ..batch
         });
-        append(bench, AppendEventsCommand { mail, ..limits() });
+        append(
+            bench,
+            AppendEventsCommand {
+                mail,
+                index_secret: secret.into(),
+                ..limits()
+            },
+        );
     }
 }
 
@@ -122,7 +129,7 @@ fn open_segment(bench: &mut Bench) {
 fn indexed(bench: &Bench) -> Vec<String> {
     let key = || bench.space.key();
     let range = Range::prefix(key()).from(key().u8(term_index::TERM));
-    let range = range.below(key().u8(term_index::START + 1));
+    let range = range.below(key().u8(term_index::HEAD + 1));
     let rows = bench.db.page(Family::Directory, &range, 100).unwrap();
     let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     let prefix = key().as_slice().len();
@@ -134,19 +141,19 @@ fn indexed(bench: &Bench) -> Vec<String> {
 
 #[test]
 fn segments_that_open_at_level_13_are_indexed_until_they_expire() {
-    const START: &str = "1800 010809";
+    const START: &str = "1800 010809120173";
     let mut bench = control();
-    open_segment(&mut bench);
-    open_segment(&mut bench);
+    open_segment(&mut bench, "");
+    open_segment(&mut bench, "");
     assert_eq!(indexed(&bench), [""; 0]);
 
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 13 }));
-    open_segment(&mut bench);
+    open_segment(&mut bench, "s");
     assert_eq!(indexed(&bench), [START]);
-    open_segment(&mut bench);
+    open_segment(&mut bench, "t");
     let golden = [
-        "1700616161610000000000000009 01",
-        "1700626262620000000000000009 01",
+        "17002db15c1e0000000000000009 01",
+        "1700c24f0d510000000000000009 01",
         START,
     ];
     assert_eq!(indexed(&bench), golden);
@@ -154,6 +161,6 @@ fn segments_that_open_at_level_13_are_indexed_until_they_expire() {
     bench.now_ms += DAY_MS + 1;
     assert_eq!(append(&mut bench, limits()).mail.bytes, 0);
     assert_eq!(indexed(&bench), [START]);
-    open_segment(&mut bench);
+    open_segment(&mut bench, "u");
     assert_eq!(indexed(&bench), [START]);
 }
