@@ -32,17 +32,17 @@ import { openThread } from "./thread";
 import { VacationBanner } from "./VacationBanner";
 import { currentMailbox, isOutbox, isRecovery, isSettings, isSplit } from "./view";
 
+function pageName(): string {
+  if (area.value !== "mail") return areas[area.value];
+  if (currentMailbox.value) return nameOf(currentMailbox.value);
+  if (isSettings.value) return t.settings;
+  if (isRecovery.value) return t.recover;
+  return isOutbox.value ? t.outbox : searchTitle();
+}
+
 function title(): string {
   const unread = findRole("inbox")?.unreadEmails;
-  const other = isSettings.value
-    ? t.settings
-    : isRecovery.value
-      ? t.recover
-      : isOutbox.value
-        ? t.outbox
-        : searchTitle();
-  const page = area.value !== "mail" ? areas[area.value] : currentMailbox.value ? nameOf(currentMailbox.value) : other;
-  return `${unread ? `(${count(unread)}) ` : ""}${page} – ${openShared.value?.address ?? "Postino"}`;
+  return `${unread ? `(${count(unread)}) ` : ""}${pageName()} – ${openShared.value?.address ?? "Postino"}`;
 }
 
 /** The list does not wait for this script. */
