@@ -135,6 +135,7 @@ for (const [name, title] of Object.entries(TITLES)) {
   // What web mail stores to start without a connection.
   const files = [...Object.keys(metafiles[0].outputs).map(url), manifest, ...icons.map(({ src }) => src)];
   const list = name === "mail" && (await asset("files.json", JSON.stringify([...new Set(files)])));
+  // With `async`, the browser finishes the empty document while the script compiles, and not before the first paint.
   const page = (language, preload = "") => `<!doctype html>
 <html lang="${language}">
 <meta charset="utf-8">
@@ -143,11 +144,11 @@ for (const [name, title] of Object.entries(TITLES)) {
 <title>${title}</title>
 <link rel="icon" href="${url(icon)}">
 ${name === "mail" ? `${installable}\n<meta name="files" content="${list}">` : ""}
-<script>${boot}</script>
-<link rel="stylesheet" href="${url(entry.cssBundle)}">
 ${name === "mail" ? preloads.join("\n") : ""}
-<script type="module" src="${url(script)}"></script>${preload}
+<script>${boot}</script>
+<link rel="stylesheet" href="${url(entry.cssBundle)}">${preload}
 <div id="app"></div>
+<script type="module" async src="${url(script)}"></script>
 <noscript>Postino needs JavaScript.</noscript>
 </html>
 `;

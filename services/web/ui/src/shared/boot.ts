@@ -1,5 +1,6 @@
 // Recovers from a failed request for the page's script or style sheet. It is inline: a file could fail too.
 import { fetchAsset, pause } from "./assets";
+import { readPreloads } from "./preload";
 
 declare global {
   /** Resolves when the style sheet has loaded. */
@@ -44,3 +45,4 @@ document.addEventListener("error", recover, true);
 globalThis.styled = new Promise((resolve) => {
   document.addEventListener("load", ({ target }) => isSheet(target) && resolve(), true);
 });
+readPreloads();

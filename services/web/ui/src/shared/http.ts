@@ -1,6 +1,7 @@
 import { signal } from "@preact/signals";
 import { isUnreachable, judgeStatus, type Verdict } from "../actions/retry";
 import { common } from "./messages";
+import { fetchReply, HEADERS, type Reply, TIMEOUT_MS, takePreloaded } from "./preload";
 
 /** Whether the last request failed to reach the server. */
 export const isOffline = signal(false);
@@ -46,9 +47,6 @@ export function refusal(status: number, body: string): HttpError {
   return new HttpError(status, kind === "limit" ? (problem.limit ?? kind) : kind, problem.detail);
 }
 
-/** A request without a response for this long has failed. */
-const TIMEOUT_MS = 60_000;
-
 interface Options {
   timeoutMs?: number;
   onTimeout?: () => void;
@@ -56,40 +54,41 @@ interface Options {
   headers?: Record<string, string>;
 }
 
+/** Undefined if no response has arrived. */
+async function send(
+  method: string,
+  path: string,
+  body: unknown,
+  { timeoutMs = TIMEOUT_MS, onTimeout, signal, headers }: Options,
+): Promise<Reply | undefined> {
+  signal?.throwIfAborted();
+  // The oldest supported browsers lack AbortSignal.any.
+  const [timeout, either] = [AbortSignal.timeout(timeoutMs), new AbortController()];
+  for (const cause of [timeout, signal]) cause?.addEventListener("abort", () => either.abort(), either);
+  const reply = await fetchReply(path, {
+    method,
+    headers: { ...HEADERS, ...(body !== undefined && { "Content-Type": "application/json" }), ...headers },
+    body: body === undefined ? null : JSON.stringify(body),
+    signal: either.signal,
+  });
+  if (reply) return reply;
+  signal?.throwIfAborted();
+  if (timeout.aborted) onTimeout?.();
+  return undefined;
+}
+
 /** Returns the response's text, or throws an HttpError. `body` is sent as JSON. */
 export async function requestText(
   method: string,
   path: string,
   body?: unknown,
-  { timeoutMs = TIMEOUT_MS, onTimeout, signal, headers }: Options = {},
+  options: Options = {},
 ): Promise<string> {
-  signal?.throwIfAborted();
-  // The oldest supported browsers lack AbortSignal.any.
-  const [timeout, either] = [AbortSignal.timeout(timeoutMs), new AbortController()];
-  for (const cause of [timeout, signal]) cause?.addEventListener("abort", () => either.abort(), either);
-  let response: Response;
-  let text: string;
-  try {
-    response = await fetch(path, {
-      method,
-      headers: {
-        "X-Requested-With": "postino",
-        ...(body !== undefined && { "Content-Type": "application/json" }),
-        ...headers,
-      },
-      body: body === undefined ? null : JSON.stringify(body),
-      signal: either.signal,
-    });
-    text = await response.text();
-  } catch {
-    signal?.throwIfAborted();
-    if (timeout.aborted) onTimeout?.();
-    isOffline.value = true;
-    throw new HttpError(0, "");
-  }
-  isOffline.value = isUnreachable(response.status);
-  if (!response.ok) throw refusal(response.status, text);
-  return text;
+  const reply = await ((method === "GET" && takePreloaded(path)) || send(method, path, body, options));
+  isOffline.value = !reply || isUnreachable(reply.status);
+  if (!reply) throw new HttpError(0, "");
+  if (reply.status < 200 || reply.status > 299) throw refusal(reply.status, reply.text);
+  return reply.text;
 }
 
 /** Can answer in place of the server, if the request that was `sent` fails or stalls. */
