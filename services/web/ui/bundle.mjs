@@ -4,7 +4,8 @@
 // A page such as mail.de.html also preloads that language's catalogue. Each file also has a .gz and a .br variant.
 import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, join, relative, resolve } from "node:path";
+import { basename, join, relative } from "node:path";
+import { pathToFileURL } from "node:url";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
@@ -51,10 +52,20 @@ const oneFirstChunk = (main) => ({
   },
 });
 
+/** An icon's shapes become one string. A string needs no compilation, and the first paint shows few of the icons. */
 const plainIcons = {
   name: "plain-icons",
   setup(bundler) {
-    bundler.onResolve({ filter: /\/createLucideIcon\.mjs$/ }, () => ({ path: resolve("src/shared/createIcon.ts") }));
+    bundler.onLoad({ filter: /lucide-preact\Wdist\Wesm\Wicons\W/ }, async ({ path }) => {
+      const { __iconData: data } = await import(pathToFileURL(path));
+      if (!data) return undefined;
+      const shapes = JSON.stringify(data.node.map(([tag, { key: _, ...attributes }]) => [tag, attributes]));
+      return {
+        contents: `import createIcon from "./src/shared/createIcon";
+          export default /* @__PURE__ */ createIcon(${data.size ?? 24}, ${JSON.stringify(shapes)});`,
+        resolveDir: ".",
+      };
+    });
   },
 };
 

@@ -1,15 +1,17 @@
-// Takes the place of Lucide's createLucideIcon in the bundle. Lucide's own renders each icon through two
-// components, and computes class names and options that we do not use.
+// The bundle creates each Lucide icon with this. Lucide's own function renders an icon through two components,
+// and computes class names and options that we do not use.
 import type { LucideProps } from "lucide-preact";
 import { type FunctionComponent, h } from "preact";
 
-interface Shapes {
-  /** The side of the view box. */
-  size?: number;
-  node: [tag: string, attributes: Record<string, string>][];
-}
+type Shape = [tag: string, attributes: Record<string, string>];
 
-export default function createIcon({ size: side = 24, node }: Shapes): FunctionComponent<LucideProps> {
+/** `side` is that of the view box. `json` has the shapes: see `plainIcons` in bundle.mjs. */
+export default function createIcon(side: number, json: string): FunctionComponent<LucideProps> {
+  let shapes: Shape[] | undefined;
+  const parsed = (): Shape[] => {
+    shapes ??= JSON.parse(json) as Shape[];
+    return shapes;
+  };
   return ({ size = 24, strokeWidth = 2, ...rest }) =>
     h(
       "svg",
@@ -25,6 +27,6 @@ export default function createIcon({ size: side = 24, node }: Shapes): FunctionC
         "aria-hidden": rest["aria-label"] ? undefined : true,
         ...rest,
       } as object,
-      node.map(([tag, attributes]) => h(tag, attributes)),
+      parsed().map(([tag, attributes]) => h(tag, attributes)),
     );
 }
