@@ -98,7 +98,8 @@ for (const size of [192, 512]) {
 const protocol_handlers = [{ protocol: "mailto", url: "/#/mailbox/inbox?mailto=%s" }];
 const app = { id: "/", name: TITLES.mail, start_url: "/", scope: "/", display: "standalone", icons, protocol_handlers };
 const manifest = await asset("mail.webmanifest", JSON.stringify(app));
-const installable = `<link rel="manifest" href="${manifest}">\n<link rel="apple-touch-icon" href="${icons[0].src}">`;
+// mail/installation.ts links the manifest.
+const installable = `<meta name="manifest" content="${manifest}">\n<link rel="apple-touch-icon" href="${icons[0].src}">`;
 await build({
   entryPoints: ["src/notifications/worker.ts"],
   outfile: join(out, "assets/service-worker.js"),

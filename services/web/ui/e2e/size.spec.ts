@@ -87,9 +87,27 @@ test("a second visit paints the same list without Intl", async ({ page, server, 
   await expect(rows(page)).toHaveCount(10);
   const times = await page.locator(".row-time").allTextContents();
   await page.waitForFunction(() => localStorage.getItem("postino.patterns.1"));
-  await page.addInitScript("window.setTimeout = () => 0; Intl = Number.prototype.toLocaleString = undefined");
+  // The effects of the first render run, but not the work after the paint.
+  await page.addInitScript(`{
+    const start = setTimeout;
+    window.setTimeout = (run, ms) => (ms ? 0 : start(run));
+    Intl = Number.prototype.toLocaleString = String.prototype.localeCompare = undefined;
+  }`);
   await page.reload();
   await expect(page.locator(".row-time")).toHaveText(times);
+  await expect(page).toHaveTitle(/Inbox/);
+  await expect(page.locator("link[rel=manifest]")).toHaveCount(0);
+});
+
+test("the login page and the inbox link the web app manifest", async ({ page, alice }) => {
+  const link = page.locator("link[rel=manifest]");
+  await page.goto("/");
+  const manifest = await page.request.get((await link.getAttribute("href")) ?? "");
+  expect(await manifest.json()).toMatchObject({ name: "Postino", display: "standalone" });
+  await page.request.post("/api/session", { data: alice });
+  await page.reload();
+  await expect(button(page, "Compose")).toBeVisible();
+  await expect(link).toHaveCount(1);
 });
 
 test("the inbox opens through a process that lacks /jmap/start", async ({ page, server, alice }) => {

@@ -14,14 +14,16 @@ import { refreshPatterns } from "../shared/format";
 import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
 import { me } from "../shared/session";
+import { when } from "../shared/when";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { area } from "./areas";
 import { showWaiting } from "./changes";
 import { adoptOldChanges } from "./filing";
+import { offerInstallation } from "./installation";
 import { listing } from "./listing";
 import { adoptMailboxes, loadMailboxes, mailboxes } from "./mailboxes";
-import { expectPaint, painted } from "./paint";
+import { expectPaint, isPainted, painted } from "./paint";
 import { Shell } from "./Shell";
 import { startFeeds, startSync } from "./sync";
 import { isRecovery, isSettings } from "./view";
@@ -46,6 +48,8 @@ void painted.then(() => {
   effect(refreshPatterns);
   adoptMailboxes(mailboxes.value);
 });
+
+void when(() => isPainted.value || me.value === null).then(offerInstallation);
 
 // These pages work on the user's own account.
 effect(() => {
