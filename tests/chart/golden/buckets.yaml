@@ -3741,12 +3741,12 @@ data:
     set -uo pipefail
     role=$1
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
-        while IFS= read -r line; do
+        printf '%s\n' "$answer" | while IFS= read -r line; do
             case $line in
                 "postino: warning:"*) echo "warning: $role:${line#*warning:}" ;;
                 *) echo "ok: $role: $line" ;;
             esac
-        done <<<"$answer"
+        done
         exit 0
     fi
     for prefix in "${@:2}"; do
