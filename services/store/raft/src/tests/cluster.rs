@@ -386,7 +386,16 @@ async fn an_unknown_command_halts_the_replica() {
     assert!(halted.contains("unknown command"), "{halted}");
     // The rows of others would not help.
     assert!(!node.group().wants_rows());
-    let next = node.group().propose(proposal("more")).await.unwrap_err();
+    // openraft reports the halt before it closes its channel, and drops what arrives in between.
+    let refusal = async {
+        loop {
+            match node.group().propose(proposal("more")).await.unwrap_err() {
+                ProposeError::Unknown => tokio::task::yield_now().await,
+                other => break other,
+            }
+        }
+    };
+    let next = tokio::time::timeout(DEADLINE, refusal).await.unwrap();
     assert_eq!(next, ProposeError::Stopped);
     // The other shards go on.
     let other = &node.raft.groups()[2];
