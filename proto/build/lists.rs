@@ -89,8 +89,9 @@ fn client_method(call: &Call) -> String {
     lines.extend([String::new(), format!(" The call `{}`.", call.path())]);
     let docs = String::from_iter(lines.iter().map(|line| format!("#[doc = {line:?}]\n")));
     let start = if call.wrapped { "fn call_" } else { "pub fn " };
+    let hidden = if call.hidden { "#[doc(hidden)]\n" } else { "" };
     format!(
-        "{docs}{start}{} = {};\n",
+        "{docs}{hidden}{start}{} = {};\n",
         signature(call),
         description(call)
     )

@@ -171,6 +171,7 @@ impl From<Fault> for Status {
     }
 }
 
+#[doc(hidden)]
 impl From<Status> for CallFailure {
     fn from(status: Status) -> Self {
         let fault = Fault::of(&status).map_or("", |fault| fault.kind.wire().0);
@@ -182,6 +183,7 @@ impl From<Status> for CallFailure {
     }
 }
 
+#[doc(hidden)]
 impl From<CallFailure> for Status {
     fn from(failure: CallFailure) -> Self {
         match FaultKind::by_name(&failure.fault) {

@@ -60,6 +60,18 @@ pub struct DomainRow {
     /// How many domains are aliases of this one.
     #[prost(uint64, tag = "3")]
     pub alias_domains: u64,
+}
+
+/// [`DomainRow`] with the fields that were added after its release. Write only this one, or those are lost.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct FullDomainRow {
+    #[prost(uint64, tag = "1")]
+    pub addresses: u64,
+    #[prost(string, tag = "2")]
+    pub alias_of: String,
+    #[prost(uint64, tag = "3")]
+    pub alias_domains: u64,
     /// Its new accounts begin suspended.
     #[prost(bool, tag = "4")]
     pub suspended: bool,

@@ -116,6 +116,7 @@ fn until_next_tick(now_ms: u64) -> Duration {
 }
 
 /// A shard's events that are not in its history yet; `None` if they exceed a batch.
+#[doc(hidden)]
 pub fn pending_events(
     rows: &impl Rows,
     space: Space,

@@ -110,6 +110,7 @@ impl History {
 }
 
 /// The timelines of the first hits. Each list has a part of the timelines of the hits with a queue id.
+#[doc(hidden)]
 pub fn join(hits: &[TrackingEvent], lists: Vec<Vec<ShardTimeline>>) -> Vec<Timeline> {
     let mut lists: Vec<_> = lists.into_iter().map(Vec::into_iter).collect();
     let timelines = hits.iter().map_while(|hit| {
@@ -224,6 +225,7 @@ pub(super) fn timelines(
 }
 
 /// Collects the events of some messages.
+#[doc(hidden)]
 pub struct Timelines<'a> {
     ids: &'a [String],
     /// With the bytes of the events so far.
