@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_request::outside;
-use postino_store_state::model::directory::{self, AddressRow, DomainRow};
+use postino_store_state::model::directory::{self, AddressRow, FullDomainRow};
 use postino_store_state::model::{
     Flow, Rows, addresses, domain_limits, domain_sending, groups, last_u64, organisations, split,
 };
@@ -124,8 +124,9 @@ fn lookup(
             ..LookupResponse::default()
         });
     }
-    let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;
-    let Some(DomainRow { alias_of, .. }) = row else {
+    let row: Option<FullDomainRow> =
+        rows.row(Family::Directory, directory::domain(space, domain))?;
+    let Some(FullDomainRow { alias_of, .. }) = row else {
         return Ok(LookupResponse::default());
     };
     let address = directory::find_address(rows, space, domain, local_part)?;

@@ -49,7 +49,7 @@ pub const BULK_COUNTS: u8 = 210;
 #[doc(hidden)]
 pub const BULK_RECORD: u8 = 211;
 
-/// A domain of ours.
+/// The first fields of a domain's row. Writing it back would drop the later ones.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct DomainRow {
     #[prost(uint64, tag = "1")]
@@ -62,7 +62,7 @@ pub struct DomainRow {
     pub alias_domains: u64,
 }
 
-/// [`DomainRow`] with the fields that were added after its release. Write only this one, or those are lost.
+/// A domain of ours. [`DomainRow`] was released with public fields, so it cannot gain any.
 #[doc(hidden)]
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct FullDomainRow {
