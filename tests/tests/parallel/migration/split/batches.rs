@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use postino_tests::cluster::Builder;
 use postino_tests::dav::event;
 use postino_tests::dns::Dns;
@@ -106,32 +106,41 @@ impl Scene {
 
     /// Waits until Postino's queue is empty, and Postfix has only deferred mail for these addresses and domains.
     async fn until_only(&self, deferred: &[String]) -> Result<()> {
-        let is_still = async || {
-            let listed = self.both.shell("postqueue -j").await.ok()?.success().ok()?;
-            for line in listed.lines() {
-                let entry: serde_json::Value = serde_json::from_str(line).ok()?;
-                // After a reload during its delivery, a message waits there for the next queue run.
-                if entry["queue_name"] == "incoming" {
-                    let flush = "postconf -h defer_transports | grep -q . || postqueue -f";
-                    self.both.shell(flush).await.ok()?;
-                }
-                let is_expected = |it: &serde_json::Value| {
-                    let address = it["address"].as_str().unwrap_or_default();
-                    deferred.iter().any(|end| address.ends_with(end.as_str()))
-                };
-                let are_expected = entry["recipients"].as_array()?.iter().all(is_expected);
-                (entry["queue_name"] == "deferred" && are_expected).then_some(())?;
-            }
-            (self.both.done("queue list --json").await.ok()?.trim() == "[]").then_some(())
-        };
         let twice = async || {
             let before = self.both.postfix.log();
-            is_still().await?;
-            is_still().await?;
-            (before == self.both.postfix.log()).then_some(())
+            self.has_only(deferred).await?;
+            self.has_only(deferred).await?;
+            ensure!(before == self.both.postfix.log(), "Postfix is still busy");
+            Ok(())
         };
-        let still = until("the queues are still", seconds(180), twice).await;
-        still.with_context(|| self.both.postfix.log())
+        let is_still = async || twice().await.ok();
+        match until("the queues are still", seconds(180), is_still).await {
+            Ok(()) => Ok(()),
+            Err(_) => twice().await,
+        }
+    }
+
+    /// Like the manual, it flushes Postfix's queue again while other mail stays: a reload ends a flush.
+    async fn has_only(&self, deferred: &[String]) -> Result<()> {
+        let is_expected = |it: &serde_json::Value| {
+            let address = it["address"].as_str().unwrap_or_default();
+            deferred.iter().any(|end| address.ends_with(end.as_str()))
+        };
+        for line in self.both.shell("postqueue -j").await?.success()?.lines() {
+            let entry: serde_json::Value = serde_json::from_str(line)?;
+            let recipients = entry["recipients"].as_array().context("recipients")?;
+            if entry["queue_name"] == "deferred" && recipients.iter().all(is_expected) {
+                continue;
+            }
+            if entry["queue_name"] != "active" {
+                let flush = "postconf -h defer_transports | grep -q . || postqueue -f";
+                self.both.shell(flush).await?;
+            }
+            bail!("Postfix's queue has {line}");
+        }
+        let queued = self.both.done("queue list --json").await?;
+        ensure!(queued.trim() == "[]", "Postino's queue has {queued}");
+        Ok(())
     }
 
     /// Postfix gets virtual users with forwarding, a deferred queue and Sieve scripts.
@@ -146,7 +155,7 @@ impl Scene {
         fs::write(both.file("password.txt"), PASSWORD)?;
         let master = hash("SHA256-CRYPT", PASSWORD).await?;
         fs::write(both.file("master-users"), format!("migration:{master}\n"))?;
-        for name in ["batch.txt", "moved"] {
+        for name in ["batch.txt", "dovecot-moved"] {
             fs::write(both.file(name), "")?;
         }
         both.follow(&format!(

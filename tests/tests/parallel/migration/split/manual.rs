@@ -12,7 +12,8 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/docs/migrate.
 
 /// The text between a heading and the next.
 fn section(heading: &str) -> Result<String> {
-    let page = fs::read_to_string(PAGE)?;
+    // The files of both servers share a directory here.
+    let page = fs::read_to_string(PAGE)?.replace("dovecot/moved", "dovecot/dovecot-moved");
     let (_, rest) = page
         .split_once(&format!("# {heading}\n\n"))
         .with_context(|| heading.to_owned())?;
