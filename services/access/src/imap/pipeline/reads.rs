@@ -4,22 +4,23 @@
 //! no older state follows it.
 
 use std::collections::{BTreeSet, HashMap};
+use std::pin::pin;
 
 use postino_imap::command::Numbering;
-use postino_imap::{Expunges, Request};
+use postino_imap::{Expunges, Request, Tag};
 use postino_proto::store::v1::MailboxState;
 use postino_types::ModSeq;
 use roaring::RoaringBitmap;
 
 use super::Commands;
-use crate::cache::{ReadAhead, Want};
+use crate::cache::{Messages, ReadAhead, Want};
 use crate::imap::command;
 use crate::imap::failure::Done;
 use crate::imap::link::Closed;
 use crate::imap::session::{Session, Stage};
 use crate::imap::sharing::place::Place;
 
-/// The most messages that one read serves.
+/// The most messages of one command, and of a read whose commands do not name them in ascending order.
 const MESSAGES: u64 = 64;
 
 /// How far the client has been told the selected mailbox's changes.
@@ -43,12 +44,17 @@ fn named(session: &Session, command: &Request) -> Option<RoaringBitmap> {
 
 /// How many of the first commands one read serves, and their UIDs.
 fn window(session: &Session, commands: &Commands<Request>) -> (usize, RoaringBitmap) {
-    let (mut count, mut all) = (0, RoaringBitmap::new());
+    let (mut count, mut all, mut ascends) = (0, RoaringBitmap::new(), true);
     for (_, command) in commands {
-        match named(session, command) {
-            Some(uids) if all.len() + uids.len() <= MESSAGES => all |= uids,
-            _ => break,
+        let Some(uids) = named(session, command).filter(|uids| uids.is_disjoint(&all)) else {
+            break;
+        };
+        // The store sends them in that order, so none has to be held for long.
+        ascends &= uids.is_empty() || uids.min() > all.max();
+        if !ascends && all.len() + uids.len() > MESSAGES {
+            break;
         }
+        all |= uids;
         count += 1;
     }
     (count, all)
@@ -65,32 +71,44 @@ pub(super) async fn fetch(
     };
     // `left` commands are still served by `ahead`, which was read at `read_at`.
     let (mut ahead, mut left, mut read_at) = (ReadAhead::default(), 0_usize, None);
-    while !commands.is_empty() && session.next_turn().await? {
+    while !commands.is_empty() && ahead.pausing_for(session.next_turn()).await? {
         if let Some(want) = want
             && (left == 0 || (!want.stale && read_at != told(session)))
         {
             let (count, uids) = window(session, &commands);
             (ahead, left, read_at) = (ReadAhead::default(), count, told(session));
             if let Some(mailbox) = session.mailbox().ok().filter(|_| count > 1) {
-                ahead = Box::pin(ReadAhead::read(mailbox, uids, want)).await;
+                ahead = Box::pin(ReadAhead::begin(mailbox, uids, want)).await;
             }
         }
         left = left.saturating_sub(1);
         let Some((tag, request)) = commands.pop_front() else {
             break;
         };
-        let messages = named(session, &request).and_then(|uids| ahead.messages(&uids));
-        match request {
-            Request::Fetch(numbering, fetch) if messages.is_some() => {
-                let outcome = command::fetch::run(session, numbering, fetch, messages).await;
-                session
-                    .finish(&tag, "FETCH", outcome, Expunges::Tell)
-                    .await?;
-            }
-            request => session.alone(tag, request.into()).await?,
-        }
+        let messages = match named(session, &request) {
+            Some(uids) => ahead.take(&uids).await,
+            None => None,
+        };
+        let answering = pin!(answer(session, tag, request, messages));
+        ahead.pausing_for(answering).await?;
     }
     Ok(())
+}
+
+/// Runs one FETCH, with its messages if they were read ahead.
+async fn answer(
+    session: &mut Session,
+    tag: Tag,
+    request: Request,
+    messages: Option<Messages>,
+) -> Result<(), Closed> {
+    match request {
+        Request::Fetch(numbering, fetch) if messages.is_some() => {
+            let outcome = command::fetch::run(session, numbering, fetch, messages).await;
+            session.finish(&tag, "FETCH", outcome, Expunges::Tell).await
+        }
+        request => session.alone(tag, request.into()).await,
+    }
 }
 
 /// The name of the mailbox that a STATUS command asks about.

@@ -242,6 +242,34 @@ async fn random_pipelines_equal_single_commands() {
     }
 }
 
+#[tokio::test]
+async fn fetches_of_more_than_a_session_holds_share_reads_in_any_order() {
+    const MESSAGES: usize = 120;
+    let store = risen().await;
+    let mut client = Client::log_in(serve(&store, ByteSize::mib(1)).await.1).await;
+    let appends = Vec::from_iter((1..=MESSAGES).map(|uid| {
+        let size = if uid == 50 { 40_000 } else { 15_000 };
+        let text = format!("Subject: {uid}\r\n\r\n{}\r\n", "x".repeat(size));
+        append("INBOX", if uid == 70 { "\\Deleted" } else { "" }, &text)
+    }));
+    client.together(&appends).await;
+    client.together(&["SELECT INBOX", "EXPUNGE"]).await;
+    let fetch = |uid| format!("UID FETCH {uid} BODY.PEEK[]");
+    let ascending = Vec::from_iter((1..=MESSAGES).map(fetch));
+    let descending = Vec::from_iter((1..=MESSAGES).rev().map(fetch));
+    let repeated = Vec::from_iter((1..=30).chain(1..=30).map(fetch));
+    for commands in [ascending, descending, repeated] {
+        let tag = client.tag;
+        let alone = client.one_by_one(&commands).await;
+        client.tag = tag;
+        store.faults.reads();
+        assert!(client.together(&commands).await == alone);
+        let reads = store.faults.reads();
+        let counts = reads.split([' ', ',']).flat_map(str::parse::<usize>);
+        assert!((1..commands.len() / 4).contains(&counts.sum()), "{reads}");
+    }
+}
+
 /// A client with three messages in the selected INBOX. Its next tag is `t6`.
 async fn with_three_messages() -> (TestStore, Client) {
     let store = risen().await;
