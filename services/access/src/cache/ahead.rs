@@ -35,6 +35,8 @@ pub(crate) struct ReadAhead {
     pages: Option<(Messages, Instant)>,
     /// The last UID that the read has passed.
     reached: u32,
+    /// Whether it has ended there, after at least one page, for an error or for lack of memory.
+    is_cut_short: bool,
     /// The UIDs that can still be taken. Up to `reached`, those without a message are expunged.
     offered: RoaringBitmap,
     messages: HashMap<u32, Message>,
@@ -61,10 +63,16 @@ impl ReadAhead {
         }
     }
 
+    /// Whether the read has ended early, and all that it gave is taken.
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.is_cut_short && self.offered.is_empty()
+    }
+
     /// The messages with these UIDs, unless some must be read on their own.
     pub(crate) async fn take(&mut self, uids: &RoaringBitmap) -> Option<Messages> {
         // Reading past the last message spares the connection a stream reset.
         while self.pages.is_some()
+            && uids.is_subset(&self.offered)
             && (Some(self.reached) < uids.max() || Some(self.reached) >= self.offered.max())
         {
             Box::pin(self.read_page()).await;
@@ -92,22 +100,30 @@ impl ReadAhead {
     }
 
     async fn read_page(&mut self) {
-        if let Some((mut pages, _)) = self.pages.take().filter(|_| self.held < HELD) {
+        if let Some((pages, taken)) = self.pages.as_mut().filter(|_| self.held < HELD) {
             match pages.next().await {
                 Ok(Some(page)) => {
-                    self.pages = Some((pages, Instant::now()));
+                    *taken = Instant::now();
                     return self.add(&page);
                 }
-                Ok(None) => return,
+                Ok(None) => {
+                    self.pages = None;
+                    return;
+                }
                 Err(_) => {}
             }
         }
+        (self.pages, self.is_cut_short) = (None, self.reached > 0);
         self.offered.remove_range(self.reached.saturating_add(1)..);
     }
 
     fn add(&mut self, page: &Page) {
         for (at, row) in page.rows.iter().enumerate() {
             self.reached = row.uid.get();
+            // Its command has given up on it.
+            if !self.offered.contains(self.reached) {
+                continue;
+            }
             let message = Message {
                 row: row.clone(),
                 record: page.records.get(at).cloned(),

@@ -22,6 +22,8 @@ use crate::imap::sharing::place::Place;
 
 /// The most messages of one command, and of a read whose commands do not name them in ascending order.
 const MESSAGES: u64 = 64;
+/// The most messages of a read whose commands do.
+const ASCENDING: u64 = 1024;
 
 /// How far the client has been told the selected mailbox's changes.
 fn told(session: &Session) -> Option<ModSeq> {
@@ -51,7 +53,7 @@ fn window(session: &Session, commands: &Commands<Request>) -> (usize, RoaringBit
         };
         // The store sends them in that order, so none has to be held for long.
         ascends &= uids.is_empty() || uids.min() > all.max();
-        if !ascends && all.len() + uids.len() > MESSAGES {
+        if all.len() + uids.len() > if ascends { ASCENDING } else { MESSAGES } {
             break;
         }
         all |= uids;
@@ -73,7 +75,7 @@ pub(super) async fn fetch(
     let (mut ahead, mut left, mut read_at) = (ReadAhead::default(), 0_usize, None);
     while !commands.is_empty() && ahead.pausing_for(session.next_turn()).await? {
         if let Some(want) = want
-            && (left == 0 || (!want.stale && read_at != told(session)))
+            && (left == 0 || ahead.is_used_up() || (!want.stale && read_at != told(session)))
         {
             let (count, uids) = window(session, &commands);
             (ahead, left, read_at) = (ReadAhead::default(), count, told(session));
