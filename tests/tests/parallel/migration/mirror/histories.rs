@@ -282,11 +282,12 @@ async fn compare_logins(postino: &Postino, passwd: &str, users: &[String]) -> Re
         for ((user, password), expected) in attempts.zip(verdicts) {
             for user in [user.clone(), user.replace("history", "last")] {
                 let error = Imap::login(postino.imap(), &user, password).await.err();
-                assert_eq!(
-                    error.is_none(),
-                    expected,
-                    "{user} with {password}: {error:?}"
-                );
+                let error = error.map(|it| format!("{it:#}"));
+                let is_right = match &error {
+                    Some(error) => !expected && error.contains("[AUTHENTICATIONFAILED]"),
+                    None => expected,
+                };
+                assert!(is_right, "{user} with {password}: {error:?}");
             }
         }
     }
