@@ -1,11 +1,13 @@
-//! The messages of several commands, read with one call. The store reads a page while the last one is sent.
+//! The messages of several commands, read with one call.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::{FutureExt, RemoteHandle};
 use roaring::RoaringBitmap;
-use tokio::time::Instant;
+use tokio::sync::OwnedSemaphorePermit;
+use tracing::Instrument;
 
 use super::{Mailbox, Messages, Page, Record, Row, Want};
 
@@ -20,121 +22,89 @@ struct Message {
     body: Option<Bytes>,
 }
 
-impl Message {
-    fn octets(&self) -> usize {
-        let record = self.record.as_ref().map_or(0, |record| record.octets);
-        record + self.body.as_ref().map_or(0, Bytes::len)
-    }
-}
-
-/// A read whose messages are each taken once.
+/// Messages as they were at one read.
 #[derive(Default)]
 pub(crate) struct ReadAhead {
     want: Want,
-    /// The rest of the read, and when its last page was taken.
-    pages: Option<(Messages, Instant)>,
-    /// The last UID that the read has passed.
-    reached: u32,
-    /// Whether it has ended there, after at least one page, for an error or for lack of memory.
-    is_cut_short: bool,
-    /// The UIDs that can still be taken. Up to `reached`, those without a message are expunged.
-    offered: RoaringBitmap,
+    /// The UIDs that were read in full, or found to be expunged.
+    covered: RoaringBitmap,
     messages: HashMap<u32, Message>,
-    /// The memory of `messages`.
-    held: usize,
 }
 
 impl ReadAhead {
-    /// An error is left to the command that it concerns.
-    pub(crate) async fn begin(mailbox: Mailbox, uids: RoaringBitmap, want: Want) -> Self {
-        let offered = uids.clone();
-        let pages = match want.bodies {
+    /// Reads in a task, so that no stream from the store waits for a slow client. Dropping the handle ends it.
+    pub(crate) fn start(mailbox: Mailbox, uids: RoaringBitmap, want: Want) -> RemoteHandle<Self> {
+        let reading = Box::pin(Self::read(mailbox, uids, want));
+        let (task, handle) = reading.in_current_span().remote_handle();
+        postino_task::spawn(postino_telemetry::in_current_role(task));
+        handle
+    }
+
+    /// The right to hold a read beside the one that is being sent, if the process has memory for it.
+    pub(crate) fn early(mailbox: &Mailbox) -> Option<OwnedSemaphorePermit> {
+        mailbox.cache.loads.early_read()
+    }
+
+    /// Reads as many of the messages as are worth holding. An error is left to the command that it concerns.
+    async fn read(mailbox: Mailbox, uids: RoaringBitmap, want: Want) -> Self {
+        let mut ahead = Self {
+            want,
+            covered: uids.clone(),
+            messages: HashMap::new(),
+        };
+        let mut pages = match want.bodies {
             true => Messages::with_small_bodies(mailbox, uids, want, SMALL_BODY),
             false => match mailbox.messages(uids, want).await {
                 Ok(pages) => pages,
                 Err(_) => return Self::default(),
             },
         };
-        Self {
-            want,
-            pages: Some((pages, Instant::now())),
-            offered,
-            ..Self::default()
-        }
-    }
-
-    /// Whether the read has ended early, and all that it gave is taken.
-    pub(crate) fn is_used_up(&self) -> bool {
-        self.is_cut_short && self.offered.is_empty()
-    }
-
-    /// The messages with these UIDs, unless some must be read on their own.
-    pub(crate) async fn take(&mut self, uids: &RoaringBitmap) -> Option<Messages> {
-        // Reading past the last message spares the connection a stream reset.
-        while self.pages.is_some()
-            && uids.is_subset(&self.offered)
-            && (Some(self.reached) < uids.max() || Some(self.reached) >= self.offered.max())
-        {
-            Box::pin(self.read_page()).await;
-        }
-        let is_offered = uids.is_subset(&self.offered);
-        self.offered -= uids;
-        let found = Vec::from_iter(uids.iter().filter_map(|uid| self.messages.remove(&uid)));
-        self.held -= found.iter().map(Message::octets).sum::<usize>();
-        is_offered.then(|| {
-            Messages::of_page(Page {
-                rows: found.iter().map(|it| it.row.clone()).collect(),
-                records: found.iter().filter_map(|it| it.record.clone()).collect(),
-                bodies: found.into_iter().map(|it| it.body).collect(),
-                sent_dates: Vec::new(),
-            })
-        })
-    }
-
-    /// As [`Messages::pausing_for`]. All work since the last page counts.
-    pub(crate) async fn pausing_for<T>(&mut self, work: impl Future<Output = T>) -> T {
-        match &mut self.pages {
-            Some((pages, taken)) => pages.pausing_since(*taken, work).await,
-            None => work.await,
-        }
-    }
-
-    async fn read_page(&mut self) {
-        if let Some((pages, taken)) = self.pages.as_mut().filter(|_| self.held < HELD) {
+        let (mut held, mut last) = (0, 0_u32);
+        while held < HELD {
             match pages.next().await {
                 Ok(Some(page)) => {
-                    *taken = Instant::now();
-                    return self.add(&page);
+                    last = page.rows.last().map_or(last, |row| row.uid.get());
+                    held += ahead.add(&page);
                 }
-                Ok(None) => {
-                    self.pages = None;
-                    return;
-                }
-                Err(_) => {}
+                Ok(None) => return ahead,
+                Err(_) => break,
             }
         }
-        (self.pages, self.is_cut_short) = (None, self.reached > 0);
-        self.offered.remove_range(self.reached.saturating_add(1)..);
+        ahead.covered.remove_range(last.saturating_add(1)..);
+        ahead
     }
 
-    fn add(&mut self, page: &Page) {
+    /// Returns the memory that the page takes.
+    fn add(&mut self, page: &Page) -> usize {
+        let mut octets = 0;
         for (at, row) in page.rows.iter().enumerate() {
-            self.reached = row.uid.get();
-            // Its command has given up on it.
-            if !self.offered.contains(self.reached) {
-                continue;
-            }
             let message = Message {
                 row: row.clone(),
                 record: page.records.get(at).cloned(),
                 body: page.bodies.get(at).cloned().flatten(),
             };
             if self.want.bodies && message.body.is_none() {
-                self.offered.remove(self.reached);
+                self.covered.remove(row.uid.get());
                 continue;
             }
-            self.held += message.octets();
-            self.messages.insert(self.reached, message);
+            octets += message.record.as_ref().map_or(0, |record| record.octets);
+            octets += message.body.as_ref().map_or(0, Bytes::len);
+            self.messages.insert(row.uid.get(), message);
         }
+        octets
+    }
+
+    /// The messages with these UIDs, unless some were not read.
+    pub(crate) fn messages(&self, uids: &RoaringBitmap) -> Option<Messages> {
+        if !uids.is_subset(&self.covered) {
+            return None;
+        }
+        let found = || uids.iter().filter_map(|uid| self.messages.get(&uid));
+        Some(Messages::of_page(Page {
+            rows: found().map(|it| it.row.clone()).collect(),
+            records: found().filter_map(|it| it.record.clone()).collect(),
+            bodies: found().map(|it| it.body.clone()).collect(),
+            sent_dates: Vec::new(),
+        }))
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roaring::RoaringBitmap;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 
 use super::pages::Pages;
 use super::rows::Rows;
@@ -107,21 +107,9 @@ impl Messages {
 
     /// Awaits the work on a page. If that is slow, as with a slow client, the open call ends and
     /// [`Self::next`] makes another: unread pages fill the HTTP/2 window that all calls to a store share.
-    pub(crate) fn pausing_for<T>(
-        &mut self,
-        work: impl Future<Output = T>,
-    ) -> impl Future<Output = T> {
-        self.pausing_since(Instant::now(), work)
-    }
-
-    /// The same for a page that was taken at an earlier time.
-    pub(super) async fn pausing_since<T>(
-        &mut self,
-        taken: Instant,
-        work: impl Future<Output = T>,
-    ) -> T {
+    pub(crate) async fn pausing_for<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
-        if let Ok(done) = timeout_at(taken + PAUSE_AFTER, &mut work).await {
+        if let Ok(done) = timeout(PAUSE_AFTER, &mut work).await {
             return done;
         }
         self.pause();

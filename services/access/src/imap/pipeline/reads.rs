@@ -3,14 +3,16 @@
 //! Each command ends with the news of the selected mailbox. What was read before such news is read again, so that
 //! no older state follows it.
 
-use std::collections::{BTreeSet, HashMap};
-use std::pin::pin;
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::pin::Pin;
 
+use futures::future::{MaybeDone, RemoteHandle};
 use postino_imap::command::Numbering;
 use postino_imap::{Expunges, Request, Tag};
 use postino_proto::store::v1::MailboxState;
 use postino_types::ModSeq;
 use roaring::RoaringBitmap;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::Commands;
 use crate::cache::{Messages, ReadAhead, Want};
@@ -20,10 +22,10 @@ use crate::imap::link::Closed;
 use crate::imap::session::{Session, Stage};
 use crate::imap::sharing::place::Place;
 
-/// The most messages of one command, and of a read whose commands do not name them in ascending order.
+/// The most messages that one read serves.
 const MESSAGES: u64 = 64;
-/// The most messages of a read whose commands do.
-const ASCENDING: u64 = 1024;
+/// The most reads that a session holds.
+const WINDOWS: usize = 3;
 
 /// How far the client has been told the selected mailbox's changes.
 fn told(session: &Session) -> Option<ModSeq> {
@@ -44,19 +46,75 @@ fn named(session: &Session, command: &Request) -> Option<RoaringBitmap> {
     is_few.then(|| members.map(|(_, uid)| uid.get()).collect())
 }
 
-/// How many of the first commands one read serves, and their UIDs.
-fn window(session: &Session, commands: &Commands<Request>) -> (usize, RoaringBitmap) {
-    let (mut count, mut all, mut ascends) = (0, RoaringBitmap::new(), true);
-    for (_, command) in commands {
-        let Some(uids) = named(session, command).filter(|uids| uids.is_disjoint(&all)) else {
-            break;
-        };
-        // The store sends them in that order, so none has to be held for long.
-        ascends &= uids.is_empty() || uids.min() > all.max();
-        if all.len() + uids.len() > if ascends { ASCENDING } else { MESSAGES } {
-            break;
+/// Consecutive commands that one read serves.
+struct Window {
+    /// Those of them that have not run yet.
+    left: usize,
+    /// `Gone` for a command that reads by itself.
+    read: MaybeDone<RemoteHandle<ReadAhead>>,
+    early: Option<OwnedSemaphorePermit>,
+}
+
+/// The windows of the next commands. The store reads the later ones while the first is sent.
+#[derive(Default)]
+struct Windows {
+    all: VecDeque<Window>,
+    /// What the client had been told when the first began.
+    read_at: Option<ModSeq>,
+}
+
+impl Windows {
+    /// Starts the reads that are due.
+    fn plan(&mut self, session: &mut Session, commands: &Commands<Request>, want: Want) {
+        if !want.stale && self.read_at != told(session) {
+            self.all.clear();
+            self.read_at = told(session);
         }
-        all |= uids;
+        let mut planned: usize = self.all.iter().map(|window| window.left).sum();
+        while self.all.len() < WINDOWS && planned < commands.len() {
+            let Ok(mailbox) = session.mailbox() else {
+                return;
+            };
+            let early = ReadAhead::early(&mailbox);
+            if early.is_none() && !self.all.is_empty() {
+                return;
+            }
+            let (count, uids) = window(session, commands.range(planned..));
+            let read = match count > 1 {
+                true => MaybeDone::Future(ReadAhead::start(mailbox, uids, want)),
+                false => MaybeDone::Gone,
+            };
+            let left = count.max(1);
+            self.all.push_back(Window { left, read, early });
+            planned += left;
+        }
+    }
+
+    /// The messages of the next command, if they were read ahead.
+    async fn next(&mut self, uids: Option<RoaringBitmap>) -> Option<Messages> {
+        let window = self.all.front_mut()?;
+        (window.left, window.early) = (window.left - 1, None);
+        if matches!(window.read, MaybeDone::Future(_)) {
+            (&mut window.read).await;
+        }
+        let read = Pin::new(&mut window.read).output_mut();
+        let messages = read.zip(uids).and_then(|(read, uids)| read.messages(&uids));
+        self.all.pop_front_if(|window| window.left == 0);
+        messages
+    }
+}
+
+/// How many of the first commands one read serves, and their UIDs.
+fn window<'a>(
+    session: &Session,
+    commands: impl Iterator<Item = &'a (Tag, Request)>,
+) -> (usize, RoaringBitmap) {
+    let (mut count, mut all) = (0, RoaringBitmap::new());
+    for (_, command) in commands {
+        match named(session, command) {
+            Some(uids) if all.len() + uids.len() <= MESSAGES => all |= uids,
+            _ => break,
+        }
         count += 1;
     }
     (count, all)
@@ -71,46 +129,26 @@ pub(super) async fn fetch(
         Some((_, Request::Fetch(_, fetch))) => command::fetch::want(&fetch.items),
         _ => None,
     };
-    // `left` commands are still served by `ahead`, which was read at `read_at`.
-    let (mut ahead, mut left, mut read_at) = (ReadAhead::default(), 0_usize, None);
-    while !commands.is_empty() && ahead.pausing_for(session.next_turn()).await? {
-        if let Some(want) = want
-            && (left == 0 || ahead.is_used_up() || (!want.stale && read_at != told(session)))
-        {
-            let (count, uids) = window(session, &commands);
-            (ahead, left, read_at) = (ReadAhead::default(), count, told(session));
-            if let Some(mailbox) = session.mailbox().ok().filter(|_| count > 1) {
-                ahead = Box::pin(ReadAhead::begin(mailbox, uids, want)).await;
-            }
+    let mut windows = Windows::default();
+    while !commands.is_empty() && session.next_turn().await? {
+        if let Some(want) = want {
+            windows.plan(session, &commands, want);
         }
-        left = left.saturating_sub(1);
         let Some((tag, request)) = commands.pop_front() else {
             break;
         };
-        let messages = match named(session, &request) {
-            Some(uids) => ahead.take(&uids).await,
-            None => None,
-        };
-        let answering = pin!(answer(session, tag, request, messages));
-        ahead.pausing_for(answering).await?;
+        let messages = windows.next(named(session, &request)).await;
+        match request {
+            Request::Fetch(numbering, fetch) if messages.is_some() => {
+                let outcome = command::fetch::run(session, numbering, fetch, messages).await;
+                session
+                    .finish(&tag, "FETCH", outcome, Expunges::Tell)
+                    .await?;
+            }
+            request => session.alone(tag, request.into()).await?,
+        }
     }
     Ok(())
-}
-
-/// Runs one FETCH, with its messages if they were read ahead.
-async fn answer(
-    session: &mut Session,
-    tag: Tag,
-    request: Request,
-    messages: Option<Messages>,
-) -> Result<(), Closed> {
-    match request {
-        Request::Fetch(numbering, fetch) if messages.is_some() => {
-            let outcome = command::fetch::run(session, numbering, fetch, messages).await;
-            session.finish(&tag, "FETCH", outcome, Expunges::Tell).await
-        }
-        request => session.alone(tag, request.into()).await,
-    }
 }
 
 /// The name of the mailbox that a STATUS command asks about.

@@ -243,7 +243,7 @@ async fn random_pipelines_equal_single_commands() {
 }
 
 #[tokio::test]
-async fn fetches_of_more_than_a_session_holds_share_reads_in_any_order() {
+async fn fetches_share_several_reads_in_any_order() {
     const MESSAGES: usize = 120;
     let store = risen().await;
     let mut client = Client::log_in(serve(&store, ByteSize::mib(1)).await.1).await;
