@@ -50,18 +50,15 @@ pub(super) fn unfolded(text: &str) -> impl Iterator<Item = (usize, Cow<'_, str>)
     })
 }
 
-fn is_quoted_printable(line: &str) -> bool {
-    property(line).is_some_and(|property| property.is_quoted_printable())
-}
-
-impl Property {
-    pub(super) fn is_quoted_printable(&self) -> bool {
-        self.has_parameter("ENCODING", "QUOTED-PRINTABLE")
-            || self
-                .parameters
-                .iter()
-                .any(|parameter| parameter.name == "QUOTED-PRINTABLE")
-    }
+pub(super) fn is_quoted_printable(line: &str) -> bool {
+    const NAME: &str = "QUOTED-PRINTABLE";
+    // Spares most lines the parser.
+    let mut parts = line.as_bytes().windows(NAME.len());
+    parts.any(|part| part.eq_ignore_ascii_case(NAME.as_bytes()))
+        && property(line).is_some_and(|property| {
+            property.has_parameter("ENCODING", NAME)
+                || property.parameters.iter().any(|it| it.name == NAME)
+        })
 }
 
 pub(super) fn property(line: &str) -> Option<Property> {

@@ -2,6 +2,7 @@
 
 use std::fmt::{Display, Formatter, Result};
 
+use super::line::is_quoted_printable;
 use super::{Component, Parameter, Property};
 
 /// Octets in a line, without CRLF (RFC 5545 section 3.1).
@@ -32,9 +33,12 @@ impl Display for Property {
             push_parameter(&mut line, parameter);
         }
         line.push(':');
+        line.retain(is_written);
+        // The reader sees the parameters without the characters that were left out.
+        let is_encoded = is_quoted_printable(&line);
         line.push_str(&self.value.replace('\n', "\\n"));
-        line.retain(|character| character == '\t' || !character.is_ascii_control());
-        if self.is_quoted_printable() {
+        line.retain(is_written);
+        if is_encoded {
             // A line that ends in "=" would be read as a soft line break.
             return write!(
                 out,
@@ -50,6 +54,10 @@ impl Display for Property {
         }
         write!(out, "{rest}\r\n")
     }
+}
+
+fn is_written(character: char) -> bool {
+    character == '\t' || !character.is_ascii_control()
 }
 
 /// Wider than the grammar, as some exports have names such as `X-messaging/aim_All`.

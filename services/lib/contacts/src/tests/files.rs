@@ -103,6 +103,19 @@ fn a_contact_that_is_too_large_loses_only_its_photo() {
 }
 
 #[test]
+fn a_damaged_encoding_takes_no_later_line_with_it() {
+    for encoding in [
+        "EN[CODING=QUOTED-PRINTABLE",
+        "ENCODING=QUOTED\u{1}-PRINTABLE",
+    ] {
+        let file = text("3.0", &format!("FN:Kim\nNOTE;{encoding}:a=\nTEL:1"));
+        let card = read_file(file.as_bytes()).unwrap().remove(0).1.unwrap();
+        let again = Card::parse(card.to_string().as_bytes()).unwrap();
+        assert_has(&again, &["NOTE:a", "TEL:1"]);
+    }
+}
+
+#[test]
 fn a_note_keeps_a_line_without_indentation() {
     let file = text("3.0", "FN:A") + &text("3.0", "FN:B\nNOTE:one\ntwo, three\nTEL:1");
     let card = read_file(file.as_bytes()).unwrap().remove(1).1.unwrap();
