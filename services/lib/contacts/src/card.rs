@@ -70,7 +70,9 @@ impl Card {
     /// Adds the required properties that are missing. The same content gets the same UID.
     pub(crate) fn completed(component: Component) -> Self {
         let mut card = Self::new(component);
-        if card.uid.is_empty() {
+        // Control characters are not written.
+        let is_blank = |it: char| it.is_ascii_control() || it.is_whitespace();
+        if card.uid.chars().all(is_blank) {
             card.uid = derive_uid(&card.component);
             card.component.set(Property::from_text("UID", &card.uid));
         }

@@ -116,6 +116,17 @@ fn a_damaged_encoding_takes_no_later_line_with_it() {
 }
 
 #[test]
+fn a_uid_of_control_characters_counts_as_missing() {
+    let read = |lines| {
+        let file = text("3.0", lines);
+        read_file(file.as_bytes()).unwrap().remove(0).1.unwrap()
+    };
+    let written = read("UID:\u{f} \u{1}\nFN:Kim").to_string();
+    let again = Card::parse(written.as_bytes()).unwrap();
+    assert_eq!(again.uid(), read("FN:Kim").uid());
+}
+
+#[test]
 fn a_note_keeps_a_line_without_indentation() {
     let file = text("3.0", "FN:A") + &text("3.0", "FN:B\nNOTE:one\ntwo, three\nTEL:1");
     let card = read_file(file.as_bytes()).unwrap().remove(1).1.unwrap();
