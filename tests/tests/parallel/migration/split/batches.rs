@@ -113,11 +113,10 @@ impl Scene {
             ensure!(before == self.both.postfix.log(), "Postfix is still busy");
             Ok(())
         };
-        let is_still = async || twice().await.ok();
-        match until("the queues are still", seconds(180), is_still).await {
-            Ok(()) => Ok(()),
-            Err(_) => twice().await,
-        }
+        let mut cause = String::new();
+        let is_still = async || twice().await.map_err(|it| cause = format!("{it:#}")).ok();
+        let still = until("the queues are still", seconds(180), is_still).await;
+        still.with_context(|| format!("{cause}\n{}", self.both.postfix.log()))
     }
 
     /// Like the manual, it flushes Postfix's queue again while other mail stays: a reload ends a flush.
