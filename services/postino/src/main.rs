@@ -1,5 +1,6 @@
 //! The one binary: every role, the all-in-one, and the commands of the operator. Wiring only.
 
+mod allocator;
 mod cli;
 mod config;
 mod demo;
@@ -17,17 +18,9 @@ use postino_admin::{self as admin, output};
 
 use crate::cli::{Cli, Command, ConfigAction};
 
-// Also of RocksDB: it takes the place of malloc. Half the memory of the others that were tried, for
-// four hundredths more of processor time (decisions/allocator.md).
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 /// Exit codes: 0 done, 1 refused; 2, for what is not understood, is clap's.
 fn main() -> ExitCode {
-    // With huge pages, each thread's arena takes 4 MiB even when idle (decisions/allocator.md).
-    // If a sandbox refuses the call, the process only uses more memory.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    allocator::tune();
     // sendmail's flags predate the conventions that clap follows.
     let line: Vec<_> = std::env::args_os().collect();
     if let Some(code) = postino_sendmail::run_if_named(&line) {
