@@ -214,3 +214,9 @@ class HooksAndJobs(unittest.TestCase):
         self.assertGreaterEqual(len(hooks), 4)
         for hook in hooks:
             self.assertIn(hook["spec"].get("activeDeadlineSeconds"), range(900, 3601), hook["metadata"]["name"])
+
+    def test_the_pod_of_an_earlier_attempt_is_gone_once_helm_has_deleted_it(self):
+        pods = [one for one in chart.rendered({"probe": {"test": True}}) if one["kind"] == "Pod"]
+        self.assertGreaterEqual(len(pods), 4)
+        for pod in pods:
+            self.assertEqual(pod["spec"].get("terminationGracePeriodSeconds"), 0, pod["metadata"]["name"])

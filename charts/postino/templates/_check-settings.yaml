@@ -32,7 +32,7 @@ metadata:
   {{- include "postino.hookMetadata" (list . $name "check-settings" (dict
         "helm.sh/hook" $events "helm.sh/hook-weight" "-1" "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed")) | nindent 2 }}
 spec:
-  {{ include "postino.hookDeadline" $ }}
+  {{- include "postino.hookPodLimits" $ | nindent 2 }}
   restartPolicy: Never
   serviceAccountName: {{ $account }}
   {{- $pod := include "postino.commandPod" . | fromYaml }}

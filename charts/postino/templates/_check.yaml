@@ -14,7 +14,7 @@ kind: Pod
 metadata:
   {{- include "postino.hookMetadata" (list . (printf "%s-check" $full) "check" (include "postino.testHook" . | fromYaml)) | nindent 2 }}
 spec:
-  {{ include "postino.hookDeadline" $ }}
+  {{- include "postino.hookPodLimits" $ | nindent 2 }}
   {{- include "postino.command" (dict "at" . "name" "check" "restart" "Never" "env" (dict
         "STORES" (include "postino.storeEndpoints" . | fromJsonArray | join " ")
         "GREETS" (join " " $greets))) | nindent 2 }}

@@ -135,6 +135,15 @@ volumes:
 activeDeadlineSeconds: 1800
 {{- end -}}
 
+{{/*
+The limits of a hook that is a pod. Without --wait, Helm 4 deletes the pod of an earlier attempt and creates the next at
+once. That fails if the first is still terminating, as one with a missing image would be.
+*/}}
+{{- define "postino.hookPodLimits" -}}
+{{ include "postino.hookDeadline" . }}
+terminationGracePeriodSeconds: 0
+{{- end -}}
+
 {{/* A script in files/, with member.sh in place of the line that sources it: (list $ "guard.sh") */}}
 {{- define "postino.script" -}}
 {{- $files := (index . 0).Files -}}

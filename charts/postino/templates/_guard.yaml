@@ -22,7 +22,7 @@ metadata:
         "helm.sh/hook" (print "pre-" $event)
         "helm.sh/hook-output-log-policy" (ternary "hook-failed,hook-succeeded" "hook-failed" (eq $event "rollback")))) | nindent 2 }}
 spec:
-  {{ include "postino.hookDeadline" $ }}
+  {{- include "postino.hookPodLimits" $ | nindent 2 }}
   {{- include "postino.command" (dict "at" $ "name" "guard" "restart" "Never" "inline" true "env" (dict
         "STORES" (include "postino.storeEndpoints" $ | fromJsonArray | join " ")
         "REPAIR" (add1 $.Release.Revision)

@@ -21,7 +21,7 @@ kind: Pod
 metadata:
   {{- include "postino.hookMetadata" (list . (printf "%s-probe" $full) "probe" (include "postino.testHook" . | fromYaml)) | nindent 2 }}
 spec:
-  {{ include "postino.hookDeadline" $ }}
+  {{- include "postino.hookPodLimits" $ | nindent 2 }}
   {{- include "postino.command" $command | nindent 2 }}
 {{- end }}
 {{- if .Values.probe.periodic }}

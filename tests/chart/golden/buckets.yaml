@@ -4111,6 +4111,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
@@ -4196,6 +4197,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -4342,6 +4344,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-postino
   automountServiceAccountToken: false

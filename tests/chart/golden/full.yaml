@@ -7504,6 +7504,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: postman
   automountServiceAccountToken: false
@@ -7599,6 +7600,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -7781,6 +7783,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: postman
   automountServiceAccountToken: false

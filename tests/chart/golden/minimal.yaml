@@ -3805,6 +3805,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-postino
   automountServiceAccountToken: false
@@ -3890,6 +3891,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -4036,6 +4038,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-postino
   automountServiceAccountToken: false

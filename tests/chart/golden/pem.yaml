@@ -3763,6 +3763,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-mta
   automountServiceAccountToken: false
@@ -3848,6 +3849,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -3994,6 +3996,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: mail-mta
   automountServiceAccountToken: false

@@ -2387,6 +2387,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -2461,6 +2462,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
@@ -2599,6 +2601,7 @@ metadata:
     openshift.io/required-scc: restricted-v2
 spec:
   activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
   restartPolicy: Never
   serviceAccountName: default
   automountServiceAccountToken: false
