@@ -83,11 +83,20 @@ class Release:
         self.cluster.kubectl("delete", "pod", "--now", "-l", self.own)
         self.delete_volumes()
 
+    def erase(self) -> None:
+        self.remove()
+        self.cluster.kubectl("delete", "job,pod,pvc,secret,configmap", "-l", self.own)
+
 
 @contextlib.contextmanager
 def beside(cluster: Kubernetes, name: str) -> Iterator[Release]:
     """After a failure the release stays, for the report."""
     release = Release(cluster, name)
     yield release
-    release.remove()
-    release.cluster.kubectl("delete", "job,pod,pvc,secret,configmap", "-l", release.own)
+    release.erase()
+
+
+def erase_releases(cluster: Kubernetes) -> None:
+    """Removes those of a failed part. Later parts would wait for their Services."""
+    for name in cluster.helm("list", "--short").split():
+        Release(cluster, name).erase()

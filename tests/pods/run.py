@@ -31,6 +31,7 @@ import snapshots
 import trial
 import tutorial
 from cluster import Cluster
+from release import erase_releases
 from shell import run, say, uninterrupted, until
 from story import Story
 
@@ -443,6 +444,7 @@ def main():
                 for part in [part for part in ALONE if not wanted.only or part.__name__ in wanted.only]:
                     if cluster.nodes:
                         story.run(part, cluster)
+                        erase_releases(cluster)
                     else:
                         say(f"!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: {part.__name__}")
                 if parts := [part for part in STORY if not wanted.only or part.__name__ in wanted.only]:
