@@ -7,7 +7,7 @@ use tikv_jemalloc_ctl::{Access as _, AsName as _, background_thread, max_backgro
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// The milliseconds within which a freed page is returned.
-const DECAY_MS: isize = 250;
+const DECAY_MS: isize = 1_000;
 /// jemalloc's own default. Any other value comes from the operator's `MALLOC_CONF`, and is kept.
 const STOCK_DECAY_MS: isize = 10_000;
 
