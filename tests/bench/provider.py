@@ -11,12 +11,14 @@ The other parts use only the large cluster:
   rollout   an access process with the clients in IDLE stops, and they log in at another
   limits    the time until a quota warning arrives, and until a domain's storage limit defers mail
   failover  the time until mail is accepted after kill -9 of shard 0's leader
+  import    time and memory of importing the accounts again with --mirror, which must change nothing
   repair    time and memory of cluster verify, replacing a store, a backup and a restore
 """
 
 import argparse
 import contextlib
 import dataclasses
+import json
 import resource
 import shutil
 import signal
@@ -34,7 +36,7 @@ from lab import TOP, Lab
 from provider_load import LOGINS_PER_SECOND, IdleClients, Load, Samples, together
 from provider_site import ACCOUNTS_PER_DOMAIN, CONSOLES, TIMEOUT_SECONDS, Provider, account
 
-PARTS = ("rest", "load", "rollout", "limits", "failover", "repair")
+PARTS = ("rest", "load", "rollout", "limits", "failover", "import", "repair")
 # Some domains must have no console.
 FEWEST_DOMAINS = 5 * CONSOLES
 
@@ -68,8 +70,10 @@ class Benchmark:
         self.check(name, large / small, most, f"{large:.3g} to {small:.3g} {unit}")
 
     def check_memory(self, name: str) -> None:
+        """The manual runs commands in a store's pod, so they count towards its limit."""
         peaks = self.peaks.take()
-        fullest = max(peaks[role] * 2**20 / pod.limit for role, pod in self.pods.items())
+        used = peaks + Counter(store=peaks["command"])
+        fullest = max(used[role] * 2**20 / pod.limit for role, pod in self.pods.items())
         detail = ", ".join(f"{role} {mib}" for role, mib in sorted(peaks.items()))
         self.check(f"{name}: memory to limit", fullest, 1, f"MiB: {detail}")
 
@@ -97,6 +101,7 @@ class Benchmark:
     def measure(self, provider: Provider, name: str) -> tuple[Figures, Load, IdleClients | None]:
         built = provider.built()
         self.check(f"{name}: minutes to build", sum(built["seconds"].values()) / 60, 30)
+        self.check_memory(f"{name}, building")
         figures = Figures(built["seconds"]["accounts"] * 1000 / provider.domains / ACCOUNTS_PER_DOMAIN)
         tokens = built["operator"], built["customers"][: self.options.consoles]
         load = Load(provider.site, provider.console, provider.domains, *tokens, self.options.seconds)
@@ -143,6 +148,12 @@ class Benchmark:
             self.check("seconds to a storage limit", operations.storage_limit(provider), 60)
         if "failover" in self.parts:
             self.check("seconds to accept mail after a failover", operations.failover(provider), 5)
+        if "import" in self.parts:
+            self.peaks.take()
+            with self.timed("a second import"):
+                report = provider.import_accounts("--mirror", "--json")
+            changed = provider.domains * ACCOUNTS_PER_DOMAIN - json.loads(report)["unchanged"]
+            self.check("a second import: changed accounts", changed, 0)
         if "repair" in self.parts:
             with self.timed("cluster verify"):
                 provider.postino("cluster", "verify")

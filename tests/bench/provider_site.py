@@ -132,18 +132,19 @@ class Provider:
         tokens = [self.postino("admin", "token", account(n, 0), "bench").strip() for n in range(CONSOLES)]
         return {"seconds": seconds, "operator": operator, "customers": tokens}
 
-    def load_file(self, name: str, lines: Iterable[str], *command: str) -> None:
+    def load_file(self, name: str, lines: Iterable[str], *command: str) -> str:
         path = self.lab.write(name, "".join(lines))
-        self.postino(*command, path)
+        report = self.postino(*command, path)
         path.unlink()
+        return report
 
     def add_domains(self) -> None:
         names = json.dumps([domain(n) for n in range(self.domains)])
         self.load_file("domains.toml", [f"domains = {names}\n"], "apply")
 
-    def import_accounts(self) -> None:
+    def import_accounts(self, *flags: str) -> str:
         lines = (f"{account(d, n)}:{HASH}\n" for d in range(self.domains) for n in range(ACCOUNTS_PER_DOMAIN))
-        self.load_file("passwd", lines, "account", "import")
+        return self.load_file("passwd", lines, "account", "import", *flags)
 
     def add_aliases(self) -> None:
         entries = (

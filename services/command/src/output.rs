@@ -1,7 +1,7 @@
 //! What commands print: tables for people, JSON for programs.
 
 use std::fmt::Display;
-use std::io::{ErrorKind, Write};
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use comfy_table::{Table, presets};
@@ -27,7 +27,23 @@ fn code_if_cut() -> i32 {
 /// Prints a line to standard output. Ends the process if that cannot be: quietly where whoever read it
 /// has enough, as `head` has.
 pub fn line(text: &dyn Display) {
-    match writeln!(std::io::stdout(), "{text}") {
+    exit_unless_written(writeln!(std::io::stdout(), "{text}"));
+}
+
+/// Prints a result as JSON, without a copy of it in memory. Keys are printed in the order in which it gives them.
+#[doc(hidden)]
+pub fn streamed<T: Serialize>(result: &T) {
+    let write = || {
+        let mut out = BufWriter::new(io::stdout().lock());
+        serde_json::to_writer_pretty(&mut out, result)?;
+        writeln!(out)?;
+        out.flush()
+    };
+    exit_unless_written(write());
+}
+
+fn exit_unless_written(written: io::Result<()>) {
+    match written {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(code_if_cut()),
         Err(error) => {

@@ -58,9 +58,10 @@ pub(super) fn plan(
             });
             continue;
         }
+        // `conflict` has checked the protection only of the inventory's aliases, which were read later.
         let alias = mirrored
             .and_then(|it| it.all.get(&key))
-            .filter(|it| !it.account);
+            .filter(|it| !it.account && inventory.aliases.contains_key(&key));
         plan.steps.extend(alias.map(|old| Step::removal(line, old)));
         if let Some(GivenPassword::Plain(plain)) = &account.password
             && let Some(warning) = password::weakness(plain, &address)
@@ -185,6 +186,7 @@ mod tests {
     use postino_roster::{AccountOptions, read_accounts};
 
     use super::*;
+    use crate::provision::report::Outcome;
 
     #[test]
     fn a_mirror_names_the_quotas_that_the_file_lacks() {
@@ -210,6 +212,24 @@ mod tests {
             told,
             ["these accounts have no quota in the file, and keep quota 2 GiB: a@example.org"]
         );
+    }
+
+    #[test]
+    fn an_alias_that_has_gone_between_two_reads_is_not_removed() {
+        let text = "a@example.org:{PLAIN}password\n";
+        let file = read_accounts(text.as_bytes(), &AccountOptions::default(), &|_| true).unwrap();
+        let (mut stored, mut report) = (Mappings::default(), Report::new("accounts", true));
+        let alias = stored.all.entry("a@example.org".to_owned()).or_default();
+        alias.managed = true;
+        let plan = plan(
+            file.accounts,
+            &Inventory::with_accounts(&[]),
+            &HashMap::new(),
+            Some(&stored),
+            &mut report,
+        );
+        let outcomes = Vec::from_iter(plan.unwrap().steps.iter().map(|it| it.outcome));
+        assert_eq!(outcomes, [Outcome::Added]);
     }
 
     #[test]

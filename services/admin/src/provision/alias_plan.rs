@@ -387,7 +387,7 @@ impl Planner<'_> {
             targets.join(", ")
         );
         let account = self.inventory.accounts.get(&key(&name));
-        if account.is_some_and(crate::split::waits) {
+        if account.is_some_and(|it| crate::split::waits(it)) {
             subject += ", once the account is switched";
         }
         let outcome = match self.inventory.forwards.get(&key(&name)) {

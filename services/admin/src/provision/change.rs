@@ -222,7 +222,7 @@ impl Step {
 pub(super) async fn carry_out(
     admin: &AdminClient,
     inventory: &Inventory,
-    steps: Vec<Step>,
+    mut steps: Vec<Step>,
     report: &mut Report,
 ) -> Result<(), AdminError> {
     let usual = postino_routing::RoutingConfig::default().alias_targets;
@@ -239,19 +239,17 @@ pub(super) async fn carry_out(
         }
     }
     let dry_run = report.dry_run;
-    let is_due = |step: &Step| !dry_run && step.outcome != Outcome::Unchanged;
-    let (due, others): (Vec<Step>, Vec<Step>) = steps.into_iter().partition(is_due);
-    for step in others {
+    for step in steps.extract_if(.., |step| dry_run || step.outcome == Outcome::Unchanged) {
         report.record(step.line, step.outcome, step.subject);
     }
-    if !due.is_empty() {
+    if !steps.is_empty() {
         let writer = Writer {
             admin,
             params: password::params(admin).await?,
             hashing: Semaphore::new(HASHES_AT_ONCE),
             is_old_release: inventory.is_old_release,
         };
-        writer.all(&due, report).await;
+        writer.all(&steps, report).await;
     }
     Ok(())
 }

@@ -42,12 +42,14 @@ pub(super) async fn passwords(
         let has_login = !old.shared && old.state() == AccountState::Active;
         Some((key, account.password.clone().filter(|_| has_login)?))
     });
-    let existing = Vec::from_iter(existing);
-    let calls = existing
+    let calls = futures::stream::iter(existing)
         .chunks(ACCOUNTS_PER_CALL)
-        .map(|given| compare(admin, given.to_vec()));
-    let results = futures::stream::iter(calls).buffer_unordered(CALLS_AT_ONCE);
-    Ok(HashMap::from_iter(results.try_concat().await?))
+        .map(|given| compare(admin, given));
+    let (mut results, mut all) = (calls.buffer_unordered(CALLS_AT_ONCE), HashMap::new());
+    while let Some(compared) = results.try_next().await? {
+        all.extend(compared);
+    }
+    Ok(all)
 }
 
 async fn compare(

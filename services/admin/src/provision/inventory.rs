@@ -21,7 +21,8 @@ pub(super) const HOPS: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     pub(super) domains: HashSet<String>,
-    pub(super) accounts: HashMap<String, AccountEntry>,
+    /// Boxed, since up to half of a map's slots are empty.
+    pub(super) accounts: HashMap<String, Box<AccountEntry>>,
     pub(super) aliases: HashMap<String, Vec<String>>,
     /// The gone targets of the aliases that have any.
     pub(super) gone_targets: HashMap<String, Vec<String>>,
@@ -218,7 +219,7 @@ impl Inventory {
             self.domains.insert(domain.name);
         }
         for entry in found.accounts {
-            self.accounts.insert(key(&entry.address), entry);
+            self.accounts.insert(key(&entry.address), Box::new(entry));
         }
         for AliasEntry {
             address,
@@ -256,7 +257,7 @@ impl Inventory {
     /// A system with the domain `example.org` and these accounts.
     #[cfg(test)]
     pub(super) fn with_accounts(names: &[&str]) -> Self {
-        let account = |name: &&str| (format!("{name}@example.org"), AccountEntry::default());
+        let account = |name: &&str| (format!("{name}@example.org"), Box::default());
         Self {
             domains: HashSet::from(["example.org".to_owned()]),
             accounts: names.iter().map(account).collect(),

@@ -161,14 +161,15 @@ pub(crate) async fn import_accounts(
     let file = read_accounts(target, &bytes, &options, &mut inventory).await?;
     let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
     report.add_notes(&file.notes);
-    let keys: HashSet<String> = file.accounts.iter().map(|it| it.address.folded()).collect();
-    inventory
-        .load_addresses(target, keys.iter().cloned())
-        .await?;
-    let mut mirrored = None;
     if arguments.mirror {
         let checked = postino_roster::check_line_end(&bytes);
         checked.map_err(|problem| mirror::refusal(&arguments.file, &problem))?;
+    }
+    // The command may share a store's memory limit, so each copy of the file is freed after its last use.
+    drop((bytes, file.notes));
+    let keys: HashSet<String> = file.accounts.iter().map(|it| it.address.folded()).collect();
+    let mut mirrored = None;
+    if arguments.mirror {
         if keys.is_empty() && report.skipped.is_empty() {
             return Err(mirror::empty(&arguments.file, None));
         }
@@ -180,13 +181,16 @@ pub(crate) async fn import_accounts(
             all_accounts: true,
             pages: pages_for(keys.len()),
         };
-        let stored = Mappings::load(admin, &domains, extent)
+        let mut stored = Mappings::load(admin, &domains, extent)
             .await
             .map_err(mirror::failed)?;
         existing::name_missing(&keys, &stored, &mut report);
+        // Accounts are compared through the inventory.
+        stored.all.retain(|_, it| !it.account);
         mirror::name_other_domains(admin, &domains, &mut report).await?;
         mirrored = Some(stored);
     }
+    inventory.load_addresses(target, keys).await?;
     let passwords = match existing::passwords(admin, &file.accounts, &inventory).await {
         Err(error) if !arguments.mirror => {
             if !error.is_unknown_method() {

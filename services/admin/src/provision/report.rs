@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use postino_roster::Notes;
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
+use serde_json::json;
 
 use crate::{AdminError, output};
 
@@ -126,17 +127,6 @@ impl Report {
         }
     }
 
-    /// Items or notes as JSON, with each line's number in its own file.
-    fn located(&self, list: &impl Serialize) -> Value {
-        let mut list = json!(list);
-        for one in list.as_array_mut().into_iter().flatten() {
-            if let (Some(file), line) = self.locate(one["line"].as_u64().unwrap_or(0)) {
-                (one["file"], one["line"]) = (json!(file), json!(line));
-            }
-        }
-        list
-    }
-
     fn count(&self, outcome: Outcome) -> usize {
         self.items
             .iter()
@@ -178,34 +168,21 @@ impl Report {
         summary
     }
 
+    fn has_failed(&self) -> bool {
+        !self.skipped.is_empty() || self.unfinished > 0
+    }
+
+    fn next(&self) -> Option<&'static str> {
+        (self.unfinished > 0).then_some(REPEAT)
+    }
+
     /// Prints the report. Fails if anything was left behind.
     pub(super) fn print(mut self, json: bool) -> Result<(), AdminError> {
         self.items.sort_by_key(|item| item.line);
         self.skipped.sort_by_key(|note| note.line);
         self.warnings.sort_by_key(|note| note.line);
-        let has_failed = !self.skipped.is_empty() || self.unfinished > 0;
-        let next = (self.unfinished > 0).then_some(REPEAT);
-        if has_failed {
+        if self.has_failed() {
             output::bad_news();
-        }
-        let mut result = json!({
-            "dry_run": self.dry_run,
-            "added": self.count(Outcome::Added),
-            "changed": self.count(Outcome::Changed),
-            "unchanged": self.count(Outcome::Unchanged),
-            "unfinished": self.unfinished,
-            "removed": self.count(Outcome::Removed),
-            "items": self.located(&self.items),
-            "skipped": self.located(&self.skipped),
-            "warnings": self.located(&self.warnings),
-        });
-        let password_file = self.password_file.as_ref().map(|it| it.to_string_lossy());
-        if let Some(file) = &password_file {
-            result["password_file"] = json!(file);
-        }
-        if has_failed {
-            result["error"] = json!(self.summary());
-            result["next"] = json!(next);
         }
         for item in self.items.iter().filter(|_| !json) {
             let subject = output::harmless(&item.subject);
@@ -225,19 +202,65 @@ impl Report {
                 ));
             }
         }
-        output::done(json, &self.summary(), &result);
-        if let Some(file) = password_file.filter(|_| !json) {
+        match json {
+            true => output::streamed(&self),
+            false => output::line(&self.summary()),
+        }
+        if let Some(file) = self.password_file.as_ref().filter(|_| !json) {
+            let file = file.display();
             output::line(&format_args!(
                 "the generated passwords are in {file}; hand them out, then delete the file"
             ));
         }
-        if let Some(next) = next {
+        if let Some(next) = self.next() {
             output::aside(&format_args!("      -> {next}"));
         }
-        match has_failed {
+        match self.has_failed() {
             true => Err(AdminError::Shown),
             false => Ok(()),
         }
+    }
+}
+
+/// The keys are sorted, as in the JSON of all commands.
+impl Serialize for Report {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        map.serialize_entry("added", &self.count(Outcome::Added))?;
+        map.serialize_entry("changed", &self.count(Outcome::Changed))?;
+        map.serialize_entry("dry_run", &self.dry_run)?;
+        if self.has_failed() {
+            map.serialize_entry("error", &self.summary())?;
+        }
+        map.serialize_entry("items", &Located(self, &self.items))?;
+        if self.has_failed() {
+            map.serialize_entry("next", &self.next())?;
+        }
+        if let Some(file) = &self.password_file {
+            map.serialize_entry("password_file", &file.to_string_lossy())?;
+        }
+        map.serialize_entry("removed", &self.count(Outcome::Removed))?;
+        map.serialize_entry("skipped", &Located(self, &self.skipped))?;
+        map.serialize_entry("unchanged", &self.count(Outcome::Unchanged))?;
+        map.serialize_entry("unfinished", &self.unfinished)?;
+        map.serialize_entry("warnings", &Located(self, &self.warnings))?;
+        map.end()
+    }
+}
+
+/// Items or notes, with each line's number in its own file. Only one of them is a JSON value at a time.
+struct Located<'a, T>(&'a Report, &'a [T]);
+
+impl<T: Serialize> Serialize for Located<'_, T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(report, list) = self;
+        serializer.collect_seq(list.iter().map(|one| {
+            let mut one = json!(one);
+            if let (Some(file), line) = report.locate(one["line"].as_u64().unwrap_or(0)) {
+                (one["file"], one["line"]) = (json!(file), json!(line));
+            }
+            one
+        }))
     }
 }
 
@@ -255,5 +278,31 @@ mod tests {
             report.record(1, Outcome::Added, String::new());
             assert_eq!(report.summary(), summary);
         }
+    }
+
+    #[test]
+    fn the_json_has_the_released_keys_in_their_order() {
+        let assert_prints = |report: &Report, expected: &serde_json::Value| {
+            let printed = serde_json::to_string_pretty(report).unwrap();
+            assert_eq!(printed, format!("{expected:#}"));
+        };
+        let mut report = Report::new("entries", false);
+        report.files = vec![("virtual".to_owned(), 0), ("aliases".to_owned(), 10)];
+        report.record(12, Outcome::Added, "alias a@example.org".to_owned());
+        report.warn(0, "in no file");
+        let mut expected = json!({
+            "dry_run": false, "added": 1, "changed": 0, "unchanged": 0, "unfinished": 0, "removed": 0,
+            "items": [{"file": "aliases", "line": 2, "outcome": "added", "subject": "alias a@example.org"}],
+            "skipped": [],
+            "warnings": [{"line": 0, "reason": "in no file"}],
+        });
+        assert_prints(&report, &expected);
+
+        report.skip(3, "no target");
+        report.password_file = Some("new.csv".into());
+        expected["skipped"] = json!([{"file": "virtual", "line": 3, "reason": "no target"}]);
+        expected["password_file"] = json!("new.csv");
+        (expected["error"], expected["next"]) = (json!("added 1 entry, skipped 1"), json!(null));
+        assert_prints(&report, &expected);
     }
 }
