@@ -115,9 +115,10 @@ test_image() {
     [ -z "${CARGO_TARGET_DIR:-}" ] || volumes+=(--volume "$CARGO_TARGET_DIR:$cache/postino-target")
     [ -z "${ROCKSDB_LIB_DIR:-}" ] ||
         volumes+=(--volume "$ROCKSDB_LIB_DIR:$cache/postino-rocksdb/${ROCKSDB_LIB_DIR##*/}:ro")
+    # Some container engines allow a build only this many open files.
     build() {
         buildah build --layers --pull-never --isolation chroot --build-arg BUILD_IMAGE=localhost/base \
-            "${volumes[@]}" -f "$scratch/source/deploy/Dockerfile" "$@" "$scratch/source"
+            --ulimit nofile=1024:1024 "${volumes[@]}" -f "$scratch/source/deploy/Dockerfile" "$@" "$scratch/source"
     }
     mkdir source
     git -C "$top" ls-files -z --cached --others --exclude-standard |

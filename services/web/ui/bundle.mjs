@@ -56,8 +56,13 @@ const oneFirstChunk = (main) => ({
 const plainIcons = {
   name: "plain-icons",
   setup(bundler) {
+    // One at a time: esbuild asks for all icons at once, and a container may allow only 1,024 open files.
+    let last = Promise.resolve();
     bundler.onLoad({ filter: /lucide-preact\Wdist\Wesm\Wicons\W/ }, async ({ path }) => {
-      const { __iconData: data } = await import(pathToFileURL(path));
+      // The index imports them all.
+      if (basename(path) === "index.mjs") return undefined;
+      last = last.then(() => import(pathToFileURL(path)));
+      const { __iconData: data } = await last;
       if (!data) return undefined;
       const shapes = JSON.stringify(data.node.map(([tag, { key: _, ...attributes }]) => [tag, attributes]));
       return {
