@@ -80,7 +80,7 @@ pub fn if_read(text: &dyn Display) {
 pub fn rows<T: Serialize>(json: bool, columns: &[&str], rows: &[T]) {
     let values: Vec<Value> = rows.iter().map(object).collect();
     match json {
-        true => print_json(&Value::Array(values)),
+        true => streamed(&values),
         false => line(&table(columns, &values)),
     }
 }
@@ -178,7 +178,7 @@ fn table(columns: &[&str], rows: &[Value]) -> String {
 /// Prints that something was done: a sentence, or the JSON object.
 pub fn done<T: Serialize>(json: bool, sentence: &str, result: &T) {
     match json {
-        true => print_json(&object(result)),
+        true => streamed(&object(result)),
         false => line(&sentence),
     }
 }
@@ -221,10 +221,6 @@ pub fn time(unix_ms: u64) -> String {
 
 fn object<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).expect("our rows have text keys and plain values")
-}
-
-fn print_json(value: &Value) {
-    line(&format_args!("{value:#}"));
 }
 
 /// A value as one line of text.
