@@ -63,7 +63,6 @@ const plainIcons = {
       if (basename(path) === "index.mjs") return undefined;
       last = last.then(() => import(pathToFileURL(path)));
       const { __iconData: data } = await last;
-      if (!data) return undefined;
       const shapes = JSON.stringify(data.node.map(([tag, { key: _, ...attributes }]) => [tag, attributes]));
       return {
         contents: `import createIcon from "./src/shared/createIcon";
