@@ -12,7 +12,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 deploy/packages.sh lint
-pinned=(ruff==0.17.8 mypy==2.5.0)
+pinned=(ruff==0.17.9 mypy==2.5.0)
 tools=${POSTINO_LINT_TOOLS:-${HOME:-/tmp}/.cache/postino-lint}
 venv=$tools/$(cksum <<<"${pinned[*]} $(python3 --version)" | cut -d ' ' -f 1)
 # The marker is written last, so an interrupted installation is repeated.

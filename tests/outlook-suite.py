@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Imports each PST and MSG file of a directory into `postino dev`, twice, and checks the result.
 
 A PST file is compared with the output of pffexport (Debian's pff-tools): folders, counts, subjects, arrival
@@ -42,7 +42,7 @@ class Mail:
     body: str
     attachments: Counter[str] = field(default_factory=Counter)
 
-    def covers(self, theirs: "Mail") -> bool:
+    def covers(self, theirs: Mail) -> bool:
         """Whether this imported message has everything that pffexport found."""
         return (
             (self.folder, self.subject, self.is_read) == (theirs.folder, theirs.subject, theirs.is_read)
