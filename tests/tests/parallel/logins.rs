@@ -147,9 +147,10 @@ async fn banned(log: &str) -> Result<Vec<String>> {
         package.display()
     );
     let program = format!("{}/usr/bin/fail2ban-regex", package.display());
+    // Debian's fail2ban imports modules that later versions of Python have removed.
     let arguments: [&str; 8] = [
         &modules,
-        "python3",
+        "/usr/bin/python3",
         "-B",
         &program,
         "-o",
