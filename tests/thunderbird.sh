@@ -14,4 +14,4 @@ if [ -z "${POSTINO_BIN:-}" ]; then
     POSTINO_BIN=$CARGO_TARGET_DIR/release/postino
 fi
 # In namespaces of its own, Thunderbird reaches only these servers.
-PYTHONPATH=tests/bench exec unshare --net --mount /usr/bin/python3 -B tests/thunderbird/run.py "$POSTINO_BIN"
+PYTHONPATH=tests/bench exec unshare --net --mount python3 -B tests/thunderbird/run.py "$POSTINO_BIN"

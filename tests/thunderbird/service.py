@@ -26,7 +26,8 @@ class Service:
         lab.start("dns", sys.executable, TOP / "tests/chart/name_server.py")
         ca, ca_key, certificate, key = (lab.directory / name for name in ("ca.pem", "ca.key", "tls.pem", "tls.key"))
         new = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256".split()
-        run(*new, "-subj", "/CN=Test CA", "-keyout", ca_key, "-out", ca)
+        # Python rejects a CA without keyUsage (RFC 5280 section 4.2.1.3).
+        run(*new, "-subj", "/CN=Test CA", "-addext", "keyUsage=critical,keyCertSign", "-keyout", ca_key, "-out", ca)
         new += ["-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=DNS:{',DNS:'.join(NAMES)}"]
         run(*new, "-subj", f"/CN={HOST}", "-CA", ca, "-CAkey", ca_key, "-keyout", key, "-out", certificate)
         self.ca_base64 = "".join(ca.read_text().splitlines()[1:-1])
