@@ -21,6 +21,7 @@
 # conda-forge's SeaweedFS there, and "test" its Jaeger. "test" installs cargo-nextest there if the machine has none,
 # from conda-forge or else from crates.io.
 # It exits with 3 if it cannot install here: without root or sudo, without apt, or "test" and "bench" outside Debian 12.
+# It also exits with 3 if a group of tests needs a newer Python, Node.js or GCC than the one on the PATH.
 set -euo pipefail
 
 only_list=
@@ -122,12 +123,24 @@ case ${1:-} in
     jaeger) wanted=("${build[@]}" chromium python3 python3-venv) unpacked=() ;;
     release) wanted=("${build[@]}" binutils ca-certificates dpkg-dev python3) unpacked=() ;;
     install) wanted=("${build[@]}" binutils buildah debootstrap git iproute2) unpacked=() ;;
-    lint) wanted=(shellcheck python3 python3-venv ca-certificates "${node[@]}") unpacked=() ;;
+    lint) wanted=(shellcheck python3 python3-venv ca-certificates) unpacked=() ;;
     chart) wanted=(python3 python3-venv ca-certificates openssl) unpacked=() ;;
     fuzz) wanted=(g++ jq python3) unpacked=() ;;
     api) wanted=("${build[@]}" git python3) unpacked=() ;;
     *) echo "usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|thunderbird|webmail|pods|jaeger|lint|chart|fuzz|api|release|install" >&2; exit 2 ;;
 esac
+
+# Debian 12's versions are too old for the tests, so the user installs these. Building Postino needs none of them.
+outdated=()
+# require NAME-VERSION COMMAND…: the command prints the version that is on the PATH.
+require() {
+    local found
+    found=$("${@:2}" 2>/dev/null | grep -oE '[0-9][0-9.]*' | head -n 1) || true
+    printf '%s\n' "${1#*-}" "${found:-0}" | sort -CV || outdated+=("$1")
+}
+[[ ! $1 =~ ^(test|bench|browser|thunderbird|pods|jaeger|lint|chart|fuzz|api)$ ]] || require python-3.15 python3 --version
+[[ $1 != lint && $1 != browser ]] || require node-26 node --version
+[[ $1 != test && $1 != bench ]] || require gcc-16 cc -dumpversion
 
 # The tests of these groups know Debian 12's names, paths and versions.
 is_supported=yes
@@ -136,8 +149,6 @@ is_supported=yes
 # Where the group is not supported, only tools that are alike in all distributions count.
 is_installed() {
     if [ -n "$is_supported" ]; then
-        # The tests need Python 3.11.
-        [[ $1 != python3-venv || $distribution == bookworm ]] || python3 -c 'import tomllib' || return
         [ "$(dpkg-query -W -f '${db:Status-Status}' "$1")" = installed ]
         return
     fi
@@ -146,7 +157,7 @@ is_installed() {
         nodejs) command -v node ;;
         xz-utils) command -v xz ;;
         iproute2) command -v ip ;;
-        python3-venv) python3 -c 'import ensurepip, tomllib' ;;
+        python3-venv) python3 -c 'import ensurepip' ;;
         libclang-dev) [ -n "${LIBCLANG_PATH:-}" ] || /sbin/ldconfig -p | grep libclang ;;
         bsdutils) command -v script ;;
         libcurl4) curl --version | grep -w imap ;;
@@ -163,6 +174,7 @@ if [ -n "$only_list" ]; then
     for package in "${unpacked[@]}"; do
         [ -d "$servers/$package" ] || missing+=("$package")
     done
+    missing+=("${outdated[@]}")
     [ ${#missing[@]} -eq 0 ] || printf '%s\n' "${missing[@]}"
     exit 0
 fi
@@ -218,11 +230,20 @@ nextest() {
         --root "$servers/cargo-nextest" "cargo-nextest@$version"
 }
 
+# The last step of an installation. It exits with 3 if a tool is too old.
+finish() {
+    [ "$group" != test ] || nextest
+    [ ${#outdated[@]} -gt 0 ] || return 0
+    echo "These versions, or later ones, must be first on the PATH; Debian 12's are too old: ${outdated[*]}" >&2
+    exit 3
+}
+
+group=$1
 as_root=()
 [ "$(id -u)" -eq 0 ] || as_root=(sudo)
 if [ ${#missing[@]} -eq 0 ]; then
     unpack
-    [ "$1" != test ] || nextest
+    finish
     exit 0
 fi
 obstacle=
@@ -233,7 +254,7 @@ elif [ "$(id -u)" -ne 0 ] && ! { command -v sudo >/dev/null && sudo true; }; the
 fi
 if [ -n "$obstacle" ]; then
     echo "$obstacle: ${missing[*]}" >&2
-    [ "$1" != test ] || nextest
+    finish
     exit 3
 fi
 
@@ -263,4 +284,4 @@ echo "installing: ${missing[*]}"
 "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
     apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 unpack
-[ "$1" != test ] || nextest
+finish

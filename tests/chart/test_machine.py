@@ -38,3 +38,30 @@ class Machine(unittest.TestCase):
         missing = run("deploy/packages.sh --missing test", **other).stdout.split()
         self.assertIn("postfix", missing)
         self.assertNotIn("python3", missing)
+
+    def with_versions(self, python, node, gcc):
+        """The variables of a machine that has every Debian package, and these versions."""
+        home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (home / "os-release").write_text("VERSION_CODENAME=bookworm\n")
+        outputs = {"python3": f"Python {python}", "node": f"v{node}", "cc": gcc, "dpkg-query": "installed"}
+        for program, output in (outputs | {"apt-get": ""}).items():
+            script(home / program, f"#!/bin/sh\necho {output}\n")
+        return {"POSTINO_OS_RELEASE": f"{home}/os-release", "PATH": f"{home}:{os.environ['PATH']}"}
+
+    def test_old_tools_stop_the_tests_but_not_the_build(self):
+        old = self.with_versions("3.9.2", "18.20.4", "12")
+        both = "python-3.15 node-26"
+        for group, wanted in [("lint", both), ("browser", both), ("chart", "python-3.15")]:
+            self.assertEqual(run(f"deploy/packages.sh --missing {group}", **old).stdout.split(), wanted.split())
+            refused = run(f"deploy/packages.sh {group}", **old)
+            self.assertEqual(refused.returncode, 3)
+            self.assertIn(f"too old: {wanted}\n", refused.stderr)
+        self.assertIn("python-3.15\ngcc-16\n", run("deploy/packages.sh --missing test", **old).stdout)
+        for group in ["build", "compile", "release", "install"]:
+            self.assertEqual(run(f"deploy/packages.sh {group}", **old).returncode, 0)
+
+    def test_the_required_versions_and_later_ones_are_accepted(self):
+        for versions in [("3.15.0", "26.0.0", "16"), ("3.20.1", "30.1.0", "17.1.0")]:
+            recent = self.with_versions(*versions)
+            self.assertEqual(run("deploy/packages.sh lint", **recent).returncode, 0)
+            self.assertNotIn("gcc-16", run("deploy/packages.sh --missing test", **recent).stdout)
