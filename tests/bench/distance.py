@@ -19,7 +19,7 @@ class Distance:
 
     def __init__(self, lab: Lab, round_trip_ms: float) -> None:
         program = lab.directory / "distance"
-        run("cc", "-O1", "-pthread", "-o", program, Path(__file__).with_suffix(".c"))
+        run("cc", "-std=c23", "-O1", "-pthread", "-o", program, Path(__file__).with_suffix(".c"))
         pid = lab.start("distance", program, str(PORT), str(round(round_trip_ms * 1000 / 2)))
         self.proxy = Process("proxy", "proxy", pid, {})
         until("the proxy listens", lambda: listens(PORT))

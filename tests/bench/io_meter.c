@@ -6,7 +6,6 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +23,8 @@ static struct meter {
 
 static ssize_t (*next_pread)(int, void *, size_t, off64_t);
 /* What this thread's compaction job has read so far, and from which file last. */
-static __thread int64_t job_bytes;
-static __thread int job_file;
+static thread_local int64_t job_bytes;
+static thread_local int job_file;
 
 __attribute__((constructor)) static void map_meter(void) {
     next_pread = dlsym(RTLD_NEXT, "pread64");

@@ -64,7 +64,7 @@ class Lab(contextlib.ExitStack):
     def library(self, name: str) -> Path:
         """Compiles tests/bench/NAME.c, for LD_PRELOAD."""
         library = self.directory / f"{name}.so"
-        run("cc", "-O1", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c"))
+        run("cc", "-std=c23", "-O1", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c"))
         return library
 
     def start(self, name: str, *command: str | Path) -> int:

@@ -1,4 +1,4 @@
-/* Makes a small store act old and large. Build it with `cc -shared -fPIC`, and preload it.
+/* Makes a small store act old and large. Build it with `cc -std=c23 -shared -fPIC`, and preload it.
  *
  * $KNOBS names a file with `struct knobs`. Overwrite it in place to change them while the process runs.
  * A file counts as old if its owner may execute it.
@@ -7,7 +7,6 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,7 +93,7 @@ static bool is_old(int file) {
 
 /* Sleeps in short pauses, so that a new rate applies at once. */
 static void pace(size_t bytes) {
-    static __thread double owed;
+    static thread_local double owed;
     owed += bytes;
     for (int64_t rate; (rate = knobs->read_rate) && owed * PAUSES_PER_SECOND >= rate;) {
         usleep(1000000 / PAUSES_PER_SECOND);

@@ -13,7 +13,8 @@ class SlowSync:
         self.counter, library = lab.write(f"{name}.syncs", "\0" * 8), lab.directory / f"{name}-sync.so"
         self.counter.chmod(0o666)
         definitions = [f"-DDELAY_US={delay_us}", f'-DCOUNTER="{self.counter}"']
-        run("cc", "-O1", "-shared", "-fPIC", *definitions, "-o", library, Path(__file__).with_suffix(".c"))
+        source = Path(__file__).with_suffix(".c")
+        run("cc", "-std=c23", "-O1", "-shared", "-fPIC", *definitions, "-o", library, source)
         self.variable = f"LD_PRELOAD={library}"
 
     def count(self) -> int:

@@ -61,10 +61,11 @@ const EARLY: &str = "early_clock.so";
 
 /// Compiles a library for `LD_PRELOAD` into a directory, as NAME.so.
 pub(super) fn compile(directory: &Path, name: &str, text: &str) -> Result<PathBuf> {
+    crate::needs::require("gcc-16")?;
     let [source, library] = ["c", "so"].map(|end| directory.join(format!("{name}.{end}")));
     fs::write(&source, text)?;
     let mut compile = Command::new("cc");
-    compile.args(["-O1", "-shared", "-fPIC", "-o"]);
+    compile.args(["-std=c23", "-O1", "-shared", "-fPIC", "-o"]);
     let compiled = compile.arg(&library).arg(&source).output()?;
     let said = String::from_utf8_lossy(&compiled.stderr);
     ensure!(compiled.status.success(), "cc: {said}");
