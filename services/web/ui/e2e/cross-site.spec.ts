@@ -37,8 +37,11 @@ async function postForm(page: Page, url: string, body: object): Promise<number> 
   return (await answered).status();
 }
 
+/** The options of `fetch` that Playwright can pass to a page. */
+type TextRequest = Pick<RequestInit, "method" | "mode"> & { headers?: Record<string, string>; body?: string };
+
 /** The status as the page sees it: 0 for an opaque or failed response. */
-function fetchStatus(page: Page, url: string, init: RequestInit = {}): Promise<number> {
+function fetchStatus(page: Page, url: string, init: TextRequest = {}): Promise<number> {
   return page.evaluate(
     async (given) => (await fetch(given.url, { ...given.init, credentials: "include" }).catch(Response.error)).status,
     { url, init },
@@ -84,7 +87,7 @@ for (const [kind, host] of Object.entries({ "another port": "127.0.0.1", "anothe
       "/api/admin/domains": { name: domain },
       "/api/session": bob,
     };
-    const asJson = (body: object): RequestInit => ({
+    const asJson = (body: object): TextRequest => ({
       method: "POST",
       headers: { "Content-Type": "application/json" },
       body: JSON.stringify(body),

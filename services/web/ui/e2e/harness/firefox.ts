@@ -24,7 +24,7 @@ export class Firefox {
     private readonly child: Child,
     private readonly socket: Socket,
   ) {
-    socket.on("data", (data) => {
+    socket.on("data", (data: Buffer) => {
       this.received = Buffer.concat([this.received, data]);
     });
   }

@@ -27,7 +27,7 @@ export const own = messages("apiKeys", {
 async function cancelScheduled(address: string, id: string): Promise<void> {
   const route = url(["accounts", address, "scheduled-by-key", id]);
   let total = 0;
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const { cancelled, remaining } = await request<Schemas["CancelledMessages"]>("DELETE", route);
     total += cancelled;
     isDone = remaining === 0;

@@ -1,5 +1,5 @@
-// The only file that knows @event-calendar/core. Its published code is compiled against Svelte's internals and fails
-// with later versions, so package.json pins `svelte` to the lowest version that the library names.
+// The only file that knows @event-calendar/core. Its published code is compiled against Svelte's internals, which can
+// change in any release. So package.json pins `svelte`, and an update needs a run of e2e/calendar.spec.ts.
 import {
   type Calendar,
   createCalendar,

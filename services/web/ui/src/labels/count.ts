@@ -15,7 +15,7 @@ export async function countUnread(
   find: (keywords: string[]) => Promise<string[][]>,
 ): Promise<Map<string, Unread>> {
   const counts = new Map<string, Unread>();
-  for (const left = [...keywords]; left.length > 0; ) {
+  for (const left = [...keywords]; left.length > 0;) {
     const asked = left.splice(0, LABELS_PER_QUERY);
     const found = await find(asked);
     const isPartial = found.length >= PAGE;

@@ -141,7 +141,7 @@ export function destroy(emails: Filed[], mailboxId: string): Promise<void> {
 export async function* pages(filter: Filter, extra: string[], limit: number): AsyncGenerator<Filed[]> {
   await afterChanges();
   // An anchor, unlike a position, is not shifted by new mail.
-  for (let from: object = {}; ; ) {
+  for (let from: object = {}; ;) {
     const [{ ids }, { list }] = await batch<[QueryResponse, GetResponse<Filed>]>(
       ["Email/query", { filter, sort: NEWEST_FIRST, limit, ...from }],
       ["Email/get", { "#ids": ref(0, "Email/query", "/ids"), properties: [...FILED, ...extra] }],

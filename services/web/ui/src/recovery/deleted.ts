@@ -47,7 +47,7 @@ export async function find(search: Search, wanted: number, cursor: string | null
   // Null asks for the largest page.
   const limit = words.length === 0 && Number.isFinite(wanted) ? wanted : null;
   const list: Deleted[] = [];
-  for (let next = cursor; ; ) {
+  for (let next = cursor; ;) {
     const page = await call<Page>("DeletedEmail/list", { deletedSince: search.deletedSince, cursor: next, limit });
     list.push(...page.list.filter((email) => matches(email, words)));
     next = page.next;
