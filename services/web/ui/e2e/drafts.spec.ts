@@ -59,10 +59,7 @@ test("keys after r are text, and Reply reopens the draft", async ({ page, server
   await logIn(page, alice);
   await row(page, "Question").click();
   await expect(page.getByRole("article")).toContainText("Well?");
-  let resume = (): void => undefined;
-  const held = new Promise<void>((resolve) => {
-    resume = resolve;
-  });
+  const { promise: held, resolve: resume } = Promise.withResolvers<void>();
   await page.route("/jmap/api", (route) => held.then(() => route.fallback()));
   await page.keyboard.type("rsee #1\nyes");
   resume();

@@ -25,8 +25,7 @@ const WINDOWS_1252 = new TextDecoder("windows-1252");
 /** Undefined if the name is no number of a character. */
 function numeric(name: string): string | undefined {
   const number = /^#(?:\d+|x[\da-f]+)$/i.test(name) ? Number(`0${name.slice(1)}`) : Number.POSITIVE_INFINITY;
-  // Without `stream`, Node.js 20, which runs the tests, decodes ISO-8859-1.
-  if (number < 256) return WINDOWS_1252.decode(Uint8Array.of(number), { stream: true });
+  if (number < 256) return WINDOWS_1252.decode(Uint8Array.of(number));
   return number > 0x10ffff || (number >= 0xd800 && number < 0xe000) ? undefined : String.fromCodePoint(number);
 }
 
