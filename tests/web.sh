@@ -7,7 +7,7 @@
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
 #        web.sh --install        only installs what the tests need
-# The Python clients are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web), and Node.js if the machine's is too old.
+# The Python clients are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
@@ -26,13 +26,14 @@ if [ "${1:-}" != --install ] && [ ! -x "$POSTINO_BIN" ]; then
 fi
 
 # A test peer under the GPL, like swaks. It is not part of any build.
-jmapc=jmapc==0.4.0
+# Release 0.4.0 does not install on Python 3.15.
+jmapc=jmapc==0.3.0
 # Decrypts push messages.
-ece=http-ece==1.2.1
-resend=resend==2.61.3
-anymail=(django-anymail==15.3 django==5.2.20 svix==2.9.1)
-scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.4 httpx2==2.18.2)
-dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.10.3 vobject==0.9.13)
+ece=http-ece==1.2.3
+resend=resend==2.64.0
+anymail=(django-anymail==15.3 django==6.1.4 svix==2.12.0)
+scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.7 httpx2==2.19.0)
+dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.10.3 vobject==0.9.15)
 # python_with VARIABLE PACKAGE…: exports the path of a Python that has these packages.
 python_with() {
     local venv
@@ -54,12 +55,6 @@ export POSTINO_BIN
 
 cd services/web/ui
 "$top/tests/npm.sh" . api-types
-# Playwright needs Node.js 20, and Debian 12 has 18. This release of Playwright's Python package includes 20.
-# Debian's npm runs only on Debian's Node.js, so this comes after it.
-if [ "$(node -p 'parseInt(process.versions.node)')" -lt 20 ]; then
-    python_with driver playwright==1.48.0
-    PATH=$("${driver:?}" -c 'import playwright; print(playwright.__path__[0])')/driver:$PATH
-fi
 [ "${1:-}" != --install ] || exit 0
 PATH=$PWD/node_modules/.bin:$PATH
 [ "${1:-}" != --types ] || POSTINO_WRITE_TYPES=1 exec playwright test api-types

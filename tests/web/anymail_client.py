@@ -23,7 +23,7 @@ def set_up(**anymail: str) -> None:
     settings.configure(
         ALLOWED_HOSTS=["testserver"],
         ANYMAIL={name: os.environ[name] for name in ("RESEND_API_URL", "RESEND_API_KEY")} | anymail,
-        EMAIL_BACKEND="anymail.backends.resend.EmailBackend",
+        MAILERS={"default": {"BACKEND": "anymail.backends.resend.EmailBackend"}},
         ROOT_URLCONF="anymail.urls",
     )
     django.setup()
