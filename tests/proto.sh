@@ -11,7 +11,7 @@ case $#:${1:-} in
 esac
 cd "$(dirname "$0")/.."
 
-version=1.75.0
+version=1.76.0
 tool=${POSTINO_LINT_TOOLS:-${HOME:-/tmp}/.cache/postino-lint}/buf-$version
 # The marker is written last, so an interrupted installation is repeated.
 if [ ! -e "$tool/installed" ]; then
