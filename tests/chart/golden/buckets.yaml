@@ -20,6 +20,7 @@ spec:
       app.kubernetes.io/instance: mail
       app.kubernetes.io/name: postino
   policyTypes: [Ingress, Egress]
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -94,6 +95,7 @@ spec:
             app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -156,6 +158,7 @@ spec:
     - ports:
       - port: 443
         protocol: TCP
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -243,6 +246,7 @@ spec:
             app.kubernetes.io/component: access
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -305,6 +309,7 @@ spec:
     - ports:
       - port: 443
         protocol: TCP
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -377,6 +382,7 @@ spec:
             app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -469,6 +475,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -561,6 +568,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -732,6 +740,7 @@ spec:
     - ports:
       - port: 9000
         protocol: TCP
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -755,6 +764,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: store
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -780,6 +790,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: routing
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -805,6 +816,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: queue
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -830,6 +842,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: ingress
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -855,6 +868,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: access
+
 ---
 # Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
@@ -872,6 +886,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: postino-0.6.0
 automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
@@ -891,6 +906,7 @@ metadata:
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/backup
 automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1007,6 +1023,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1094,6 +1111,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1185,6 +1203,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1283,6 +1302,7 @@ data:
   
     [tls]
     names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1385,6 +1405,7 @@ data:
   
     [tls]
     names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1704,6 +1725,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1954,6 +1976,7 @@ data:
         esac
     done
     exit $failed
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1980,6 +2003,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -2005,6 +2029,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2029,6 +2054,7 @@ spec:
     app.kubernetes.io/component: routing
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2059,6 +2085,7 @@ spec:
     - name: imaps
       port: 993
       targetPort: imaps
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2089,6 +2116,7 @@ spec:
     - name: pop3s
       port: 995
       targetPort: pop3s
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2116,6 +2144,7 @@ spec:
     - name: smtp
       port: 25
       targetPort: smtp
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2146,6 +2175,7 @@ spec:
     - name: submissions
       port: 465
       targetPort: submissions
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2296,6 +2326,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-routing
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2446,6 +2477,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-queue
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2591,6 +2623,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-ingress
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2737,6 +2770,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-access
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -3133,6 +3167,7 @@ spec:
         resources:
           requests:
             storage: 20Gi
+
 ---
 # Source: postino/templates/objects.yaml
 # _cluster-init.yaml
@@ -3248,6 +3283,7 @@ spec:
             - key: key
               path: key
             secretName: keys
+
 ---
 # Source: postino/templates/objects.yaml
 # _backup.yaml
@@ -3372,6 +3408,7 @@ spec:
                 - key: key
                   path: key
                 secretName: keys
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3401,6 +3438,7 @@ spec:
     # With the same key, pods that have the old certificate of the authority and pods that have the new one
     # trust each other.
     rotationPolicy: Never
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3433,6 +3471,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3465,6 +3504,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3497,6 +3537,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3529,6 +3570,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3561,6 +3603,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3593,6 +3636,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3612,6 +3656,7 @@ metadata:
     helm.sh/chart: postino-0.6.0
 spec:
   selfSigned: {}
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -4066,6 +4111,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -4173,6 +4219,7 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -4321,6 +4368,7 @@ spec:
         - {name: settings, mountPath: /settings, readOnly: true}
   volumes:
     - {name: settings, configMap: {name: mail-postino-check-settings}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -4506,3 +4554,4 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+

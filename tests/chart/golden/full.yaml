@@ -20,6 +20,7 @@ spec:
       app.kubernetes.io/instance: mail
       app.kubernetes.io/name: postino
   policyTypes: [Ingress, Egress]
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -178,6 +179,7 @@ spec:
           cidr: ::/0
           except:
           - fd00::/8
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -237,6 +239,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -330,6 +333,7 @@ spec:
             app.kubernetes.io/component: access
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -389,6 +393,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -522,6 +527,7 @@ spec:
     - ports:
       - port: 8443
         protocol: TCP
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -632,6 +638,7 @@ spec:
           cidr: ::/0
           except:
           - fd00::/8
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -742,6 +749,7 @@ spec:
           cidr: ::/0
           except:
           - fd00::/8
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -924,6 +932,7 @@ spec:
             app.kubernetes.io/component: jaeger
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -1018,6 +1027,7 @@ spec:
           cidr: ::/0
           except:
           - fd00::/8
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -1051,6 +1061,7 @@ spec:
       ports:
       - port: 6379
         protocol: TCP
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -1083,6 +1094,7 @@ spec:
               app.kubernetes.io/name: postino
       ports:
         - {protocol: TCP, port: 4317}
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -1106,6 +1118,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: store
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -1131,6 +1144,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: routing
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -1156,6 +1170,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: queue
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -1181,6 +1196,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: ingress
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -1206,6 +1222,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: access
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -1229,6 +1246,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: rspamd
+
 ---
 # Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
@@ -1248,6 +1266,7 @@ metadata:
   annotations:
     example.org/role: mail
 automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1391,6 +1410,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1524,6 +1544,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1658,6 +1679,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1800,6 +1822,7 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1965,6 +1988,7 @@ data:
     pop3_hostname = "mail.example.org"
     proxies = ["10.244.0.0/16"]
     submission_hostname = "mail.example.org"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -2490,6 +2514,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -2740,6 +2765,7 @@ data:
         esac
     done
     exit $failed
+
 ---
 # Source: postino/templates/objects.yaml
 # _monitoring.yaml
@@ -3156,6 +3182,7 @@ data:
             {"refId": "B", "legendFormat": "oldest", "expr": "time() - max(postino_store_archive_oldest_timestamp_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0)"}]}
       ]
     }
+
 ---
 # Source: postino/templates/objects.yaml
 # _jaeger.yaml
@@ -3202,6 +3229,7 @@ data:
     exporters:
       jaeger_storage_exporter:
         trace_storage: memory
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -3224,6 +3252,7 @@ data:
   dkim_signing.conf: enabled = false;
   greylist.conf: enabled = false;
   worker-normal.inc: count = 2;
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -3263,6 +3292,7 @@ data:
   redis.conf: |
     servers = "mail-postino-valkey.post.svc.cluster.example:6379";
     .load(key="password", priority=10) "$LOCAL_CONFDIR/secret/password"
+
 ---
 # Source: postino/templates/objects.yaml
 # _extra.yaml
@@ -3300,6 +3330,7 @@ spec:
   resources:
     requests:
       storage: 2Ti
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -3325,6 +3356,7 @@ spec:
   resources:
     requests:
       storage: 2Gi
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -3351,6 +3383,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -3376,6 +3409,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -3400,6 +3434,7 @@ spec:
     app.kubernetes.io/component: routing
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -3424,6 +3459,7 @@ spec:
     app.kubernetes.io/component: ingress
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3452,6 +3488,7 @@ spec:
     - name: account
       port: 443
       targetPort: account
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3484,6 +3521,7 @@ spec:
     - name: imaps
       port: 993
       targetPort: imaps
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3512,6 +3550,7 @@ spec:
     - name: managesieve
       port: 4190
       targetPort: managesieve
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3543,6 +3582,7 @@ spec:
     - name: pop3s
       port: 995
       targetPort: pop3s
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3576,6 +3616,7 @@ spec:
     - name: smtp
       port: 25
       targetPort: smtp
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3607,6 +3648,7 @@ spec:
     - name: submissions
       port: 465
       targetPort: submissions
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -3634,6 +3676,7 @@ spec:
     - name: web
       port: 80
       targetPort: web
+
 ---
 # Source: postino/templates/objects.yaml
 # _web.yaml
@@ -3661,6 +3704,7 @@ spec:
     - name: console
       port: 80
       targetPort: console
+
 ---
 # Source: postino/templates/objects.yaml
 # _jaeger.yaml
@@ -3685,6 +3729,7 @@ spec:
   ports:
     - {name: otlp, port: 4317, targetPort: otlp}
     - {name: ui, port: 16686, targetPort: ui}
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -3709,6 +3754,7 @@ spec:
   ports:
     - {name: scanner, port: 11333, targetPort: scanner}
     - {name: controller, port: 11334, targetPort: controller}
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -3732,6 +3778,7 @@ spec:
     app.kubernetes.io/component: valkey
   ports:
     - {name: valkey, port: 6379, targetPort: valkey}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -3891,6 +3938,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-routing
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -4050,6 +4098,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-queue
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -4229,6 +4278,7 @@ spec:
         - emptyDir:
             sizeLimit: 1Gi
           name: scratch
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -4403,6 +4453,7 @@ spec:
             defaultMode: 0440
             items:
               - {key: "password", path: password}
+
 ---
 # Source: postino/templates/objects.yaml
 # _jaeger.yaml
@@ -4487,6 +4538,7 @@ spec:
         - name: config
           configMap:
             name: mail-postino-jaeger
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -4620,6 +4672,7 @@ spec:
           emptyDir: {sizeLimit: 1Gi}
         - name: tmp
           emptyDir: {sizeLimit: 1Gi}
+
 ---
 # Source: postino/templates/objects.yaml
 # _rspamd.yaml
@@ -4713,6 +4766,7 @@ spec:
         - name: data
           persistentVolumeClaim:
             claimName: "mail-postino-valkey"
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -5111,6 +5165,7 @@ spec:
         requests:
           storage: 500Gi
       storageClassName: fast
+
 ---
 # Source: postino/templates/objects.yaml
 # _cluster-init.yaml
@@ -5217,6 +5272,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-admin
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _backup.yaml
@@ -5286,6 +5342,7 @@ spec:
         - name: backups
           persistentVolumeClaim:
             claimName: mail-postino-backup
+
 ---
 # Source: postino/templates/objects.yaml
 # _backup.yaml
@@ -5410,6 +5467,7 @@ spec:
             - name: backups
               persistentVolumeClaim:
                 claimName: mail-postino-backup
+
 ---
 # Source: postino/templates/objects.yaml
 # _web.yaml
@@ -5471,6 +5529,7 @@ spec:
       http:
         paths:
           - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tls.yaml
@@ -5511,6 +5570,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5543,6 +5603,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5575,6 +5636,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5607,6 +5669,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5639,6 +5702,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5671,6 +5735,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -5703,6 +5768,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _monitoring.yaml
@@ -5735,6 +5801,7 @@ spec:
       # What legends call it: its address says little.
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+
 ---
 # Source: postino/templates/objects.yaml
 # _monitoring.yaml
@@ -6418,6 +6485,7 @@ spec:
             summary: 'ACME orders keep failing'
             description: 'The certificate is not renewed. The access logs give the reason.'
             runbook_url: 'deploy/runbooks/PostinoAcmeOrdersFail.md'
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -6458,6 +6526,7 @@ spec:
         serverAddress: http://prometheus-operated.monitoring:9090
         query: sum({__name__=~"postino_grpc_requests_in_flight", namespace="post", pod=~"mail-postino-routing-.+"})
         threshold: "200"
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -6498,6 +6567,7 @@ spec:
         serverAddress: http://prometheus-operated.monitoring:9090
         query: sum({__name__=~"postino_queue_waiting_letters", namespace="post", pod=~"mail-postino-queue-.+"})
         threshold: "5000"
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -6544,6 +6614,7 @@ spec:
         start: 0 8 * * 1
         timezone: Europe/Vienna
       type: cron
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -6584,6 +6655,7 @@ spec:
         serverAddress: http://prometheus-operated.monitoring:9090
         query: sum({__name__=~"postino_access_imap_sessions|postino_access_pop3_sessions", namespace="post", pod=~"mail-postino-access-.+"})
         threshold: "5000"
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6608,6 +6680,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-account, port: 443}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6632,6 +6705,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-imap, port: 143}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6656,6 +6730,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-imap, port: 993}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6680,6 +6755,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-managesieve, port: 4190}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6704,6 +6780,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-pop3, port: 110}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6728,6 +6805,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-pop3, port: 995}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6752,6 +6830,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-smtp, port: 25}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -6776,6 +6855,7 @@ spec:
   rules:
     - backendRefs:
         - {name: mail-postino-submission, port: 587}
+
 ---
 # Source: postino/templates/objects.yaml
 # _gateway.yaml
@@ -7458,6 +7538,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -7481,6 +7562,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 data:
   mail-postino-store-b2789903ed: "5"
+
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -7575,6 +7657,7 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -7759,6 +7842,7 @@ spec:
         - {name: settings, mountPath: /settings, readOnly: true}
   volumes:
     - {name: settings, configMap: {name: mail-postino-check-settings}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -7954,3 +8038,4 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+

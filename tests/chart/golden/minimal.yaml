@@ -20,6 +20,7 @@ spec:
       app.kubernetes.io/instance: mail
       app.kubernetes.io/name: postino
   policyTypes: [Ingress, Egress]
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -94,6 +95,7 @@ spec:
             app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -181,6 +183,7 @@ spec:
             app.kubernetes.io/component: access
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -240,6 +243,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -312,6 +316,7 @@ spec:
             app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -404,6 +409,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -496,6 +502,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -659,6 +666,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -682,6 +690,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: store
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -707,6 +716,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: routing
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -732,6 +742,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: queue
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -757,6 +768,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: ingress
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -782,6 +794,7 @@ spec:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: access
+
 ---
 # Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
@@ -799,6 +812,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: postino-0.6.0
 automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -901,6 +915,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -988,6 +1003,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1079,6 +1095,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1177,6 +1194,7 @@ data:
   
     [tls]
     names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1279,6 +1297,7 @@ data:
   
     [tls]
     names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1582,6 +1601,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1832,6 +1852,7 @@ data:
         esac
     done
     exit $failed
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1858,6 +1879,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1883,6 +1905,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1907,6 +1930,7 @@ spec:
     app.kubernetes.io/component: routing
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1937,6 +1961,7 @@ spec:
     - name: imaps
       port: 993
       targetPort: imaps
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1967,6 +1992,7 @@ spec:
     - name: pop3s
       port: 995
       targetPort: pop3s
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1994,6 +2020,7 @@ spec:
     - name: smtp
       port: 25
       targetPort: smtp
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2024,6 +2051,7 @@ spec:
     - name: submissions
       port: 465
       targetPort: submissions
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2174,6 +2202,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-routing
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2324,6 +2353,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-queue
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2469,6 +2499,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-ingress
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2615,6 +2646,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-access
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -2984,6 +3016,7 @@ spec:
         resources:
           requests:
             storage: 20Gi
+
 ---
 # Source: postino/templates/objects.yaml
 # _cluster-init.yaml
@@ -3080,6 +3113,7 @@ spec:
           secret:
             secretName: mail-postino-grpc-admin
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3109,6 +3143,7 @@ spec:
     # With the same key, pods that have the old certificate of the authority and pods that have the new one
     # trust each other.
     rotationPolicy: Never
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3141,6 +3176,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3173,6 +3209,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3205,6 +3242,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3237,6 +3275,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3269,6 +3308,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3301,6 +3341,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3320,6 +3361,7 @@ metadata:
     helm.sh/chart: postino-0.6.0
 spec:
   selfSigned: {}
+
 ---
 # Source: postino/templates/objects.yaml
 # _grpc.yaml
@@ -3760,6 +3802,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -3867,6 +3910,7 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -4015,6 +4059,7 @@ spec:
         - {name: settings, mountPath: /settings, readOnly: true}
   volumes:
     - {name: settings, configMap: {name: mail-postino-check-settings}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -4200,3 +4245,4 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+

@@ -20,6 +20,7 @@ spec:
       app.kubernetes.io/instance: mail
       app.kubernetes.io/name: mta
   policyTypes: [Ingress, Egress]
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -90,6 +91,7 @@ spec:
       - namespaceSelector:
           matchLabels:
             kubernetes.io/metadata.name: tracing
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -131,6 +133,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -200,6 +203,7 @@ spec:
             app.kubernetes.io/component: access
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -241,6 +245,7 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -309,6 +314,7 @@ spec:
       - namespaceSelector:
           matchLabels:
             kubernetes.io/metadata.name: tracing
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -397,6 +403,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -485,6 +492,7 @@ spec:
           cidr: 0.0.0.0/0
       - ipBlock:
           cidr: ::/0
+
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -649,6 +657,7 @@ spec:
       - namespaceSelector:
           matchLabels:
             kubernetes.io/metadata.name: tracing
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -672,6 +681,7 @@ spec:
       app.kubernetes.io/name: mta
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: store
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -697,6 +707,7 @@ spec:
       app.kubernetes.io/name: mta
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: routing
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -722,6 +733,7 @@ spec:
       app.kubernetes.io/name: mta
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: queue
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -747,6 +759,7 @@ spec:
       app.kubernetes.io/name: mta
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: ingress
+
 ---
 # Source: postino/templates/objects.yaml
 # _pdb.yaml
@@ -772,6 +785,7 @@ spec:
       app.kubernetes.io/name: mta
       app.kubernetes.io/instance: mail
       app.kubernetes.io/component: access
+
 ---
 # Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
@@ -789,6 +803,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: postino-0.6.0
 automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _tls.yaml
@@ -815,6 +830,7 @@ stringData:
     -----BEGIN PRIVATE KEY-----
     bm90IG9uZQ==
     -----END PRIVATE KEY-----
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -918,6 +934,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1006,6 +1023,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1098,6 +1116,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1198,6 +1217,7 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1302,6 +1322,7 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1612,6 +1633,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1862,6 +1884,7 @@ data:
         esac
     done
     exit $failed
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1888,6 +1911,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1913,6 +1937,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1937,6 +1962,7 @@ spec:
     app.kubernetes.io/component: routing
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1967,6 +1993,7 @@ spec:
     - name: imaps
       port: 993
       targetPort: imaps
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1994,6 +2021,7 @@ spec:
     - name: pop3s
       port: 995
       targetPort: pop3s
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2022,6 +2050,7 @@ spec:
       port: 25
       targetPort: smtp
       nodePort: 30025
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -2054,6 +2083,7 @@ spec:
       port: 465
       targetPort: submissions
       nodePort: 30465
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2204,6 +2234,7 @@ spec:
           secret:
             secretName: mail-grpc-routing
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2353,6 +2384,7 @@ spec:
           secret:
             secretName: mail-grpc-queue
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2506,6 +2538,7 @@ spec:
           secret:
             secretName: mail-mta-tls
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2660,6 +2693,7 @@ spec:
           secret:
             secretName: mail-mta-tls
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2706,6 +2740,7 @@ spec:
       stabilizationWindowSeconds: 600
       policies:
         - {type: Pods, value: 1, periodSeconds: 60}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -3075,6 +3110,7 @@ spec:
         resources:
           requests:
             storage: 20Gi
+
 ---
 # Source: postino/templates/objects.yaml
 # _cluster-init.yaml
@@ -3177,6 +3213,7 @@ spec:
         - name: backups
           persistentVolumeClaim:
             claimName: old-backups
+
 ---
 # Source: postino/templates/objects.yaml
 # _backup.yaml
@@ -3718,6 +3755,7 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -3825,6 +3863,7 @@ spec:
       secret:
         secretName: mail-grpc-admin
         defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -3973,6 +4012,7 @@ spec:
         - {name: settings, mountPath: /settings, readOnly: true}
   volumes:
     - {name: settings, configMap: {name: mail-mta-check-settings}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -4158,3 +4198,4 @@ spec:
       secret:
         secretName: mail-grpc-admin
         defaultMode: 0440
+

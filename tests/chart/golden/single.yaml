@@ -94,6 +94,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -175,6 +176,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -260,6 +262,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -353,6 +356,7 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -451,6 +455,7 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -727,6 +732,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -977,6 +983,7 @@ data:
         esac
     done
     exit $failed
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1003,6 +1010,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -1028,6 +1036,7 @@ spec:
     app.kubernetes.io/component: store
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1052,6 +1061,7 @@ spec:
     app.kubernetes.io/component: routing
   ports:
     - {name: grpc, port: 2090, targetPort: grpc}
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1078,6 +1088,7 @@ spec:
     - name: account
       port: 8443
       targetPort: account
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1107,6 +1118,7 @@ spec:
     - name: imaps
       port: 993
       targetPort: imaps
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1133,6 +1145,7 @@ spec:
     - name: smtp
       port: 25
       targetPort: smtp
+
 ---
 # Source: postino/templates/objects.yaml
 # _services.yaml
@@ -1159,6 +1172,7 @@ spec:
     - name: submissions
       port: 465
       targetPort: submissions
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1299,6 +1313,7 @@ spec:
         - name: data
           emptyDir:
             sizeLimit: 16Mi
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1439,6 +1454,7 @@ spec:
         - name: data
           emptyDir:
             sizeLimit: 16Mi
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1581,6 +1597,7 @@ spec:
           secret:
             secretName: mail-certificate
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -1725,6 +1742,7 @@ spec:
           secret:
             secretName: mail-certificate
             defaultMode: 0440
+
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -2342,6 +2360,7 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -2438,6 +2457,7 @@ spec:
     - name: tmp
       emptyDir:
         sizeLimit: 64Mi
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -2578,6 +2598,7 @@ spec:
         - {name: settings, mountPath: /settings, readOnly: true}
   volumes:
     - {name: settings, configMap: {name: mail-check-settings}}
+
 ---
 # Source: postino/templates/objects.yaml
 # _guard.yaml
@@ -2752,3 +2773,4 @@ spec:
     - name: tmp
       emptyDir:
         sizeLimit: 64Mi
+
