@@ -36,13 +36,13 @@ messages=${1:-4000} accounts=${2:-100}
 if [[ ${1:-} =~ ^(imap|spam)$ ]]; then deploy/packages.sh bench; else deploy/packages.sh test; fi
 [ "${1:-}" != web ] || deploy/packages.sh webmail
 [[ ! ${1:-} =~ ^(neighbours|provider|providers|year)$ ]] || tests/chart.sh --install
-[ "${1:-}" != spam ] || /usr/bin/python3 -B tests/bench/corpus.py
+[ "${1:-}" != spam ] || python3 -B tests/bench/corpus.py
 if [ "${1:-}" = dav ]; then
     # The current release, not Debian's.
-    radicale=3.9.4
+    radicale=3.9.5
     venv=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/radicale-$radicale
     export RADICALE=$venv/bin/radicale
-    [ -x "$RADICALE" ] || { /usr/bin/python3 -m venv --clear "$venv" && "$venv/bin/pip" install -q "radicale==$radicale"; }
+    [ -x "$RADICALE" ] || { python3 -m venv --clear "$venv" && "$venv/bin/pip" install -q "radicale==$radicale"; }
 fi
 # BIN: a directory with both programs, already built.
 if [ -z "${BIN:-}" ]; then
@@ -55,7 +55,7 @@ deploy/refuse-quick.sh "$bin/postino"
 # The chart's tests have the reader of its settings, and the verdict on scaling.
 export PYTHONPATH=$PWD/tests/chart
 if [[ ${1:-} =~ ^(office|year|neighbours|provider|providers|worlds|archive|rules|mail|cluster|tracing|scale|directory|groups|send|encryption|bucket|imap|pop3|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
-    # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
+    # Namespaces of its own: the peers need port 53 and /etc/resolv.conf. Debian's Python has dkim, yaml and selenium.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
 [ "${1:-}" != import ] || exec unshare --net --mount /usr/bin/python3 -B tests/bench/imports.py "$bin" "${@:2}"

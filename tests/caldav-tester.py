@@ -2,7 +2,7 @@
 """Runs caldav-server-tester against Postino and Radicale. Fails if Radicale supports a feature better.
 
 usage: caldav-tester.py BINARY
-Run it in a virtual environment with: pip install caldav-server-tester==1.7.0 caldav==3.7.0 radicale==3.9.4
+Run it in a virtual environment with: pip install caldav-server-tester==1.7.0 caldav==3.7.0 radicale==3.9.5
 """
 
 import ast

@@ -13,13 +13,14 @@ folder=$(realpath -m -- "$2")
 cd "$(dirname "$0")/.."
 
 tools=${POSTINO_PLOT_TOOLS:-${HOME:-/tmp}/.cache/postino-plot}
-version=matplotlib==3.11.2
+pinned=matplotlib==3.11.2
+version="$pinned $(python3 --version)"
 if [ "$(cat "$tools/version" 2>/dev/null)" != "$version" ]; then
     echo "installing $version"
     mkdir -p "$(dirname "$tools")"
     scratch=$(mktemp -d "$tools.partial.XXXXXX")
     python3 -m venv "$scratch"
-    "$scratch/bin/pip" install -q --disable-pip-version-check "$version"
+    "$scratch/bin/pip" install -q --disable-pip-version-check "$pinned"
     echo "$version" >"$scratch/version"
     rm -rf "$tools"
     # In one step, so that what is there is whole.
