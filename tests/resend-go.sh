@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Sends through Resend's Go SDK to `postino dev`: large attachments, batches and a schedule. Not part of CI.
-# usage: resend-go.sh      (needs Go 1.23 or later; the binary is $POSTINO_BIN, or it is built)
+# usage: resend-go.sh      (needs Go 1.27 or later; the binary is $POSTINO_BIN, or it is built)
 set -euo pipefail
 [ $# -eq 0 ] || { echo "usage: resend-go.sh" >&2; exit 2; }
 cd "$(dirname "$0")/.."
-command -v go >/dev/null || { echo "resend-go needs Go 1.23 or later" >&2; exit 1; }
+command -v go >/dev/null || { echo "resend-go needs Go 1.27 or later" >&2; exit 1; }
 POSTINO_BIN=${POSTINO_BIN:-$(deploy/build.sh)}
 
 dir=$(mktemp -d)
@@ -19,7 +19,8 @@ trap 'exit 130' INT TERM
 
 cp tests/resend-go/main.go "$dir"
 go -C "$dir" mod init postino-resend-go
-go -C "$dir" get github.com/resend/resend-go/v3@v3.1.1
+go -C "$dir" mod edit -go=1.27
+go -C "$dir" get github.com/resend/resend-go/v3@v3.6.0
 go -C "$dir" build -buildvcs=false -o client
 
 flags=()
