@@ -138,7 +138,7 @@ require() {
     found=$("${@:2}" 2>/dev/null | grep -oE '[0-9][0-9.]*' | head -n 1) || true
     printf '%s\n' "${1#*-}" "${found:-0}" | sort -CV || outdated+=("$1")
 }
-[[ ! $1 =~ ^(test|bench|browser|thunderbird|pods|jaeger|lint|chart|fuzz|api)$ ]] || require python-3.15 python3 --version
+[[ ! $1 =~ ^(test|bench|browser|thunderbird|pods|jaeger|lint|chart|fuzz|api)$ ]] || require python-3.14 python3 --version
 [[ $1 != lint && $1 != browser ]] || require node-26 node --version
 [[ $1 != test && $1 != bench ]] || require gcc-16 cc -dumpversion
 

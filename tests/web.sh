@@ -26,8 +26,8 @@ if [ "${1:-}" != --install ] && [ ! -x "$POSTINO_BIN" ]; then
 fi
 
 # A test peer under the GPL, like swaks. It is not part of any build.
-# Release 0.4.0 does not install on Python 3.15.
-jmapc=jmapc==0.3.0
+# It does not install on Python 3.15, so .python-version has 3.14.
+jmapc=jmapc==0.4.0
 # Decrypts push messages.
 ece=http-ece==1.2.3
 resend=resend==2.64.0

@@ -50,18 +50,18 @@ class Machine(unittest.TestCase):
 
     def test_old_tools_stop_the_tests_but_not_the_build(self):
         old = self.with_versions("3.9.2", "18.20.4", "12")
-        both = "python-3.15 node-26"
-        for group, wanted in [("lint", both), ("browser", both), ("chart", "python-3.15")]:
+        both = "python-3.14 node-26"
+        for group, wanted in [("lint", both), ("browser", both), ("chart", "python-3.14")]:
             self.assertEqual(run(f"deploy/packages.sh --missing {group}", **old).stdout.split(), wanted.split())
             refused = run(f"deploy/packages.sh {group}", **old)
             self.assertEqual(refused.returncode, 3)
             self.assertIn(f"too old: {wanted}\n", refused.stderr)
-        self.assertIn("python-3.15\ngcc-16\n", run("deploy/packages.sh --missing test", **old).stdout)
+        self.assertIn("python-3.14\ngcc-16\n", run("deploy/packages.sh --missing test", **old).stdout)
         for group in ["build", "compile", "release", "install"]:
             self.assertEqual(run(f"deploy/packages.sh {group}", **old).returncode, 0)
 
     def test_the_required_versions_and_later_ones_are_accepted(self):
-        for versions in [("3.15.0", "26.0.0", "16"), ("3.20.1", "30.1.0", "17.1.0")]:
+        for versions in [("3.14.0", "26.0.0", "16"), ("3.20.1", "30.1.0", "17.1.0")]:
             recent = self.with_versions(*versions)
             self.assertEqual(run("deploy/packages.sh lint", **recent).returncode, 0)
             self.assertNotIn("gcc-16", run("deploy/packages.sh --missing test", **recent).stdout)
