@@ -4,7 +4,7 @@
 #   docker build -f deploy/Dockerfile --target package --output dist .   the Debian package
 
 # Debian 12 with cargo on the PATH. The libraries of the final image come from its apt sources.
-ARG BUILD_IMAGE=docker.io/library/rust:1.95-bookworm
+ARG BUILD_IMAGE=docker.io/library/rust:1.100-bookworm
 
 FROM ${BUILD_IMAGE} AS tools
 WORKDIR /src

@@ -167,7 +167,7 @@ impl<'a> Pages<'a> {
 /// terminal as the longest.
 fn table(columns: &[&str], rows: &[Value]) -> String {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     table.set_header(columns.iter().map(|column| column.to_uppercase()));
     for row in rows {
         table.add_row(columns.iter().map(|column| cell(&row[*column])));

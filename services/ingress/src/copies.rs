@@ -114,7 +114,7 @@ impl Decided {
         for (mut target, exit) in targets {
             let (mut own, mut link) = (own.clone(), outward_link(&target));
             if let Some(link) = &mut link {
-                own.forward_path = Some(exit.forward_path).filter(|_| chooses_sender(*link));
+                own.forward_path = chooses_sender(*link).then_some(exit.forward_path);
                 if exit.aligned.is_some() {
                     link.author = Author::Aligned;
                     // An older queue could give it to another copy.

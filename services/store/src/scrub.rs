@@ -370,10 +370,10 @@ mod tests {
 
     #[test]
     fn only_who_differs_from_a_majority_is_copied_again() {
-        let replica = |(node, known, differs)| ReplicaChecksum {
+        let replica = |(node, known, differs): (_, bool, _)| ReplicaChecksum {
             node,
             voter: node < 4,
-            checksum: Some(Checksum::default()).filter(|_| known),
+            checksum: known.then(Checksum::default),
             differs,
             ..ReplicaChecksum::default()
         };

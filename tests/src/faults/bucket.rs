@@ -232,7 +232,7 @@ async fn back_up(
     let (start, mut taken, mut kept) = (Instant::now(), 0, None::<Backup>);
     let key = cluster.path().join(super::arena::KEY).display().to_string();
     let taking = async {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             sleep(Duration::from_millis(random.u64(1000..5000))).await;
             let store = format!("store-{}", random.usize(1..=plan.stores));
             let path = cluster.path().join(format!("backup-{number}"));

@@ -176,7 +176,7 @@ impl Recorder {
 
     /// Notes stalls and the load, endlessly.
     pub(super) async fn watch_machine(&self) {
-        for tick in 0_u64.. {
+        for tick in 0..u64::MAX {
             let due = self.now() + TICK.as_millis() as u64;
             sleep(TICK).await;
             let now = self.now();

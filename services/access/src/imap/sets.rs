@@ -58,6 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
     fn neighbours_join() {
         let uids = [1, 2, 3, 7].map(|n| Uid::new(n).expect("not zero"));
         assert_eq!(from_ranges(&uids_to_ranges(uids)), [1..=3, 7..=7]);

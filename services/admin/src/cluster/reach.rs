@@ -127,6 +127,10 @@ pub(crate) async fn own_status(target: &Target) -> Result<StatusResponse, AdminE
 
 /// The overview through the store whose status is `own`. If that store is cut off, the leader of
 /// shard 0 is asked directly.
+#[expect(
+    clippy::result_large_err,
+    reason = "a copy is cheap beside the network call"
+)]
 pub(crate) async fn look(target: &Target, own: &StatusResponse) -> Result<Overview, Outage> {
     let failed = |error| Outage {
         error,

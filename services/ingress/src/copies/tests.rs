@@ -67,7 +67,7 @@ fn outcomes(recipients: Vec<Decided>) -> Result<BTreeMap<String, (Handling, Stri
             true => Handling::Quarantined,
             false => Handling::Sent,
         };
-        let sender = Some(envelope.sender_for([to])).filter(|_| to.local.is_none());
+        let sender = to.local.is_none().then(|| envelope.sender_for([to]));
         let outcome = (handling, sender.unwrap_or_default().to_owned());
         assert_eq!(found.insert(to.address.clone(), outcome), None);
     }

@@ -81,6 +81,7 @@ impl DnsList {
     }
 }
 
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 fn parse_filter(text: &str) -> Option<[Vec<RangeInclusive<u8>>; 4]> {
     let range = |range: &str| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));

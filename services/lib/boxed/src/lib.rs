@@ -71,9 +71,7 @@ fn expand(option: &Tokens, mut body: ItemFn) -> Result<Tokens, Error> {
 fn pass_on(parameter: &mut FnArg) -> Result<Tokens, Error> {
     match parameter {
         FnArg::Receiver(receiver) => {
-            if receiver.reference.is_none() {
-                receiver.mutability = None;
-            }
+            receiver.mutability = None;
             Ok(receiver.self_token.to_token_stream())
         }
         FnArg::Typed(typed) => match &mut *typed.pat {
@@ -99,10 +97,10 @@ struct OneLifetime;
 
 impl VisitMut for OneLifetime {
     fn visit_receiver_mut(&mut self, receiver: &mut syn::Receiver) {
-        if let Some((_, lifetime)) = &mut receiver.reference {
+        if let syn::ReceiverKind::Reference(_, lifetime, _) = &mut receiver.kind {
             lifetime.get_or_insert(parse_quote!('boxed));
         }
-        self.visit_type_mut(&mut receiver.ty);
+        visit_mut::visit_receiver_mut(self, receiver);
     }
 
     fn visit_type_reference_mut(&mut self, reference: &mut syn::TypeReference) {

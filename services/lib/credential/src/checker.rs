@@ -4,8 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use argon2::password_hash::{PasswordHash, PasswordVerifier};
-use argon2::{Algorithm, Argon2, Version};
+use argon2::{Algorithm, Argon2, PasswordHash, PasswordVerifier, Version};
 use postino_cache::Cache;
 use postino_config::AuthConfig;
 use postino_proto::store::v1::Credential;
@@ -308,7 +307,7 @@ pub(super) fn verify(record: &str, password: &str) -> Result<Verdict, CheckError
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
     match argon2.verify_password(password.as_bytes(), &hash) {
         Ok(()) => Ok(Verdict::Right),
-        Err(argon2::password_hash::Error::Password) => Ok(Verdict::Wrong),
+        Err(argon2::password_hash::Error::PasswordInvalid) => Ok(Verdict::Wrong),
         Err(error) => Err(unusable(&error)),
     }
 }

@@ -2,8 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use argon2::password_hash::{PasswordHasher, SaltString};
-use argon2::{Algorithm, Argon2, Version};
+use argon2::{Algorithm, Argon2, PasswordHasher, Version};
 use bytes::Bytes;
 use postino_config::{Argon2Params, AuthConfig, ByteSize};
 use postino_proto::admin::v1::CredentialCost;
@@ -93,9 +92,8 @@ pub(super) fn hash(password: &str, params: &Argon2Params) -> Result<String, Cred
     let kib = u32::try_from(params.memory.get() / 1024).map_err(|error| cost(&error))?;
     let argon_params = argon2::Params::new(kib, params.passes, params.lanes, None)
         .map_err(|error| cost(&error))?;
-    let salt = SaltString::encode_b64(&salt()?).map_err(|error| cost(&error))?;
     Argon2::new(Algorithm::Argon2id, Version::V0x13, argon_params)
-        .hash_password(password.as_bytes(), &salt)
+        .hash_password_with_salt(password.as_bytes(), &salt()?)
         .map(|hash| hash.to_string())
         .map_err(|error| cost(&error))
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
 
-use argon2::password_hash::{PasswordHash, PasswordVerifier as _};
+use argon2::{PasswordHash, PasswordVerifier as _};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine as _;

@@ -71,7 +71,9 @@ mod tests {
                     bits
                 });
             let octet = |bits: &[usize]| bits.iter().fold(0usize, |o, bit| (o << 1) | bit);
-            bits.chunks_exact(8)
+            bits.as_chunks::<8>()
+                .0
+                .iter()
                 .map(|b| u8::try_from(octet(b)).expect("8 bits"))
                 .collect::<Vec<_>>()
         };

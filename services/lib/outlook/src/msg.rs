@@ -127,7 +127,8 @@ impl<F: Read + Seek> Reader<F> {
     fn properties(&mut self, storage: &Path, header: usize) -> Result<Properties> {
         let (mut properties, mut streamed) = (Properties::new(), BTreeSet::new());
         let entries = self.stream(&storage.join(PROPERTIES))?;
-        for entry in entries.get(header..).unwrap_or_default().chunks_exact(16) {
+        let entries = entries.get(header..).unwrap_or_default();
+        for entry in entries.as_chunks::<16>().0 {
             let (kind, id) = (entry.u16(0)?, entry.u16(2)?);
             if value::width(kind).is_some_and(|width| width <= 8) {
                 let value = value::single(kind, entry.part(8, 8)?.to_vec())?;

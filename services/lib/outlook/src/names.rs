@@ -20,7 +20,7 @@ pub(crate) struct Names(HashMap<u16, Key>);
 impl Names {
     /// Reads the three streams. An invalid entry leaves its id without a name.
     pub(crate) fn new(guids: &[u8], entries: &[u8], strings: &[u8]) -> Self {
-        let read = |entry: &[u8]| -> Result<(u16, Key)> {
+        let read = |entry: &[u8; 8]| -> Result<(u16, Key)> {
             let (name, kind) = (entry.u32(0)?, entry.u16(4)?);
             let mut guid = Guid::default();
             match usize::from(kind >> 1) {
@@ -38,7 +38,7 @@ impl Names {
             };
             Ok((entry.u16(6)? | FIRST_NAMED, key))
         };
-        Self(entries.chunks_exact(8).flat_map(read).collect())
+        Self(entries.as_chunks().0.iter().flat_map(read).collect())
     }
 
     /// `None` for an id that the file does not name.

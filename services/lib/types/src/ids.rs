@@ -103,7 +103,8 @@ macro_rules! nonzero_id {
 
 plain_id!(
     /// A shard: one Raft group. Shard 0 is the control group.
-    ShardId, u32
+    ShardId,
+    u32
 );
 
 impl ShardId {
@@ -151,36 +152,47 @@ const fn mix(value: u64) -> u64 {
 
 plain_id!(
     /// A store node of the cluster; allocated by the control group, never reused.
-    NodeId, u64
+    NodeId,
+    u64
 );
 plain_id!(
     /// An account. Never reused: an address that is removed and added again is a new account.
-    AccountId, u64
+    AccountId,
+    u64
 );
 plain_id!(
     /// A mailbox of an account, stable across renames (RFC 8474 MAILBOXID).
-    MailboxId, u64
+    MailboxId,
+    u64
 );
 plain_id!(
     /// A stored letter of an account, shared by its copies (RFC 8474 EMAILID).
-    EmailId, u64
+    EmailId,
+    u64
 );
 plain_id!(
     /// How many times a shard's lease has been taken; a write with an older epoch is refused.
-    LeaseEpoch, u64
+    LeaseEpoch,
+    u64
 );
 
 nonzero_id!(
     /// A message's unique identifier in its mailbox (RFC 9051 section 2.3.1.1).
-    Uid, NonZeroU32, u32
+    Uid,
+    NonZeroU32,
+    u32
 );
 nonzero_id!(
     /// The validity value of a mailbox's UIDs (RFC 9051 section 2.3.1.1).
-    UidValidity, NonZeroU32, u32
+    UidValidity,
+    NonZeroU32,
+    u32
 );
 nonzero_id!(
     /// A modification sequence: at most 63 bits on the wire (RFC 7162 section 3.1).
-    ModSeq, NonZeroU64, u64
+    ModSeq,
+    NonZeroU64,
+    u64
 );
 
 #[cfg(test)]

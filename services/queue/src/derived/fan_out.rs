@@ -228,7 +228,7 @@ fn result_of(
             true => loop_reply(),
             false => Reply::new(550, EnhancedStatus::permanent(2, 4), text),
         };
-        let page = Some(page).filter(|_| members.withheld.has_any(&[group]));
+        let page = members.withheld.has_any(&[group]).then_some(page);
         let record = OutcomeCause::Attempted.with_child(page.unwrap_or_default());
         return RecipientResult::new(group, &reply, record);
     }

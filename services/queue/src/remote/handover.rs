@@ -33,6 +33,10 @@ pub(crate) const KEEP_SITES: Duration = Duration::from_secs(3);
 
 impl Remote {
     /// Like [`plan`](Self::plan), which can take as long as DNS does.
+    #[expect(
+        clippy::result_large_err,
+        reason = "a copy is cheap beside the network call"
+    )]
     pub(super) async fn plan_unless_leaving(
         &self,
         parcel: &Parcel,

@@ -328,6 +328,10 @@ impl Remote {
     }
 
     /// Where the domain's mail goes, or the end of the attempt.
+    #[expect(
+        clippy::result_large_err,
+        reason = "a copy is cheap beside the network call"
+    )]
     pub(crate) async fn plan(
         &self,
         parcel: &Parcel,

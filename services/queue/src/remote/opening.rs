@@ -23,6 +23,10 @@ pub(super) enum NotOpened {
 impl Remote {
     /// A session that is ready for a letter; TLS that fails is done without where the plan allows
     /// it, on a new connection (RFC 7435 section 3).
+    #[expect(
+        clippy::result_large_err,
+        reason = "a copy is cheap beside the network call"
+    )]
     pub(super) async fn open(
         &self,
         parcel: &Parcel,

@@ -116,6 +116,10 @@ impl Remote {
     /// Streams the accepted message from the spool. The final dot is asked for only if the letter
     /// is whole and the tenure holds: after it, the letter is the server's. If the session ends, the
     /// next step tells how; an error is what came of the transaction otherwise.
+    #[expect(
+        clippy::result_large_err,
+        reason = "a copy is cheap beside the network call"
+    )]
     async fn send_body(
         &self,
         session: &mut Session,

@@ -60,7 +60,7 @@ impl Ages {
         let first = match stretches.last() {
             None => Some(log.clean + 1),
             Some(newest) if now - newest.since <= within / STRETCHES => None,
-            Some(_) => Some(seen + 1).filter(|_| stretches.len() < MOST_STRETCHES),
+            Some(_) => (stretches.len() < MOST_STRETCHES).then_some(seen + 1),
         };
         let first = first.filter(|first| *first <= log.last);
         stretches.extend(first.map(|first| Stretch { first, since: now }));

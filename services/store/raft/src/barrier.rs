@@ -79,6 +79,10 @@ async fn by_probes(
 }
 
 /// Confirms leadership with peers that may not answer probes. `is_slow` says whether probes won last time.
+#[expect(
+    clippy::result_large_err,
+    reason = "a copy is cheap beside the network call"
+)]
 async fn by_heartbeats(
     raft: &Raft,
     prober: &Prober,

@@ -263,6 +263,7 @@ fn the_smallest_segment_takes_less_than_30_percent_of_its_text() {
 }
 
 #[test]
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 fn plans_fill_gaps_and_replace_small_segments() {
     let name = |first: u32, last: u32| Name {
         first,

@@ -51,12 +51,14 @@ fn walk(top: &Path, kind: Kind, visit: &mut Visitor<'_>) -> io::Result<()> {
         return visit(top.to_owned(), file.metadata()?.len(), Ok(&mut file));
     }
     let mut archive = ZipArchive::new(io::BufReader::new(file))?;
-    let names = archive
-        .file_names()
-        .filter(|it| !it.ends_with('/') && is_wanted(Path::new(it), kind));
-    for name in Vec::from_iter(names.map(str::to_owned)) {
+    for number in 0..archive.len() {
+        let name = archive.name_for_index(number).transpose()?;
+        let name = name.unwrap_or_default();
+        if name.ends_with('/') || !is_wanted(Path::new(&*name), kind) {
+            continue;
+        }
         let path = top.join(name.trim_start_matches('/'));
-        match archive.by_name(&name) {
+        match archive.by_index(number) {
             Ok(mut member) => visit(path, member.size(), Ok(&mut member))?,
             Err(error) => visit(path, 0, Err(error.into()))?,
         }

@@ -186,7 +186,11 @@ impl Service {
     pub(crate) async fn start(ca: &Ca) -> Result<Self> {
         let issued = ca.issue(&["push.test,IP:127.0.0.1"]).await?;
         let chain = CertificateDer::pem_file_iter(&issued.chain)?.collect::<Result<_, _>>()?;
-        let config = rustls::ServerConfig::builder().with_no_client_auth();
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let builder = rustls::ServerConfig::builder_with_provider(provider.into());
+        let config = builder
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth();
         let config = config.with_single_cert(chain, PrivateKeyDer::from_pem_file(&issued.key)?)?;
         Ok(Self(
             TcpListener::bind("127.0.0.1:0").await?,

@@ -46,6 +46,7 @@ pub(in crate::imap) async fn run(session: &mut Session, append: Append) -> Outco
         return Ok(Done::Ok(code, "appended"));
     };
     if !is_within {
+        #[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
         let uids = sets::to_ranges(&[uid..=uid]);
         session
             .selected_store()?

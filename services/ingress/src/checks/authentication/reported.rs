@@ -41,9 +41,8 @@ impl Statement {
     fn domain(&self, property: &str) -> Option<&str> {
         let at = self.0.iter().position(|word| word == property)?;
         // A local part may have `=`, as in SRS, which splits it into several words.
-        let mut rest = self.0[at + 1..]
-            .chunks_exact(2)
-            .take_while(|it| it[0] == "=");
+        let (pairs, _) = self.0[at + 1..].as_chunks::<2>();
+        let mut rest = pairs.iter().take_while(|it| it[0] == "=");
         let first = rest.clone().next()?;
         let last = rest.find(|it| it[1].contains('@')).unwrap_or(first);
         last[1].rsplit('@').next()

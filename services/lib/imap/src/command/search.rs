@@ -220,7 +220,7 @@ impl SearchKey {
         let word = |out: &mut Vec<u8>, text: &str| out.extend_from_slice(text.as_bytes());
         let flag_key = |flag: &Flag, negation: &str| match flag {
             Flag::Keyword(_) => format!("{negation}KEYWORD {flag}"),
-            _ => format!("{negation}{}", &flag.as_str()[1..].to_ascii_uppercase()),
+            _ => format!("{negation}{}", flag.as_str()[1..].to_ascii_uppercase()),
         };
         let date_key = |field: &DateField, name: &str, date: &Date| match field {
             DateField::Internal => format!("{name} {date}"),

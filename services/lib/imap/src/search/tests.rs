@@ -144,6 +144,7 @@ fn numbers_alone_decide_about_sets() {
 }
 
 #[test]
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 fn a_search_says_what_it_will_look_for() {
     let text = |t: &str| SearchKey::Body(t.into());
     let program = [

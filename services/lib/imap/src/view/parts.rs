@@ -98,6 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
     fn parts_count_messages_and_not_uids() {
         let uids = UidRuns::from_ranges([1..=2, 5..=7, 20..=21]);
         let view = View::new(uids, 1, ModSeq::MIN);

@@ -107,7 +107,7 @@ impl UidRuns {
             Some(block) if first == end + 1 || block.runs.len() < BLOCK => {
                 append_run(Arc::make_mut(&mut block.runs), first, last);
             }
-            _ => append_blocks(blocks, [first..=last]),
+            _ => append_blocks(blocks, std::iter::once(first..=last)),
         }
     }
 
@@ -250,6 +250,7 @@ fn append_blocks(blocks: &mut Vec<Block>, ranges: impl IntoIterator<Item = Range
 }
 
 #[cfg(test)]
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 mod tests {
     use super::*;
     use proptest::prelude::*;

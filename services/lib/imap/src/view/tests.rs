@@ -35,6 +35,7 @@ fn held_expunges_keep_the_numbers_until_they_are_told() {
 }
 
 #[test]
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 fn arrivals_that_another_session_took_are_not_recent() {
     let mut subject = view(&[1], 2);
     for (number, is_taken) in [(2, true), (3, false), (4, true), (6, true), (7, false)] {

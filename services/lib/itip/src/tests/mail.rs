@@ -20,16 +20,17 @@ fn the_text_describes_the_meeting_and_user_text_stays_text() {
     );
     let mail = MessageParser::new().parse(&raw).expect("an email");
     assert_eq!(
-        (mail.subject(), mail.bcc()),
-        (Some("Invitation: Caffè Bcc: x@far.test"), None)
+        (mail.subject(), mail.bcc().is_some()),
+        (Some("Invitation: Caffè Bcc: x@far.test"), false)
     );
     assert_eq!(
         mail.sender().and_then(|it| it.first()?.address()),
         Some(BOB)
     );
-    assert!(mail.is_content_type("multipart", "alternative"));
+    assert!(mail.root_part().is_content_type("multipart", "alternative"));
     assert_eq!(
-        mail.parts[2]
+        mail.part(2)
+            .expect("a part")
             .content_type()
             .and_then(|it| it.attribute("method")),
         Some("REQUEST")
@@ -50,7 +51,7 @@ fn only_the_calendar_part_has_the_html_of_a_description() {
     let mail = MessageParser::new().parse(&raw).expect("an email");
     let text = mail.body_text(0).expect("a text").replace('\r', "");
     assert!(text.ends_with("\n\nOne\nTwo\n"), "{text}");
-    assert!(String::from_utf8_lossy(mail.parts[2].contents()).contains(html));
+    assert!(String::from_utf8_lossy(&mail.part(2).expect("a part").decoded()).contains(html));
 }
 
 #[test]

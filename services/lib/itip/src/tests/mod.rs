@@ -10,7 +10,7 @@ mod organizer;
 mod peers;
 mod rooms;
 
-use mail_parser::{MessageParser, MimeHeaders};
+use mail_parser::MessageParser;
 use postino_calendar::{Component, Period, Property, Time, Zone, format_utc, occurrences};
 
 use crate::{
@@ -62,11 +62,10 @@ fn by_mail(message: &Message) -> Incoming {
     let mail = message.to_mail(HEADERS);
     let mail = MessageParser::new().parse(&mail).expect("an email");
     let part = mail
-        .parts
-        .iter()
+        .parts()
         .find(|it| it.is_content_type("text", "calendar"))
         .expect("a part");
-    Incoming::new(Component::parse(part.contents()).expect("a calendar")).expect("a message")
+    Incoming::new(Component::parse(&part.decoded()).expect("a calendar")).expect("a message")
 }
 
 /// Such as "CANCEL 1 of one to bob carol", with the SEQUENCE.

@@ -1,6 +1,6 @@
 //! Blobs that are left out of a written message, so that the caller can stream them.
 
-use mail_builder::encoders::Base64Encoder;
+use encodify::base64;
 
 /// The bytes that one line of base64 encodes.
 const LINE: usize = 57;
@@ -47,9 +47,5 @@ impl GapEncoder {
 }
 
 fn encoded(bytes: &[u8]) -> Vec<u8> {
-    let mut out = Vec::new();
-    Base64Encoder::new()
-        .wrap_lines()
-        .encode_into(bytes, &mut out);
-    out
+    base64::MIME.encode(bytes).into_bytes()
 }

@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
+use encodify::base64;
 use jiff::Timestamp;
 use jiff::fmt::temporal::Pieces;
-use mail_builder::encoders::Base64Encoder;
 use mail_builder::headers::Header;
 use mail_builder::headers::address::Address as Written;
 use mail_builder::headers::message_id::MessageId;
@@ -133,12 +133,7 @@ fn text(name: &str, text: String) -> String {
     let (mut rest, mut words) = (text.as_str(), Vec::new());
     while !rest.is_empty() {
         let (word, after) = rest.split_at(rest.floor_char_boundary(39));
-        let mut encoded = Vec::<u8>::new();
-        Base64Encoder::new().encode_into(word.as_bytes(), &mut encoded);
-        words.push(format!(
-            " =?utf-8?B?{}?=",
-            String::from_utf8_lossy(&encoded)
-        ));
+        words.push(format!(" =?utf-8?B?{}?=", base64::STANDARD.encode(word)));
         rest = after;
     }
     words.join("\r\n")

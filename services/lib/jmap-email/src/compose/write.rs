@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use mail_builder::encoders::{Base64Encoder, QuotedPrintableEncoder};
+use encodify::{base64, qp};
 
 use super::gap::Gap;
 use super::header::MAX_LINE;
@@ -79,8 +79,7 @@ impl Writer<'_> {
             self.out.extend(text);
         } else if has_only_line_controls(&text) {
             self.begin_body("quoted-printable");
-            let encoder = QuotedPrintableEncoder::new().preserve_line_breaks();
-            encoder.encode_into(&text, &mut self.out);
+            qp::BODY.encode_append(&text, &mut self.out);
         } else {
             self.binary(&text);
         }
@@ -88,9 +87,7 @@ impl Writer<'_> {
 
     fn binary(&mut self, bytes: &[u8]) {
         self.begin_body("base64");
-        Base64Encoder::new()
-            .wrap_lines()
-            .encode_into(bytes, &mut self.out);
+        base64::MIME.encode_append(bytes, &mut self.out);
     }
 
     fn begin_body(&mut self, encoding: &str) {

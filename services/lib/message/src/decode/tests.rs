@@ -124,10 +124,10 @@ proptest! {
     #[test]
     fn decoding_agrees_with_mail_parser(text in "[a-zA-Z0-9 é=_日]{0,40}") {
         use base64::Engine as _;
-        let word = format!("?utf-8?B?{}?=", base64::engine::general_purpose::STANDARD.encode(&text));
-        let oracle = mail_parser::parsers::MessageStream::new(word.as_bytes()).decode_rfc2047();
+        let word = format!("=?utf-8?B?{}?=", base64::engine::general_purpose::STANDARD.encode(&text));
+        let oracle = mail_parser::HeaderForm::Text.parse(word.as_bytes());
         prop_assume!(!text.is_empty());
-        let word = format!("={word}");
-        prop_assert_eq!(Some(decode_text(word.as_bytes())), oracle);
+        let decoded = decode_text(word.as_bytes());
+        prop_assert_eq!(Some(decoded.as_str()), oracle.value().as_text());
     }
 }

@@ -1,6 +1,8 @@
 //! `mail-parser` reads the results.
 
-use mail_parser::{Message, MessageParser, MimeHeaders};
+use std::borrow::Cow;
+
+use mail_parser::{Message, MessageParser};
 use proptest::prelude::*;
 
 use super::append::encode;
@@ -65,9 +67,9 @@ fn parse(message: &[u8]) -> Message<'_> {
 /// The decoded text of each text part, with LF, and without line ends at its end.
 fn texts(message: &[u8]) -> Vec<String> {
     let message = parse(message);
-    let texts = message.parts.iter().filter(|part| part.is_text());
-    let texts = texts.filter_map(|part| part.text_contents());
-    let normal = |text: &str| text.replace('\r', "").trim_end().to_owned();
+    let texts = message.parts().filter(|part| part.is_text());
+    let texts = texts.filter_map(|part| part.text());
+    let normal = |text: Cow<str>| text.replace('\r', "").trim_end().to_owned();
     texts.map(normal).collect()
 }
 
@@ -242,7 +244,7 @@ fn a_message_without_text_gets_a_text_part() {
         let new = rewritten(&message(&entity), &footer("é"), 99).unwrap();
         assert_eq!(texts(&new), ["é", "file"]);
         let parsed = parse(&new);
-        assert_eq!(parsed.parts[2].attachment_name(), Some("a.txt"));
+        assert_eq!(parsed.part(2).unwrap().attachment_name(), Some("a.txt"));
     }
 }
 
@@ -258,7 +260,7 @@ fn a_charset_that_lacks_the_footer_becomes_utf_8() {
         let old = leaf(&format!("text/plain; charset={charset}"), "7bit", content);
         let new = rewritten(&message(&old), &footer("5 €"), 3).unwrap();
         assert_eq!(texts(&new), [format!("{text}\n\n5 €")]);
-        assert!(new.is_ascii() && parse(&new).header("MIME-Version").is_some());
+        assert!(new.is_ascii() && parse(&new).headers().contains("MIME-Version"));
     }
     let unknown = message(&leaf("text/plain; charset=x-own", "7bit", b"hi"));
     let new = rewritten(&unknown, &footer("é"), 3).unwrap();
@@ -350,7 +352,8 @@ fn a_report_has_the_envelope_and_the_unchanged_original() {
     );
     let parsed = parse(&new);
     assert_eq!(parsed.subject(), Some("é To: x"));
-    assert_eq!(parsed.parts[2].message().unwrap().message_id(), Some("1@b"));
+    let enclosed = parsed.part(2).unwrap().nested().unwrap();
+    assert_eq!(enclosed.message_id(), Some("1@b"));
 }
 
 fn encodings() -> impl Strategy<Value = &'static str> {
@@ -387,7 +390,7 @@ proptest! {
             "file".to_owned(),
         ];
         prop_assert_eq!(texts(&new), expected);
-        prop_assert_eq!(parse(&new).parts.len(), parse(&old).parts.len());
+        prop_assert_eq!(parse(&new).parts().count(), parse(&old).parts().count());
         prop_assert!(new.split(|byte| *byte == b'\n').all(|it| it.len() <= 999));
         prop_assert!(new.is_ascii() || !old.is_ascii());
         prop_assert_eq!(rewritten(&new, &footer(&line), chunk), None);

@@ -65,10 +65,10 @@ impl BodyEncoder {
             return;
         }
         write_group(&self.rest, out);
-        let groups = octets.chunks_exact(GROUP);
+        let (groups, rest) = octets.as_chunks::<GROUP>();
         self.rest.clear();
-        self.rest.extend_from_slice(groups.remainder());
-        groups.for_each(|group| write_group(group, out));
+        self.rest.extend_from_slice(rest);
+        groups.iter().for_each(|group| write_group(group, out));
     }
 }
 

@@ -67,7 +67,7 @@ impl<'a> Table<'a> {
     pub(super) fn read(&mut self, row: Row, names: &Names) -> Result<Properties> {
         let cells = self.cells(row.position as usize)?;
         let mut properties = Properties::new();
-        for column in self.columns.chunks_exact(8) {
+        for column in self.columns.as_chunks::<8>().0 {
             let (kind, id, bit) = (column.u16(0)?, column.u16(2)?, column.u8(7)?);
             if cells.u8(self.presence + usize::from(bit / 8))? & (0x80 >> (bit % 8)) == 0 {
                 continue;

@@ -98,11 +98,12 @@ impl<R: Read> Read for Complete<R> {
 fn of_zip(file: File, visit: Visit<'_>) -> io::Result<()> {
     let mut archive = ZipArchive::new(BufReader::new(file))?;
     for number in 0..archive.len() {
-        let listed = PathBuf::from(archive.name_for_index(number).unwrap_or_default());
+        let name = archive.name_for_index(number).transpose()?;
+        let path = zip_path(&name.unwrap_or_default());
         match archive.by_index(number) {
             Ok(mut file) => visit(Member {
                 number,
-                path: zip_path(&file),
+                path,
                 modified_ms: zip_time(&file).unwrap_or(0),
                 body: match (file.is_dir(), file.is_symlink()) {
                     (true, _) => Body::Directory,
@@ -112,7 +113,7 @@ fn of_zip(file: File, visit: Visit<'_>) -> io::Result<()> {
             })?,
             Err(error) => visit(Member {
                 number,
-                path: listed,
+                path,
                 modified_ms: 0,
                 body: Body::Unreadable(format!(
                     "{error}; unpack the archive and import the result"
@@ -123,9 +124,8 @@ fn of_zip(file: File, visit: Visit<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// Many programs write UTF-8 without setting the flag for it, and some on Windows write backslashes.
-fn zip_path(file: &ZipFile<'_, impl Read>) -> PathBuf {
-    let name = str::from_utf8(file.name_raw()).unwrap_or(file.name());
+/// Some programs on Windows write backslashes.
+fn zip_path(name: &str) -> PathBuf {
     match name.contains('/') {
         true => name.into(),
         false => name.replace('\\', "/").into(),

@@ -80,8 +80,8 @@ proptest! {
             \uc2\u-10179ab\bin1 }{\field{\*\fldinst HYPERLINK "a:b"}{\b c}}\htmlrtf\par}"#;
         let mut data = b"\0\0\0\0\0\0\0\0LZFu\0\0\0\0".to_vec();
         let mut end = PRESET_SIZE;
-        for literals in document.chunks_exact(8) {
-            data.extend([&[0], literals].concat());
+        for literals in document.as_chunks::<8>().0 {
+            data.extend([&[0][..], literals].concat());
             end += 8;
         }
         data.extend([&[1][..], &(end << 4).to_be_bytes()].concat());

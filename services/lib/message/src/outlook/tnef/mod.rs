@@ -85,7 +85,7 @@ impl<'a> Contents<'a> {
     }
 
     fn unwrap_rtf(&mut self) {
-        let wanted = Some(self.compressed_rtf).filter(|_| self.html.is_empty());
+        let wanted = self.html.is_empty().then_some(self.compressed_rtf);
         let Some(document) = wanted.and_then(rtf::decompress) else {
             return;
         };
