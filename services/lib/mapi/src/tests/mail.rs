@@ -79,6 +79,22 @@ fn properties_become_fields_and_parts() {
     );
 }
 
+/// With other bytes, a repeated import would store a message again that the user has moved or deleted.
+#[test]
+fn the_bytes_are_those_of_the_releases() {
+    let mut item = sample();
+    let long = "Minutes of the quarterly planning meeting ".repeat(3);
+    item.properties.insert(keys::SUBJECT, text(&long));
+    item.properties.insert(keys::TEXT, text("Caffè\nPerché"));
+    item.attachments.push(file(&format!("{long}.pdf"), b"PDF"));
+    let message = whole(&item);
+    assert_eq!(
+        blake3::hash(message.as_bytes()).to_hex().as_str(),
+        "643565e73bf6f82cfbe09cbd901bba150d3434b697ed4ba32c9c0507ddcb8582",
+        "{message}"
+    );
+}
+
 #[test]
 fn flags_and_the_arrival_time_are_kept() {
     let mut item = sample();
