@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use postino_proto::routing::v1::Tlsa;
 use postino_tls::files::system_cas;
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::CryptoProvider;
+use rustls::client::{KeyShareSelection, KeyShareSelector, WebPkiServerVerifier};
+use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
@@ -79,7 +80,7 @@ impl ClientTls {
     /// A copy for which [`Verification::Name`] checks the certificate against TLSA records instead of
     /// CAs (RFC 7672). With DANE-TA, the certificate must be valid for one of `names`.
     pub fn with_tlsa(&self, records: &[Tlsa], names: &[String]) -> Result<Self, ClientTlsError> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let provider = provider();
         let verifier = DaneVerifier {
             records: records.to_vec(),
             names: names.to_vec(),
@@ -96,7 +97,7 @@ impl ClientTls {
         roots: impl IntoIterator<Item = CertificateDer<'static>>,
         timeout: Duration,
     ) -> Result<Self, ClientTlsError> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let provider = provider();
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(roots);
         let blind = Arc::new(AnyCertificate(Arc::clone(&provider)));
@@ -150,16 +151,44 @@ fn read_cas(file: &Path) -> Result<Vec<CertificateDer<'static>>, ClientTlsError>
     }
 }
 
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(CryptoProvider {
+        kx_groups: vec![
+            kx_group::X25519,
+            kx_group::SECP256R1,
+            kx_group::SECP384R1,
+            kx_group::X25519MLKEM768,
+        ],
+        ..default_provider()
+    })
+}
+
+/// Sends a key share only for the first group, or for the one that the server chose before. With a post-quantum
+/// share, the ClientHello needs two packets. Some firewalls drop it, and opportunistic TLS then falls back to plain text.
+#[derive(Debug)]
+struct OneShare;
+
+impl KeyShareSelector for OneShare {
+    fn select_key_shares(
+        &self,
+        hint: Option<usize>,
+        _: &[&'static dyn SupportedKxGroup],
+    ) -> KeyShareSelection {
+        KeyShareSelection::new().with(hint.unwrap_or(0))
+    }
+}
+
 fn connector(
     provider: Arc<CryptoProvider>,
     verifier: Arc<dyn ServerCertVerifier>,
 ) -> Result<TlsConnector, ClientTlsError> {
-    let config = ClientConfig::builder_with_provider(provider)
+    let mut config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .map_err(|error| ClientTlsError::Setup(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
+    config.kx_selector = &OneShare;
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
@@ -219,3 +248,20 @@ verifier!(
         "this system has no trusted certificate authorities".to_owned()
     ))
 );
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_client_hello_fits_in_one_packet() {
+        let tls = ClientTls::with_roots([], Duration::ZERO).unwrap();
+        for connector in [tls.opportunistic, tls.verified] {
+            let name = ServerName::try_from("mx.example.org").unwrap();
+            let client = rustls::ClientConnection::new(Arc::clone(connector.config()), name);
+            let size = client.unwrap().write_tls(&mut Vec::new()).unwrap();
+            // RFC 9293 section 3.7.1: the default segment size of IPv4.
+            assert!((100..=536).contains(&size), "{size} bytes");
+        }
+    }
+}
