@@ -152,7 +152,7 @@ fn serving(main: &CertificateFiles) -> Result<TlsAcceptor, TlsError> {
 async fn the_certificate_is_chosen_by_name_and_key_type() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = |file: &str| folder.path().join(file);
-    let ecdsa = KeyPair::generate().expect("a key");
+    let ecdsa = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let rsa = KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).expect("a key");
     let all = [
         ("a", "mx.a.test", &ecdsa),
@@ -245,7 +245,7 @@ async fn the_generated_rsa_certificate_is_made_on_demand_and_kept() {
 #[cfg_attr(not(full_suite), ignore = "needs openssl")]
 async fn a_failed_handshake_with_a_client_names_its_cause() {
     let folder = tempfile::tempdir().expect("a folder");
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let acceptor = serving(&issue(folder.path().join("a"), "mx.a.test", &key, 2100));
     let acceptor = acceptor.expect("a certificate");
     for (options, cause) in [

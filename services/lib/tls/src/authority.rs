@@ -73,7 +73,7 @@ pub struct Authority {
 impl Authority {
     /// A new one.
     pub fn generate() -> Result<Self, MutualTlsError> {
-        let key = KeyPair::generate().map_err(wrong)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(wrong)?;
         let certificate = self_signed(&key, SystemTime::now())?;
         Ok(Self {
             pem: certificate.pem(),
@@ -141,7 +141,7 @@ impl Authority {
 
     /// Makes a certificate for both ends of a connection.
     pub fn issue(&self, subject: &Subject, validity: Validity) -> Result<Issued, MutualTlsError> {
-        let key = KeyPair::generate().map_err(wrong)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(wrong)?;
         let mut leaf = CertificateParams::new(subject.hosts.clone()).map_err(wrong)?;
         for uri in &subject.uris {
             let uri = uri.as_str().try_into().map_err(wrong)?;
@@ -264,6 +264,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         assert!(!Authority::is_in(folder.path()));
         let first = Authority::generate().expect("made");
+        assert_eq!(first.key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
         first.write(folder.path()).expect("written");
         assert!(Authority::is_in(folder.path()));
         let again = Authority::read(folder.path()).expect("read");

@@ -92,7 +92,7 @@ pub(crate) async fn tls_alpn(
     let digest = pending.ok_or(AcmeError::NoChallenge)?.digest;
     let mut params = CertificateParams::new([name.to_string()])?;
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let chain = vec![params.self_signed(&key)?.der().clone()];
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
