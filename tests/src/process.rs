@@ -25,10 +25,8 @@ pub fn binary() -> Result<PathBuf> {
 /// A program of this workspace, if it is built: it lies beside this test in the target directory.
 pub fn beside(program: &str) -> Option<PathBuf> {
     let me = std::env::current_exe().ok()?;
-    let folders = me.ancestors().skip(1).take(2);
-    folders
-        .map(|folder| folder.join(program))
-        .find(|path| path.is_file())
+    let folder = rebuild::profile_folder(&me).or(me.parent())?;
+    Some(folder.join(program)).filter(|path| path.is_file())
 }
 
 /// The top of the source tree.

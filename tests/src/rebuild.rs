@@ -20,16 +20,24 @@ pub(crate) fn once() -> Result<()> {
     OUTCOME.as_ref().copied().map_err(|it| anyhow!("{it:#}"))
 }
 
+/// TARGET/PROFILE, if the program is a test: TARGET/PROFILE/build/PACKAGE/HASH/out/NAME.
+pub(crate) fn profile_folder(program: &Path) -> Option<&Path> {
+    let package = program.ancestors().nth(3)?;
+    let is_test = package.ends_with(concat!("build/", env!("CARGO_PKG_NAME")));
+    package.ancestors().nth(2).filter(|_| is_test)
+}
+
 fn build() -> Result<()> {
-    // A test is TARGET/PROFILE/deps/NAME.
     let test = env::current_exe()?;
-    let folders: Vec<&Path> = test.ancestors().skip(1).collect();
-    let (Some(cargo), [deps, profile, target, ..]) = (env::var_os("CARGO"), &folders[..]) else {
+    let (Some(cargo), Some(profile)) = (env::var_os("CARGO"), profile_folder(&test)) else {
         return Ok(());
     };
-    if env::var_os(SCRIPT).is_some() || !deps.ends_with("deps") {
+    if env::var_os(SCRIPT).is_some() {
         return Ok(());
     }
+    let target = profile
+        .parent()
+        .context("the test is in no target directory")?;
     let mut command = Command::new(cargo);
     // With a test among the targets, the features are those of `cargo test`, and its libraries are reused.
     command.args(["build", "--workspace", "--bin=postino", "--test=quick"]);

@@ -101,7 +101,7 @@ impl Graph {
         let manifest = top().join("Cargo.toml");
         let metadata: Metadata = MetadataCommand::new()
             .manifest_path(manifest)
-            .other_options(["--locked".to_owned()])
+            .other_options(["--locked", "--filter-platform=host-tuple"].map(str::to_owned))
             .exec()?;
         let names: BTreeMap<_, _> = metadata
             .packages

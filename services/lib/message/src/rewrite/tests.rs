@@ -67,7 +67,7 @@ fn parse(message: &[u8]) -> Message<'_> {
 /// The decoded text of each text part, with LF, and without line ends at its end.
 fn texts(message: &[u8]) -> Vec<String> {
     let message = parse(message);
-    let texts = message.parts().filter(|part| part.is_text());
+    let texts = message.root().parts().filter(|part| part.is_text());
     let texts = texts.filter_map(|part| part.text());
     let normal = |text: Cow<str>| text.replace('\r', "").trim_end().to_owned();
     texts.map(normal).collect()
