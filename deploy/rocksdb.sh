@@ -79,7 +79,7 @@ install_prebuilt() {
 # compile LEVEL CPU-SECONDS. cargo would compile RocksDB's 340 files one by one, each with the same headers: an hour
 # of CPU time. Compiling them in batches, as upstream's unity build does, takes a fifth of that.
 compile() {
-    local metadata crate file batches options=(-std=c++20 "$1" "${flags[@]}")
+    local metadata crate file batches runtime options=(-std=c++20 "$1" "${flags[@]}")
     metadata=$(cargo metadata --locked --format-version 1 --manifest-path "$top/Cargo.toml")
     # package NAME: where cargo has its sources.
     package() {
@@ -106,6 +106,9 @@ compile() {
         g++ "${options[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
     done
     ar crs "$scratch/lib/librocksdb.a" "$scratch"/*.o
+    # Another GCC than the system's has a newer C++ library. Linked statically, it lets the package and the image run.
+    runtime=$(realpath -m "$(g++ -print-file-name=libstdc++.a)")
+    [[ $runtime == /usr/lib/* || ! -e $runtime ]] || strip --strip-debug -o "$scratch/lib/libstdc++.a" "$runtime"
     publish "$(compiled "$1")"
 }
 
