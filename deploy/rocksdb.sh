@@ -33,11 +33,13 @@ unused='^(tools/|test_util/transaction|table/sst_file_dumper|db/repair|db/db_imp
 unused+='|utilities/(agg_merge|backup|blob_db|cache_dump|checkpoint|copy_engine|env_mirror'
 unused+='|fault_injection|option_change|persistent_cache|secondary_index|simulator_cache'
 unused+='|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write)))'
+# In this file, GCC 16 would guess that a virtual call goes to one of those parts, and name it.
+checker=utilities/transactions/snapshot_checker.cc
 
 # compiled LEVEL: the directory of the library with that optimisation.
 compiled() {
     local key
-    key=$(echo "$(uname -m) -std=c++20 $1 ${flags[*]} ${crc[*]} $unused" | sha256sum | cut -c 1-12)
+    key=$(echo "$(uname -m) -std=c++20 $1 ${flags[*]} ${crc[*]} $unused $checker" | sha256sum | cut -c 1-12)
     echo "$cache/$version-$key"
 }
 
@@ -90,7 +92,7 @@ compile() {
     options+=(-I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$crate"
         -I"$(package lz4-sys)/liblz4/lib" -I"$(package zstd-sys)/zstd/lib")
     echo "compiling RocksDB ${version#*+}: about $(($2 / jobs / 60 + 1)) min, before Postino's own build" >&2
-    grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
+    grep -vE "$unused|^$checker|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
         sed 's/.*/#include "&"/' | split -l 26 --additional-suffix=.cc - "$scratch/part-"
     cp "$crate/build_version.cc" "$scratch/"
     # Most batches include this header, and with it most others. Precompiled, it is parsed once.
@@ -105,6 +107,7 @@ compile() {
     for file in crc32c crc32c_arm64; do
         g++ "${options[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
     done
+    g++ "${options[@]}" -fno-devirtualize-speculatively -c "$crate/rocksdb/$checker" -o "$scratch/checker.o"
     ar crs "$scratch/lib/librocksdb.a" "$scratch"/*.o
     # Another GCC than the system's has a newer C++ library. Linked statically, it lets the package and the image run.
     runtime=$(realpath -m "$(g++ -print-file-name=libstdc++.a)")
