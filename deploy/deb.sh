@@ -47,7 +47,9 @@ install -D -m 755 -t "$root/DEBIAN" "$here"/debian/{postinst,prerm,postrm}
 echo /etc/postino/postino.toml >"$root/DEBIAN/conffiles"
 (cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 touch "$scratch/debian/control"
-libraries=$(cd "$scratch" && dpkg-shlibdeps -O "$postino")
+# Debian's directory comes first, since another GCC's libraries belong to no package.
+system=/lib/$(dpkg-architecture -q DEB_HOST_MULTIARCH)
+libraries=$(cd "$scratch" && dpkg-shlibdeps -l"$system" -O "$postino")
 architecture=$(dpkg --print-architecture)
 cat >"$root/DEBIAN/control" <<TEXT
 Package: postino
