@@ -30,7 +30,7 @@ done
 
 "$top/deploy/packages.sh" api
 # Each version reads only the rustdoc JSON of a few Rust releases.
-version=0.51.0
+version=0.52.0
 tool=$cache/cargo-semver-checks-$version
 if [ ! -x "$tool/bin/cargo-semver-checks" ]; then
     cargo install --debug --locked --config 'profile.dev.package."*".opt-level=0' --config profile.dev.debug=false \
