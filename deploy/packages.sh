@@ -130,13 +130,18 @@ case ${1:-} in
     *) echo "usage: packages.sh [--missing] build|compile|test|bench|browser|firefox|thunderbird|webmail|pods|jaeger|lint|chart|fuzz|api|release|install" >&2; exit 2 ;;
 esac
 
-# Debian 12's versions are too old for the tests, so the user installs these. Building Postino needs none of them.
-outdated=()
-# require NAME-VERSION COMMAND…: the command prints the version that is on the PATH.
-require() {
+# at_least VERSION COMMAND…: whether the command prints that version or a later one.
+at_least() {
     local found
     found=$("${@:2}" 2>/dev/null | grep -oE '[0-9][0-9.]*' | head -n 1) || true
-    printf '%s\n' "${1#*-}" "${found:-0}" | sort -CV || outdated+=("$1")
+    printf '%s\n' "$1" "${found:-0}" | sort -CV
+}
+
+# Debian 12's versions are too old for the tests, so the user installs these. Building Postino needs none of them.
+outdated=()
+# require NAME-VERSION COMMAND…
+require() {
+    at_least "${1#*-}" "${@:2}" || outdated+=("$1")
 }
 [[ ! $1 =~ ^(test|bench|browser|thunderbird|pods|jaeger|lint|chart|fuzz|api)$ ]] || require python-3.14 python3 --version
 [[ $1 != lint && $1 != browser ]] || require node-26 node --version
@@ -218,9 +223,8 @@ conda() {
 
 # The version is at least that of .config/nextest.toml.
 nextest() {
-    local version=0.9.132 found
-    found=$(cargo nextest --version 2>/dev/null | awk 'NR == 1 { print $2 }') || true
-    if printf '%s\n' "$version" "${found:-0}" | sort -CV; then return 0; fi
+    local version=0.9.132
+    if at_least "$version" cargo nextest --version; then return 0; fi
     conda cargo-nextest "$version"
     [ ! -x "$servers/cargo-nextest/bin/cargo-nextest" ] || return 0
     echo "compiling: cargo-nextest"
