@@ -11,6 +11,7 @@ pub mod calls;
 pub mod child;
 pub mod collections;
 pub mod convert;
+pub mod delay;
 mod destination;
 pub mod directory;
 mod dkim;

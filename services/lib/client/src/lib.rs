@@ -26,6 +26,7 @@ mod queue;
 mod queue_status;
 mod retry;
 mod routing;
+mod stopwatch;
 mod store;
 mod subscriptions;
 mod topology;
@@ -45,6 +46,7 @@ pub use queue::QueueClient;
 pub use queue_status::{queue_status, test_way_out};
 pub use retry::is_broken_stream;
 pub use routing::{RoutingClient, RoutingClientConfig};
+pub use stopwatch::Stopwatch;
 pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;
 pub use store::{

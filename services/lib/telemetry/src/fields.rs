@@ -61,6 +61,11 @@ impl Fields {
         self.push(TEXT, key, value.as_bytes());
     }
 
+    /// Sets a number. A later value of the same key replaces it.
+    pub(crate) fn set_number(&mut self, key: &str, number: u64) {
+        self.push(UNSIGNED, key, &number.to_ne_bytes());
+    }
+
     /// The text value of a key.
     pub(crate) fn text(&self, key: &str) -> Option<&str> {
         let of_key = entries(&self.bytes).filter(|entry| entry.1 == key.as_bytes());

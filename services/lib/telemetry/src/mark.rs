@@ -1,6 +1,7 @@
 //! What services say of a span beside its attributes.
 
 use std::fmt::Display;
+use std::time::{Duration, SystemTime};
 
 use postino_types::Reply;
 use tracing::Span;
@@ -37,6 +38,21 @@ pub fn probe(span: &Span) {
 /// Samples a periodic probe's message as a read. To be called before the span has children.
 pub fn periodic_probe(span: &Span) {
     with_record(span, |_, record| record.is_periodic = true);
+}
+
+/// Moves a span to a time that is over: it has lasted for `length`, and has ended `ago`.
+pub fn past(span: &Span, length: Duration, ago: Duration) {
+    let earlier = |time: SystemTime, by| time.checked_sub(by).unwrap_or(time);
+    with_record(span, |_, record| {
+        record.end = earlier(SystemTime::now(), ago);
+        record.start = earlier(record.end, length);
+        record.is_past = true;
+    });
+}
+
+/// A number as an attribute that the span's macro does not name.
+pub fn number(span: &Span, key: &str, number: u64) {
+    with_record(span, |_, record| record.fields.set_number(key, number));
 }
 
 /// Addresses as an attribute of a span, separated by a comma and a space; nothing unless

@@ -36,6 +36,8 @@ pub(crate) struct Record {
     pub(crate) is_discarded: bool,
     /// See [`crate::mark::periodic_probe`].
     pub(crate) is_periodic: bool,
+    /// See [`crate::mark::past`].
+    pub(crate) is_past: bool,
 }
 
 impl Record {
@@ -54,6 +56,7 @@ impl Record {
             status: Status::Unset,
             is_discarded: false,
             is_periodic: false,
+            is_past: false,
         }
     }
 
@@ -143,6 +146,7 @@ impl Record {
             status: Status::Unset,
             is_discarded: false,
             is_periodic: false,
+            is_past: false,
         })
     }
 }

@@ -81,7 +81,9 @@ impl Recorder {
             return;
         }
         self.context(&mut record);
-        record.end = SystemTime::now();
+        if !record.is_past {
+            record.end = SystemTime::now();
+        }
         self.undecided.ended(record);
     }
 

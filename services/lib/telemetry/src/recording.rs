@@ -22,12 +22,13 @@ use crate::role::Role;
 use crate::subscriber::Layers;
 
 /// Spans that exist only for export. Log lines do not name them, so their fields are not formatted.
-pub(crate) const UNLOGGED: [&str; 5] = [
+pub(crate) const UNLOGGED: [&str; 6] = [
     "rpc",
     "raft.commit",
     "client.request",
     "imap",
     "mail.delivery",
+    "delay",
 ];
 
 thread_local! {

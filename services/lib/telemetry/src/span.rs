@@ -4,7 +4,7 @@
 //! end-to-end tests, which know no other name. A call of a service is a span of its own, named
 //! `Service/Method`, and so is an IMAP command that asks the store, named `imap.fetch` and the like.
 //! A JMAP method is named like `jmap.Email/get`, a DAV request like `dav.PROPFIND`, and a request
-//! of the send API like `send.emails`.
+//! of the send API like `send.emails`. A step of a message's delay is named like `delay.greeting`.
 //! Keys that have an OpenTelemetry semantic convention use it. Addresses appear as domains only.
 
 /// Names of spans.
@@ -83,6 +83,10 @@ pub const KEYS: &[&str] = &[
     "mail.attempt",
     // Milliseconds between due time and start of the attempt.
     "mail.wait_ms",
+    // Milliseconds from `MAIL` to an outcome. Its parts have keys such as `mail.delay.greeting_ms`.
+    "mail.delay_ms",
+    // Of a span such as `delay.site_limit`: which limit, filter or kind of hold.
+    "mail.delay_detail",
     // The set of hosts that the attempt goes to.
     "mail.site",
     // What became of it: accepted, refused, abandoned, delivered, deferred, bounced, postponed; of a
@@ -156,12 +160,25 @@ pub const KEYS: &[&str] = &[
 
 /// Whether a span may have this name.
 pub fn is_name(name: &str) -> bool {
-    NAMES.contains(&name) || is_call(name) || is_imap_command(name) || is_web_request(name)
+    NAMES.contains(&name)
+        || is_call(name)
+        || is_imap_command(name)
+        || is_web_request(name)
+        || name.strip_prefix("delay.").is_some_and(is_step)
 }
 
 /// Whether a span may have an attribute of this key.
 pub fn is_key(key: &str) -> bool {
+    let part = key.strip_prefix("mail.delay.");
     KEYS.contains(&key)
+        || part
+            .and_then(|it| it.strip_suffix("_ms"))
+            .is_some_and(is_step)
+}
+
+/// A step of a delay, such as `site_limit`.
+fn is_step(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|it| it.is_ascii_lowercase() || it == b'_')
 }
 
 /// `Service/Method`.

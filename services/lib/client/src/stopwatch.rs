@@ -1,0 +1,122 @@
+//! Measures a message's [`Delay`]. A long step also becomes a span of the current trace, such as `delay.greeting`.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use postino_clock::now_ms;
+use postino_proto::mail::v1::{Delay, DelayStep};
+use postino_telemetry::{current_trace_id, mark};
+
+/// A shorter step gets no span, so that a prompt message's trace stays small.
+const SHOWN_MS: u64 = 50;
+
+tokio::task_local! {
+    static CURRENT: Stopwatch;
+}
+
+/// Always has one running step, which gets the time until the next one begins. So no time is lost when a future is
+/// dropped. Clones share the delay.
+#[derive(Debug, Clone)]
+pub struct Stopwatch(Arc<Mutex<Running>>);
+
+#[derive(Debug)]
+struct Running {
+    delay: Delay,
+    step: DelayStep,
+    detail: String,
+}
+
+impl Stopwatch {
+    /// Starts now, in `step`.
+    pub fn start(step: DelayStep) -> Self {
+        Self::resume(Delay::since(now_ms()), step)
+    }
+
+    /// Continues a delay. `step` has been running since its end.
+    pub fn resume(mut delay: Delay, step: DelayStep) -> Self {
+        delay.adjust_to(now_ms());
+        Self(Arc::new(Mutex::new(Running {
+            delay,
+            step,
+            detail: String::new(),
+        })))
+    }
+
+    /// Ends the running step, and begins `step`.
+    pub fn enter(&self, step: DelayStep) {
+        self.enter_for(step, "");
+    }
+
+    /// As [`Self::enter`]. `detail` says which limit, filter or kind of hold it is.
+    pub fn enter_for(&self, step: DelayStep, detail: &str) {
+        let mut running = self.running();
+        if running.step != step || running.detail != detail {
+            running.lap();
+            running.step = step;
+            detail.clone_into(&mut running.detail);
+        }
+    }
+
+    /// Counts the time that the running step has had until `until_ms` as `step` instead. The running step goes on.
+    pub fn count_as(&self, step: DelayStep, detail: &str, until_ms: u64) {
+        let delay = &mut self.running().delay;
+        extend(delay, step, detail, until_ms);
+    }
+
+    /// Counts the time since `since_ms` as `step`, as far as the running step has had it. The running step goes on.
+    pub fn count_since(&self, step: DelayStep, since_ms: u64) {
+        let running = &mut *self.running();
+        extend(&mut running.delay, running.step, &running.detail, since_ms);
+        extend(&mut running.delay, step, "", u64::MAX);
+    }
+
+    /// The delay until now. The running step goes on.
+    pub fn read(&self) -> Delay {
+        let mut running = self.running();
+        running.lap();
+        running.delay.clone()
+    }
+
+    /// Runs `work` with this as its [`current`](Self::current) stopwatch. Tasks that it spawns have none.
+    pub fn timing<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        CURRENT.scope(self.clone(), work)
+    }
+
+    /// The stopwatch of the message that the caller works for, if any.
+    pub fn current() -> Option<Self> {
+        CURRENT.try_with(Self::clone).ok()
+    }
+
+    /// Enters `step` on the current stopwatch, if there is one.
+    pub fn step(step: DelayStep) {
+        // Work that belongs to no message is not timed.
+        let _ = CURRENT.try_with(|stopwatch| stopwatch.enter(step));
+    }
+
+    fn running(&self) -> MutexGuard<'_, Running> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Running {
+    fn lap(&mut self) {
+        extend(&mut self.delay, self.step, &self.detail, u64::MAX);
+    }
+}
+
+/// Extends a delay, at most until now, and shows that time as a span.
+fn extend(delay: &mut Delay, step: DelayStep, detail: &str, until_ms: u64) {
+    let now = now_ms();
+    let until_ms = until_ms.min(now);
+    let ms = delay.extend(step, detail, until_ms);
+    if ms < SHOWN_MS || current_trace_id().is_none() {
+        return;
+    }
+    let span = tracing::info_span!(
+        "delay",
+        otel.name = %format_args!("delay.{}", step.name()),
+        mail.delay_detail = (!detail.is_empty()).then_some(detail),
+    );
+    let [length, ago] = [ms, now - until_ms].map(Duration::from_millis);
+    mark::past(&span, length, ago);
+}
