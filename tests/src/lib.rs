@@ -25,6 +25,7 @@ pub mod needs;
 pub mod neighbours;
 pub mod next_hop;
 pub mod otlp;
+pub mod pause;
 pub mod pebble;
 pub mod pki;
 pub mod policy_host;

@@ -1,6 +1,6 @@
 //! An SMTP server that counts messages, notes who sent them, and answers as a test tells it to.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -10,6 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+use crate::pause::Pause;
 use crate::wait::{seconds, until};
 
 /// How the server behaves.
@@ -25,6 +26,19 @@ pub enum Mode {
     Stall,
     /// Greets with 421.
     Closed,
+}
+
+/// A reply that the server can delay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// The greeting.
+    Greeting,
+    /// The reply to RCPT.
+    Rcpt,
+    /// The reply to DATA.
+    Data,
+    /// The reply to the final dot. The message arrives after the pause.
+    EndOfData,
 }
 
 /// The end of one message's data.
@@ -66,6 +80,7 @@ pub struct Seen {
 pub struct NextHop {
     address: SocketAddr,
     mode: watch::Sender<Mode>,
+    pause: watch::Sender<Option<(Stage, Pause)>>,
     seen: Arc<watch::Sender<Seen>>,
     task: JoinHandle<()>,
 }
@@ -78,18 +93,34 @@ impl NextHop {
 
     /// Also sends each message to `record`, before it answers the end of data.
     pub async fn recording(mode: Mode, record: mpsc::UnboundedSender<Transaction>) -> Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        Self::listen((Ipv4Addr::LOCALHOST, 0).into(), mode, record).await
+    }
+
+    /// Starts one at this address.
+    pub async fn start_at(address: SocketAddr, mode: Mode) -> Result<Self> {
+        Self::listen(address, mode, mpsc::unbounded_channel().0).await
+    }
+
+    async fn listen(
+        address: SocketAddr,
+        mode: Mode,
+        record: mpsc::UnboundedSender<Transaction>,
+    ) -> Result<Self> {
+        let listener = TcpListener::bind(address).await?;
         let address = listener.local_addr()?;
         let (mode, modes) = watch::channel(mode);
+        let (pause, pauses) = watch::channel(None::<(Stage, Pause)>);
         let seen = Arc::new(watch::Sender::new(Seen::default()));
         let notes = Arc::clone(&seen);
         let task = tokio::spawn(async move {
             let mut sessions = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
                 notes.send_modify(|seen| seen.connections += 1);
+                let pause = pauses.borrow().clone();
                 sessions.spawn(serve(
                     stream,
                     modes.clone(),
+                    pause,
                     Arc::clone(&notes),
                     record.clone(),
                 ));
@@ -99,6 +130,7 @@ impl NextHop {
         Ok(Self {
             address,
             mode,
+            pause,
             seen,
             task,
         })
@@ -112,6 +144,11 @@ impl NextHop {
     /// Changes its behaviour, also in open sessions.
     pub fn set(&self, mode: Mode) {
         self.mode.send_replace(mode);
+    }
+
+    /// Delays one reply, in sessions that begin from now on.
+    pub fn delay(&self, stage: Stage, pause: Pause) {
+        self.pause.send_replace(Some((stage, pause)));
     }
 
     /// What it has seen so far.
@@ -140,6 +177,7 @@ impl Drop for NextHop {
 async fn serve(
     stream: TcpStream,
     mut mode: watch::Receiver<Mode>,
+    pause: Option<(Stage, Pause)>,
     seen: Arc<watch::Sender<Seen>>,
     record: mpsc::UnboundedSender<Transaction>,
 ) -> Result<()> {
@@ -149,6 +187,7 @@ async fn serve(
     if *mode.borrow() == Mode::Closed {
         return Ok(stream.write_all(b"421 4.3.2 closed\r\n").await?);
     }
+    wait_at(Stage::Greeting, pause.as_ref()).await;
     stream.write_all(b"220 next-hop.test\r\n").await?;
     let (mut line, mut helo, mut in_data) = (Vec::new(), String::new(), false);
     let (mut mail, mut transaction) = (String::new(), Transaction::default());
@@ -161,6 +200,7 @@ async fn serve(
         let reply = match (in_data, line.trim_ascii_end()) {
             (true, b".") => {
                 in_data = false;
+                wait_at(Stage::EndOfData, pause.as_ref()).await;
                 let _ = record.send(std::mem::take(&mut transaction));
                 let arrival = Arrival {
                     client,
@@ -187,6 +227,7 @@ async fn serve(
             (true, _) => continue,
             (false, b"DATA") => {
                 in_data = true;
+                wait_at(Stage::Data, pause.as_ref()).await;
                 "354 go on\r\n"
             }
             (false, [b'M', b'A', b'I', b'L', b' ', argument @ ..]) => {
@@ -197,6 +238,7 @@ async fn serve(
             }
             (false, [b'R', b'C', b'P', b'T', b' ', argument @ ..]) => {
                 transaction.recipients.push(path(argument));
+                wait_at(Stage::Rcpt, pause.as_ref()).await;
                 "250 ok\r\n"
             }
             (false, b"QUIT") => return Ok(stream.write_all(b"221 bye\r\n").await?),
@@ -209,6 +251,12 @@ async fn serve(
             },
         };
         stream.write_all(reply.as_bytes()).await?;
+    }
+}
+
+async fn wait_at(stage: Stage, pause: Option<&(Stage, Pause)>) {
+    if let Some((_, pause)) = pause.filter(|(at, _)| *at == stage) {
+        pause.wait().await;
     }
 }
 
