@@ -1,5 +1,7 @@
-//! A Jaeger with in-memory storage, on loopback. `deploy/packages.sh test` installs it.
+//! A Jaeger with in-memory storage, on loopback. `deploy/packages.sh test` installs Jaeger 1.31.
+//! `POSTINO_JAEGER` may name a Jaeger 2 before 2.21, which has removed the search of this API.
 
+use std::ffi::OsStr;
 use std::net::SocketAddr;
 use std::process::Command;
 
@@ -28,6 +30,50 @@ const UNUSED: [&str; 7] = [
     "query.grpc-server.host-port",
 ];
 
+/// Spans in one request, which may have 4 MiB.
+const BATCH: usize = 1000;
+
+fn version_1(collector: SocketAddr, query: SocketAddr) -> Result<Command> {
+    let mut command = Command::new(unpacked("jaeger")?.join("bin/jaeger-all-in-one"));
+    command
+        .args(UNUSED.map(|flag| format!("--{flag}=127.0.0.1:0")))
+        .arg(format!("--collector.grpc-server.host-port={collector}"))
+        .arg(format!("--reporter.grpc.host-port={collector}"))
+        .arg(format!("--query.http-server.host-port={query}"))
+        // It drops the spans that do not fit.
+        .arg("--collector.queue-size=100000")
+        .env_clear()
+        // Else it traces its own queries, to the default port of an agent.
+        .env("JAEGER_DISABLED", "true");
+    Ok(command)
+}
+
+fn version_2(binary: &OsStr, collector: SocketAddr, query: SocketAddr) -> Command {
+    let config = json!({
+        "service": {
+            "extensions": ["jaeger_storage", "jaeger_query"],
+            "pipelines": {
+                "traces": {"receivers": ["jaeger"], "exporters": ["jaeger_storage_exporter"]},
+            },
+            "telemetry": {"metrics": {"level": "none"}},
+        },
+        "extensions": {
+            "jaeger_storage": {"backends": {"memory": {"memory": {"max_traces": 100_000}}}},
+            "jaeger_query": {
+                "storage": {"traces": "memory"},
+                "http": {"endpoint": query.to_string()},
+                "grpc": {"endpoint": "127.0.0.1:0"},
+                "enable_tracing": false,
+            },
+        },
+        "receivers": {"jaeger": {"protocols": {"grpc": {"endpoint": collector.to_string()}}}},
+        "exporters": {"jaeger_storage_exporter": {"trace_storage": "memory"}},
+    });
+    let mut command = Command::new(binary);
+    command.arg(format!("--config=yaml:{config}")).env_clear();
+    command
+}
+
 pub(crate) struct Jaeger {
     collector: SocketAddr,
     query: SocketAddr,
@@ -41,15 +87,10 @@ impl Jaeger {
         let directory = TempDir::with_prefix("postino-jaeger-")?;
         let ports = [Port::reserve()?, Port::reserve()?];
         let [collector, query] = ports.each_ref().map(Port::address);
-        let mut command = Command::new(unpacked("jaeger")?.join("bin/jaeger-all-in-one"));
-        command
-            .args(UNUSED.map(|flag| format!("--{flag}=127.0.0.1:0")))
-            .arg(format!("--collector.grpc-server.host-port={collector}"))
-            .arg(format!("--reporter.grpc.host-port={collector}"))
-            .arg(format!("--query.http-server.host-port={query}"))
-            .env_clear()
-            // Else it traces its own queries, to the default port of an agent.
-            .env("JAEGER_DISABLED", "true");
+        let mut command = match std::env::var_os("POSTINO_JAEGER") {
+            Some(binary) => version_2(&binary, collector, query),
+            None => version_1(collector, query)?,
+        };
         let jaeger = Self {
             collector,
             query,
@@ -66,11 +107,13 @@ impl Jaeger {
     pub(crate) async fn post(&self, spans: &[Span]) -> Result<()> {
         let endpoint = Endpoint::try_from(format!("http://{}", self.collector))?;
         let mut client = tonic::client::Grpc::new(endpoint.connect().await?);
-        client.ready().await?;
-        let path = PathAndQuery::from_static("/jaeger.api_v2.CollectorService/PostSpans");
-        let codec = tonic_prost::ProstCodec::<_, ()>::default();
-        let request = tonic::Request::new(model::request(spans));
-        client.unary(request, path, codec).await?;
+        for batch in spans.chunks(BATCH) {
+            client.ready().await?;
+            let path = PathAndQuery::from_static("/jaeger.api_v2.CollectorService/PostSpans");
+            let codec = tonic_prost::ProstCodec::<_, ()>::default();
+            let request = tonic::Request::new(model::request(batch));
+            client.unary(request, path, codec).await?;
+        }
         Ok(())
     }
 
@@ -88,8 +131,8 @@ impl Jaeger {
     /// The traces in which a span of a service has a tag, as the search form asks for them.
     pub(crate) async fn search(&self, service: &str, key: &str, value: &str) -> Result<Vec<Value>> {
         let tags = format!("tags={}", json!({ key: value }));
-        self.get("traces", &[&format!("service={service}"), &tags])
-            .await
+        let service = format!("service={service}");
+        self.get("traces", &[&service, &tags, "limit=1000"]).await
     }
 
     async fn get(&self, path: &str, parameters: &[&str]) -> Result<Vec<Value>> {

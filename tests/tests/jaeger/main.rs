@@ -1,12 +1,15 @@
-//! Traces in a real Jaeger: the searches of deploy/docs/tracing.md, and traces that are complete.
+//! Traces in a real Jaeger: the searches of deploy/docs/tracing.md, traces that are complete, and
+//! traces that explain a delay.
 
 mod backend;
+mod delays;
 mod model;
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
 use postino_tests::letter::{fresh_id, letter};
+use postino_tests::next_hop::{Mode, NextHop};
 use postino_tests::otlp::Receiver;
 use postino_tests::smtp::{self, Smtp};
 use postino_tests::wait::{seconds, until};
@@ -43,12 +46,17 @@ fn complaints(trace: &Value) -> Vec<String> {
     found
 }
 
+/// The keys and values of a span's tags. Numbers are text too, as the test has posted them.
+fn tags(span: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let tags = list(&span["tags"]).iter();
+    tags.filter_map(|tag| tag["key"].as_str().zip(tag["value"].as_str()))
+}
+
 /// A tag of the first span of a name.
 fn tag<'a>(trace: &'a Value, name: &str, key: &str) -> Option<&'a str> {
     let mut spans = list(&trace["spans"]).iter();
     let span = spans.find(|span| span["operationName"] == name)?;
-    let tag = list(&span["tags"]).iter().find(|tag| tag["key"] == key)?;
-    tag["value"].as_str()
+    tags(span).find(|tag| tag.0 == key).map(|tag| tag.1)
 }
 
 /// Has a message delivered, one deferred twice and one bounced; gives the Message-ID and queue id of each.
@@ -81,11 +89,10 @@ async fn send_mail(postino: &Postino, receiver: &Receiver) -> Result<Vec<(String
 #[tokio::test]
 async fn messages_are_found_by_their_ids_and_no_trace_is_incomplete() -> Result<()> {
     let (jaeger, receiver) = (Jaeger::start().await?, Receiver::start().await?);
-    // It refuses to relay.
-    let other = Postino::builder().set("store.shards", 1).start().await?;
+    let hop = NextHop::start(Mode::Refuse).await?;
     let mut postino = Postino::builder()
         .arguments(["--route", "late.test=127.0.0.1:1"])
-        .arguments(["--route", &format!("refused.test={}", other.smtp())])
+        .arguments(["--route", &format!("refused.test={}", hop.address())])
         .set("telemetry.otlp_endpoint", receiver.endpoint())
         .set("telemetry.export_interval", "50ms")
         .set("telemetry.read_sampling", 1)

@@ -1,4 +1,4 @@
-//! Spans for Jaeger's own gRPC input (`jaeger.api_v2`), since this version has no OTLP receiver.
+//! Spans for Jaeger's own gRPC input (`jaeger.api_v2`), since Jaeger 1.31 has no OTLP receiver.
 
 use postino_tests::otlp;
 use prost::Message;
