@@ -169,6 +169,8 @@ pub const ARRIVAL_ORDER: u32 = 12;
 pub const OUTCOME_RECORDS: u32 = 12;
 /// The level at which an outcome record names the targets of redirects that were not sent.
 pub const WITHHELD_REDIRECTS: u32 = 13;
+/// The level at which the outcome record of a deferred recipient has its delay.
+pub const OUTCOME_DELAYS: u32 = 14;
 /// The level at which a shard's counters jump after its volumes went back in time.
 pub const JUMPS: u32 = 13;
 /// The level at which counters follow the clock after each cold start, instead of a jump.

@@ -39,6 +39,14 @@ struct Held {
     term: u64,
     epoch: u64,
     until: Instant,
+    /// When the holder last renewed or released the lease, if that was in this term.
+    seen: Option<Instant>,
+}
+
+impl Held {
+    fn is(&self, term: u64, epoch: u64) -> bool {
+        self.term == term && self.epoch == epoch
+    }
 }
 
 impl Leases {
@@ -54,12 +62,12 @@ impl Leases {
         }
         let mut held = self.lock();
         let known = held.get(&shard).copied();
-        let until = match known.filter(|held| held.term == term && held.epoch == row.epoch) {
+        let until = match known.filter(|held| held.is(term, row.epoch)) {
             Some(held) => held.until,
             None => {
                 let until = now + Duration::from_millis(row.ttl_ms);
-                let epoch = row.epoch;
-                held.insert(shard, Held { term, epoch, until });
+                let (epoch, seen) = (row.epoch, None);
+                held.insert(shard, Held { term, epoch, until, seen });
                 until
             }
         };
@@ -78,13 +86,42 @@ impl Leases {
     /// every entry of earlier terms.
     pub(crate) fn is_known(&self, shard: ShardId, term: u64, epoch: u64) -> bool {
         let held = self.lock().get(&shard).copied();
-        held.is_some_and(|held| held.term == term && held.epoch == epoch)
+        held.is_some_and(|held| held.is(term, epoch))
     }
 
-    /// The holder has shown up: the lease lasts `ttl` from now.
+    /// The holder has shown up: the lease lasts `ttl` from now. With 0, it has stopped working the shard.
     pub(crate) fn renew(&self, shard: ShardId, term: u64, epoch: u64, ttl: Duration, now: Instant) {
         let until = now + ttl;
-        self.lock().insert(shard, Held { term, epoch, until });
+        let mut held = self.lock();
+        let known = held.get(&shard).filter(|it| it.is(term, epoch));
+        let seen = match ttl.is_zero() {
+            true => known.and_then(|it| it.seen),
+            false => Some(now),
+        };
+        held.insert(shard, Held { term, epoch, until, seen });
+    }
+
+    /// The holder has given the lease back.
+    pub(crate) fn released(&self, shard: ShardId, epoch: u64, now: Instant) {
+        if let Some(held) = self.lock().get_mut(&shard)
+            && held.epoch == epoch
+            && now < held.until
+        {
+            held.seen = Some(now);
+        }
+    }
+
+    /// For how long nobody has worked the shard, whose last lease had this epoch. `None` if that is not known.
+    pub(crate) fn vacant_for(
+        &self,
+        shard: ShardId,
+        term: u64,
+        epoch: u64,
+        now: Instant,
+    ) -> Option<Duration> {
+        let held = self.lock().get(&shard).copied();
+        let seen = held.filter(|it| it.is(term, epoch))?.seen?;
+        Some(now.saturating_duration_since(seen))
     }
 }
 
@@ -114,6 +151,23 @@ mod tests {
         leases.renew(SHARD, 1, 1, Duration::from_millis(1000), at(600));
         assert_eq!(left(1, &row("a", 1), 1000), 600);
         assert_eq!(left(1, &row("a", 1), 1700), 0);
+    }
+
+    #[test]
+    fn a_shard_is_vacant_since_the_last_renewal_or_the_release() {
+        let (leases, start) = (Leases::default(), Instant::now());
+        let at = |ms| start + Duration::from_millis(ms);
+        let vacant = |term| leases.vacant_for(SHARD, term, 1, at(5000));
+        leases.remaining(SHARD, 1, &row("a", 1), at(0));
+        assert_eq!(vacant(1), None);
+        leases.renew(SHARD, 1, 1, Duration::from_millis(1000), at(600));
+        assert_eq!(vacant(1), Some(Duration::from_millis(4400)));
+        leases.released(SHARD, 1, at(1000));
+        // The reports of an ended lease are no work on the shard.
+        leases.renew(SHARD, 1, 1, Duration::ZERO, at(2000));
+        leases.released(SHARD, 1, at(3000));
+        assert_eq!(vacant(1), Some(Duration::from_millis(4000)));
+        assert_eq!(vacant(2), None);
     }
 
     #[test]

@@ -191,6 +191,8 @@ impl Planner<'_, '_> {
             }),
             release_ms: 0,
             accepted_ms: self.delivery.now_ms,
+            // Its delay starts now.
+            delay: None,
             delivery_fields: Vec::new(),
             forward_path: String::new(),
             // It may be set for another recipient. Neither spam nor a forgery is redirected.

@@ -57,6 +57,7 @@ impl SpoolService {
                 holder: row.holder,
                 remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX),
                 unsettled: Vec::new(),
+                vacant_ms: None,
             });
         }
         reports.replaced(shard, &row, Instant::now());
@@ -75,12 +76,14 @@ impl SpoolService {
             Answer::Lease(answer) => answer,
             answer => return unexpected(&answer),
         };
+        let vacant = self.leases.vacant_for(shard, term, row.epoch, Instant::now());
         if answer.granted {
             self.leases
                 .renew(shard, term, answer.lease_epoch, ttl, Instant::now());
         }
         Ok(AcquireLeaseResponse {
             unsettled,
+            vacant_ms: vacant.and_then(|it| u64::try_from(it.as_millis()).ok()),
             granted: answer.granted,
             lease_epoch: answer.lease_epoch,
             holder: answer.holder,
@@ -144,6 +147,8 @@ impl SpoolService {
         self.shards
             .propose(&group, Kind::ReleaseLease(command), None)
             .await?;
+        self.leases
+            .released(group.shard(), request.lease_epoch, Instant::now());
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use crate::levels;
 use crate::model::mailbox::INBOX;
 
 impl Commit<'_> {
-    /// The record, unless a replica may run a build that stores none.
+    /// The record without its delay, unless a replica may run a build that stores none.
     pub(in crate::apply) fn storable(
         &self,
         record: Option<impl Into<OutcomeRecord>>,
@@ -18,6 +18,7 @@ impl Commit<'_> {
         if self.shard.level() < levels::WITHHELD_REDIRECTS {
             record.withheld.clear();
         }
+        record.delay = None;
         Some(record)
     }
 }

@@ -12,6 +12,7 @@ use super::spool::{accept_letter, drop_expired_mark, put_progress, queue_id};
 use super::{control, lease, pending_events, story};
 use crate::apply::backup::{hold, restored, undo_delivery};
 use crate::apply::batch::commit::{Commit, Outcome};
+use crate::levels;
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
 
@@ -127,8 +128,17 @@ fn settle_recipient(
     state.last_reply.clone_from(reply);
     state.last_remote.clone_from(remote);
     state.record = commit.storable(outcome.record.clone());
+    // The next attempt continues the delay. The story gets none, so that equal outcomes still share an entry.
+    let keeps_delay =
+        status == RecipientStatus::Pending && commit.shard.level() >= levels::OUTCOME_DELAYS;
+    if let Some(record) = state.record.as_mut().filter(|_| keeps_delay) {
+        record.delay = outcome.record.as_ref().and_then(|it| it.delay.clone());
+    }
     let key = spool::recipient(commit.space(), id, outcome.recipient);
     commit.put(Family::Spool, key, &state);
+    if let Some(record) = &mut state.record {
+        record.delay = None;
+    }
     if was_quarantined {
         super::quarantine::index(commit, id)?;
     }

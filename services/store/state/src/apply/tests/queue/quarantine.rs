@@ -160,6 +160,29 @@ fn the_cause_of_a_bounce_is_stored_from_level_11() {
     }
 }
 
+/// A replica of 0.6.0 writes the same rows at level 13.
+#[test]
+fn only_a_pending_recipient_keeps_its_delay_and_only_from_level_14() {
+    let plain = OutcomeRecord::from(OutcomeCause::Attempted);
+    let timed = OutcomeRecord {
+        delay: Some(postino_proto::mail::v1::Delay::since(START_MS)),
+        ..plain.clone()
+    };
+    for (level, pending) in [(13, &plain), (14, &timed)] {
+        let mut bench = quarantined(&[0], false, 0);
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+        for (outcome, expected) in [(deferred(START_MS + 1), pending), (delivered(), &plain)] {
+            let mut command = settle(1, 1, &[(1, outcome)]);
+            command.letters[0].recipients[0].record = Some(timed.clone());
+            bench.done(Kind::Settle(command));
+            assert_eq!(states(&bench, 1)[1].record.as_ref(), Some(expected));
+        }
+        let ends = story(&bench, 1).into_iter().flat_map(|row| row.ends);
+        let records = Vec::from_iter(ends.map(|end| end.record));
+        assert_eq!(records, [Some(plain.clone()), Some(plain.clone())]);
+    }
+}
+
 /// A replica of 0.4.0 writes the same rows at level 11.
 #[test]
 fn outcome_records_are_stored_from_level_12() {
