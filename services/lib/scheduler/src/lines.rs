@@ -134,6 +134,17 @@ pub enum Turn {
     Woken(Place),
 }
 
+impl Turn {
+    /// Until when the group has waited in a lane, in Unix milliseconds; `u64::MAX` if it still does.
+    pub fn in_lane_until_ms(&self) -> Option<u64> {
+        match self {
+            Self::New => None,
+            Self::Waiting(_) => Some(u64::MAX),
+            Self::Woken(place) => place.in_lane_until_ms(),
+        }
+    }
+}
+
 /// A place in a line. Dropping it passes it on.
 pub struct Place {
     lines: Arc<Lines>,
@@ -144,6 +155,11 @@ impl Place {
     /// The message that has the place.
     pub fn id(&self) -> QueueId {
         self.ticket.id
+    }
+
+    /// For a place that has caused a read: until when the message was parked in a lane, in Unix milliseconds.
+    pub fn in_lane_until_ms(&self) -> Option<u64> {
+        self.lines.lock().board.woken_ms(self.ticket)
     }
 
     /// A function that passes the place on when the attempt starts.

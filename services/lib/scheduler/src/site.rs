@@ -20,7 +20,7 @@ use std::time::Duration;
 use postino_types::{Reply, Scope};
 use tokio::time::Instant;
 
-pub use self::mail::{Kind, Mail, Postponed, Refusal, Retry};
+pub use self::mail::{Bottleneck, Kind, Mail, Postponed, Refusal, Retry};
 pub use self::report::{Cause, Learnt, SiteReport};
 use self::source::{Link, Source};
 use self::throttle::{Start, Throttle};
@@ -84,6 +84,8 @@ pub struct Site<W> {
     last_source: usize,
     last_number: u64,
     used: Instant,
+    /// As of the last [`Step::Wait`].
+    bottleneck: Option<Bottleneck>,
 }
 
 impl<W> Site<W> {
@@ -100,6 +102,7 @@ impl<W> Site<W> {
             last_source: 0,
             last_number: 0,
             used: now,
+            bottleneck: None,
         }
     }
 
@@ -147,9 +150,11 @@ impl<W> Site<W> {
             }
         }
         if self.waiting() == 0 || self.running() >= self.limits.most {
+            self.bottleneck = (self.waiting() > 0).then_some(Bottleneck::Connections);
             return Step::Wait(None);
         }
         if let Some(until) = self.throttle.closed_until(now) {
+            self.bottleneck = Some(Bottleneck::Rate);
             return Step::Wait(Some(until));
         }
         let (number, sources) = (self.last_number + 1, self.sources.len());
@@ -168,7 +173,13 @@ impl<W> Site<W> {
                 );
             }
         }
+        self.bottleneck = self.sources.iter().find_map(|it| it.bottleneck(now));
         Step::Wait(self.sources.iter().filter_map(|it| it.next_time(now)).min())
+    }
+
+    /// After a [`Step::Start`], the limit that has just let the message pass. `None` if no message had to wait.
+    pub fn bottleneck(&self) -> Option<Bottleneck> {
+        self.bottleneck
     }
 
     /// Grants its flow no further turn until this delivery has one of the process's connections. With one
@@ -300,6 +311,45 @@ impl<W> Site<W> {
             per_minute: rates.filter(|it| it.is_normal()).reduce(f64::min),
             paused_for: sources().map(|it| it.pause(now)).min().flatten(),
             reasons: sources().flat_map(|it| it.reasons(now)).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_has_waited_for_the_limit_that_lifts_last() {
+        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let limits = Limits {
+            initial: 1,
+            most: 1,
+            failed_cohorts: 1,
+            min_pause: second,
+            max_pause: second,
+        };
+        let configured = Configured {
+            connections: Some(1),
+            interval: Some(second * 10),
+        };
+        for (length, expected) in [(1, Bottleneck::Rate), (20, Bottleneck::Connections)] {
+            let mut site = Site::new(limits, configured, start);
+            for waiter in 0..2 {
+                assert_eq!(site.enter(Mail::default(), waiter, 10, start), Ok(()));
+            }
+            let Step::Start(0, first) = site.step(start) else {
+                panic!("the first has no turn");
+            };
+            assert_eq!(site.bottleneck(), None);
+            site.connect(first);
+            assert!(matches!(site.step(start), Step::Wait(_)));
+            let mut now = start + second * length;
+            site.end(first, now);
+            while let Step::Wait(until) = site.step(now) {
+                now = until.expect("the time of the next start");
+            }
+            assert_eq!(site.bottleneck(), Some(expected));
         }
     }
 }

@@ -97,6 +97,21 @@ pub enum Retry {
     Defer,
 }
 
+/// What keeps the messages that wait at a site from starting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Bottleneck {
+    /// The site has as many deliveries as it may have.
+    Connections,
+    /// A configured or a learnt rate.
+    Rate,
+    /// The site gets no mail for a while.
+    Pause,
+    /// A sender that the site has refused gets one delivery at a time.
+    Sender,
+    /// All connections of the process are in use.
+    Process,
+}
+
 /// No attempt is made now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Postponed {
@@ -104,17 +119,25 @@ pub struct Postponed {
     pub wait: Duration,
     /// Why the message waits for longer than a moment.
     pub reason: Option<Reply>,
-    /// Whom the pause concerns.
+    /// Whom the pause concerns. Without this and a reason, the cause is inside the cluster.
     pub scope: Option<Scope>,
 }
 
 impl Postponed {
-    /// For a moment, because of something inside the cluster, or of too many waiting messages.
+    /// For a moment, because of something inside the cluster.
     pub fn briefly(wait: Duration) -> Self {
         Self {
             wait,
             reason: None,
             scope: None,
+        }
+    }
+
+    /// For a moment, because too many messages wait for the site.
+    pub fn crowded(wait: Duration) -> Self {
+        Self {
+            scope: Some(Scope::Site),
+            ..Self::briefly(wait)
         }
     }
 

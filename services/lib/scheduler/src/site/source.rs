@@ -17,7 +17,7 @@ use super::pause::Pause;
 use super::rate::Rate;
 use super::senders::Senders;
 use super::throttle::Start;
-use super::{Cause, FORGET, FULL, Learnt, Mail, Postponed};
+use super::{Bottleneck, Cause, FORGET, FULL, Learnt, Mail, Postponed};
 use crate::feedback::Limits;
 use crate::turns::Turns;
 
@@ -144,7 +144,7 @@ impl<W> Source<W> {
         match due {
             Some(due) => self.repeats.push((due, waiting)),
             None if own >= room.max(1) || (is_full && own >= FEW) => {
-                return Err(Postponed::briefly(self.stay_away(now)));
+                return Err(Postponed::crowded(self.stay_away(now)));
             }
             None => self.waiting.push(flow, waiting),
         }
@@ -253,6 +253,25 @@ impl<W> Source<W> {
         };
         self.running.insert(number, delivery);
         Some(waiter)
+    }
+
+    /// Why [`Self::start`] has started none of the waiting messages; `None` if there are none.
+    pub(super) fn bottleneck(&self, now: Instant) -> Option<Bottleneck> {
+        if self.waiting() == 0 {
+            return None;
+        }
+        let is_slowed = self.rate.throttle.closed_until(now).is_some() || self.rate.is_probing();
+        Some(if now < self.hold || self.pause(now).is_some() {
+            Bottleneck::Pause
+        } else if self.running() >= self.window(now) {
+            Bottleneck::Connections
+        } else if is_slowed || self.waiting.is_empty() {
+            Bottleneck::Rate
+        } else if self.running.values().any(|it| it.link == Link::Blocked) {
+            Bottleneck::Process
+        } else {
+            Bottleneck::Sender
+        })
     }
 
     /// When a message may start without any other event.

@@ -2,7 +2,7 @@
 
 use postino_types::{QueueId, ShardId};
 
-use super::Board;
+use super::{Board, Ticket};
 use crate::lines::Waits;
 use crate::lines::line::{Key, State};
 
@@ -24,6 +24,12 @@ impl Board {
     /// The route key of a message that has an entry.
     pub(crate) fn route_key(&self, id: QueueId) -> Option<u64> {
         self.of(id).next().map(|(_, entry)| entry.route_key)
+    }
+
+    /// When an entry got its place in a lane. `None` if it has waited for a seat or a read instead.
+    pub(crate) fn woken_ms(&self, ticket: Ticket) -> Option<u64> {
+        let entry = self.entries.get(&ticket)?;
+        matches!(entry.key, Key::Lane(_)).then_some(entry.since_ms)
     }
 
     /// The parked messages of a shard that may need a delay notice, or have expired.
