@@ -162,6 +162,14 @@ impl Delay {
         ms
     }
 
+    /// Adds the parts of a delay that begins where this one ends.
+    pub fn append(&mut self, later: &Self) {
+        for part in &later.parts {
+            let until_ms = self.until_ms().saturating_add(part.ms);
+            self.extend(part.step(), &part.detail, until_ms);
+        }
+    }
+
     /// Moves the delay back, if the clock that has measured it is ahead of the one that says `now_ms`. Otherwise the
     /// next steps would be too short by the difference.
     pub fn adjust_to(&mut self, now_ms: u64) {

@@ -1,14 +1,14 @@
 //! Measures a message's [`Delay`]. A long step also becomes a span of the current trace, such as `delay.greeting`.
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_clock::now_ms;
 use postino_proto::mail::v1::{Delay, DelayStep};
+use postino_telemetry::propagate::RemoteSpan;
 use postino_telemetry::{current_trace_id, mark};
-
-/// A shorter step gets no span, so that a prompt message's trace stays small.
-const SHOWN_MS: u64 = 50;
+use tracing::Span;
 
 tokio::task_local! {
     static CURRENT: Stopwatch;
@@ -24,9 +24,20 @@ struct Running {
     delay: Delay,
     step: DelayStep,
     detail: String,
+    subject: Subject,
+}
+
+/// What the spans are about. Either may be empty.
+#[derive(Debug, Default)]
+struct Subject {
+    queue_id: String,
+    site: String,
 }
 
 impl Stopwatch {
+    /// A shorter step gets no span, so that a prompt message's trace stays small.
+    pub const SHOWN_MS: u64 = 50;
+
     /// Starts now, in `step`.
     pub fn start(step: DelayStep) -> Self {
         Self::resume(Delay::since(now_ms()), step)
@@ -39,7 +50,18 @@ impl Stopwatch {
             delay,
             step,
             detail: String::new(),
+            subject: Subject::default(),
         })))
+    }
+
+    /// Names the message in the spans that follow.
+    pub fn set_queue_id(&self, queue_id: String) {
+        self.running().subject.queue_id = queue_id;
+    }
+
+    /// Names the remote site in the spans of the steps that it causes.
+    pub fn set_site(&self, site: &str) {
+        site.clone_into(&mut self.running().subject.site);
     }
 
     /// Ends the running step, and begins `step`.
@@ -59,15 +81,29 @@ impl Stopwatch {
 
     /// Counts the time that the running step has had until `until_ms` as `step` instead. The running step goes on.
     pub fn count_as(&self, step: DelayStep, detail: &str, until_ms: u64) {
-        let delay = &mut self.running().delay;
-        extend(delay, step, detail, until_ms);
+        let Running { delay, subject, .. } = &mut *self.running();
+        extend(delay, subject, step, detail, until_ms);
     }
 
     /// Counts the time since `since_ms` as `step`, as far as the running step has had it. The running step goes on.
     pub fn count_since(&self, step: DelayStep, since_ms: u64) {
         let running = &mut *self.running();
-        extend(&mut running.delay, running.step, &running.detail, since_ms);
-        extend(&mut running.delay, step, "", u64::MAX);
+        let (delay, subject) = (&mut running.delay, &running.subject);
+        extend(delay, subject, running.step, &running.detail, since_ms);
+        extend(delay, subject, step, "", u64::MAX);
+    }
+
+    /// Takes the parts that another process has measured, and shown as spans, out of the running step's time.
+    pub fn include(&self, delay: &Delay) {
+        self.running().delay.append(delay);
+    }
+
+    /// Shows a wait that was over before this stopwatch started, as a child of `parent`. Counts nothing.
+    pub fn show_wait(&self, parent: &RemoteSpan, step: DelayStep, detail: &str, ms: Range<u64>) {
+        if parent.is_valid() && current_trace_id().is_some() {
+            let subject = &self.running().subject;
+            parent.adopt(&show(&Span::none(), subject, step, detail, ms));
+        }
     }
 
     /// The delay until now. The running step goes on.
@@ -100,23 +136,40 @@ impl Stopwatch {
 
 impl Running {
     fn lap(&mut self) {
-        extend(&mut self.delay, self.step, &self.detail, u64::MAX);
+        extend(
+            &mut self.delay,
+            &self.subject,
+            self.step,
+            &self.detail,
+            u64::MAX,
+        );
     }
 }
 
 /// Extends a delay, at most until now, and shows that time as a span.
-fn extend(delay: &mut Delay, step: DelayStep, detail: &str, until_ms: u64) {
-    let now = now_ms();
-    let until_ms = until_ms.min(now);
+fn extend(delay: &mut Delay, subject: &Subject, step: DelayStep, detail: &str, until_ms: u64) {
+    let until_ms = until_ms.min(now_ms());
     let ms = delay.extend(step, detail, until_ms);
-    if ms < SHOWN_MS || current_trace_id().is_none() {
-        return;
+    if ms >= Stopwatch::SHOWN_MS && current_trace_id().is_some() {
+        let ms = until_ms - ms..until_ms;
+        drop(show(&Span::current(), subject, step, detail, ms));
     }
+}
+
+/// The span of a step, between two Unix times.
+fn show(parent: &Span, subject: &Subject, step: DelayStep, detail: &str, ms: Range<u64>) -> Span {
+    let Subject { queue_id, site } = subject;
+    let is_of_site = !site.is_empty() && !step.is_own() && step != DelayStep::Hold;
     let span = tracing::info_span!(
+        parent: parent.id(),
         "delay",
         otel.name = %format_args!("delay.{}", step.name()),
         mail.delay_detail = (!detail.is_empty()).then_some(detail),
+        mail.queue_id = (!queue_id.is_empty()).then_some(queue_id.as_str()),
+        mail.site = is_of_site.then_some(site.as_str()),
     );
-    let [length, ago] = [ms, now - until_ms].map(Duration::from_millis);
+    let length = Duration::from_millis(ms.end.saturating_sub(ms.start));
+    let ago = Duration::from_millis(now_ms().saturating_sub(ms.end));
     mark::past(&span, length, ago);
+    span
 }

@@ -40,12 +40,14 @@ pub fn periodic_probe(span: &Span) {
     with_record(span, |_, record| record.is_periodic = true);
 }
 
-/// Moves a span to a time that is over: it has lasted for `length`, and has ended `ago`.
+/// Moves a span to a time that is over: it has lasted for `length`, and has ended `ago`. It begins no
+/// earlier than a parent in this process, since Jaeger would take that for clock skew.
 pub fn past(span: &Span, length: Duration, ago: Duration) {
     let earlier = |time: SystemTime, by| time.checked_sub(by).unwrap_or(time);
+    let earliest = recorder::parent_start(span).unwrap_or(SystemTime::UNIX_EPOCH);
     with_record(span, |_, record| {
-        record.end = earlier(SystemTime::now(), ago);
-        record.start = earlier(record.end, length);
+        record.end = earlier(SystemTime::now(), ago).max(earliest);
+        record.start = earlier(record.end, length).max(earliest);
         record.is_past = true;
     });
 }

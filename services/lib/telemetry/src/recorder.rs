@@ -122,6 +122,16 @@ pub(crate) fn with_record<T>(
     changed.flatten()
 }
 
+/// When a span's parent began, if that is a span of this process.
+pub(crate) fn parent_start(span: &Span) -> Option<SystemTime> {
+    let start = span.with_subscriber(|(id, dispatch)| {
+        let spans = &dispatch.downcast_ref::<Recording>()?.spans;
+        let parent = spans.place(id)?.parent?;
+        spans.edit_nearest(&parent, |record| record.start)
+    });
+    start.flatten()
+}
+
 /// The ids of a span, by default the current one, or of its nearest ancestor that is recorded.
 pub(crate) fn context_of(dispatch: &Dispatch, id: Option<&Id>) -> SpanContext {
     let find = || {

@@ -28,7 +28,7 @@ pub const NAMES: &[&str] = &[
     "mail.apply_rules",
     "mail.expand_group",
     "mail.resolve",
-    // The outcome of one recipient; without duration.
+    // The outcome of one recipient, or the successes among very many; without duration.
     "mail.delivery",
     // Hosts for a domain.
     "mx.lookup",
@@ -81,8 +81,6 @@ pub const KEYS: &[&str] = &[
     "mail.rules",
     // Number of the attempt, from 1.
     "mail.attempt",
-    // Milliseconds between due time and start of the attempt.
-    "mail.wait_ms",
     // Milliseconds from `MAIL` to an outcome. Its parts have keys such as `mail.delay.greeting_ms`.
     "mail.delay_ms",
     // Of a span such as `delay.site_limit`: which limit, filter or kind of hold.
@@ -147,6 +145,11 @@ pub const KEYS: &[&str] = &[
     "server.address",
     // Port on the other side (semantic convention).
     "server.port",
+    // Of `smtp.deliver`: the host's IP address and port, and ours (semantic conventions).
+    "network.peer.address",
+    "network.peer.port",
+    "network.local.address",
+    "network.local.port",
     // TLS version (semantic convention).
     "tls.protocol.version",
     // The TLS level of the first host: none, may, encrypt, verify, mta-sts, dane.
