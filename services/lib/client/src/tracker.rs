@@ -74,9 +74,21 @@ impl Tracker {
 
     /// As [`Self::record`], but does not buffer the event.
     pub fn report(event: &mut TrackingEvent) {
-        line::prepare(event);
-        outcome_spans::event(event);
-        line::log(event);
+        Self::report_all([event], 1);
+    }
+
+    /// Reports the events of one attempt or commit, for a message with this many recipients.
+    pub fn report_all<'a>(
+        events: impl IntoIterator<Item = &'a mut TrackingEvent>,
+        recipients: usize,
+    ) {
+        let mut spans = outcome_spans::Outcomes::new(recipients);
+        for event in events {
+            line::prepare(event);
+            line::log(event);
+            spans.add(event);
+        }
+        spans.finish();
     }
 
     /// Logs a prepared acceptance and the deliveries that `shard` made with it. Returns those events, and buffers none.
@@ -98,11 +110,11 @@ impl Tracker {
         for (index, target) in (0_u32..).zip(targets).filter(is_here) {
             let report = filtered.iter().find(|report| report.recipient == index);
             if report.is_none_or(|report| !report.pending) {
-                let mut delivery = events[0].filed(target, mailbox, report);
-                Self::report(&mut delivery);
+                let delivery = events[0].filed(target, mailbox, report);
                 events.push(delivery);
             }
         }
+        Self::report_all(&mut events[1..], targets.len());
         events
     }
 

@@ -255,7 +255,7 @@ where
         }
         LogFormat::Json => stderr()
             .json()
-            .event_format(Traced(format::json(), span_of))
+            .event_format(Traced::new(format::json(), span_of))
             .with_filter(filter)
             .boxed(),
     })

@@ -28,12 +28,17 @@ fn events(timeline: &Value) -> &[Value] {
     timeline["events"].as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The fields of the tracking lines, once there are `count`.
+/// The fields and the trace id of the tracking lines, once there are `count`.
 async fn logged(postino: &Postino, count: usize) -> Result<Vec<Value>> {
     let lines = async || {
         let lines = json_lines(&postino.output()).into_iter();
         let lines = lines.filter(|line| line["target"] == "tracking");
-        let fields: Vec<Value> = lines.map(|line| line["fields"].clone()).collect();
+        let flat = |line: Value| {
+            let mut fields = line["fields"].clone();
+            fields["trace_id"] = line["trace_id"].clone();
+            fields
+        };
+        let fields: Vec<Value> = lines.map(flat).collect();
         (fields.len() >= count).then_some(fields)
     };
     until("the log lines", seconds(30), lines).await

@@ -93,8 +93,8 @@ pub(super) fn log(event: &TrackingEvent) {
     };
     let recipients = event.recipients.len();
     let retry_in_s = event.next_attempt_ms.saturating_sub(event.at_ms) / 1000;
-    let accepted = event.kind() == TrackingKind::Accepted;
-    let attempted = event.attempt > 0;
+    let delay = event.record.as_ref().and_then(|it| it.delay.as_ref());
+    let delays = delay.map(ToString::to_string);
     let full = postino_telemetry::logs_addresses().then_some(event);
     let to = full.map(|it| it.recipients.join(", "));
     let targets = full.map(|it| Vec::from_iter(it.targets().map(String::as_str)).join(", "));
@@ -102,6 +102,7 @@ pub(super) fn log(event: &TrackingEvent) {
         target: "tracking",
         event = event.kind().name(),
         queue_id = given(&event.queue_id),
+        message_id = given(&event.message_id),
         client = given(&event.client),
         helo = given(&event.helo),
         stage = given(&event.stage),
@@ -115,14 +116,10 @@ pub(super) fn log(event: &TrackingEvent) {
         attempt = (event.attempt > 0).then_some(event.attempt),
         retry_in_s = (event.next_attempt_ms > 0).then_some(retry_in_s),
         mailbox = given(&event.mailbox),
+        delay = delay.map(|it| it.total_ms() as f64 / 1000.0),
+        delays = delays.as_deref().and_then(given),
         reason = event.reason.as_str(),
         trace_id = event.trace_id.as_str(),
-        // The names that log parsers know from release 0.1.0.
-        mail.queue_id = accepted.then_some(event.queue_id.as_str()),
-        mail.size = accepted.then_some(event.size),
-        mail.recipients = accepted.then_some(recipients),
-        outcome = attempted.then(|| event.kind().name()),
-        reply = attempted.then_some(event.reason.as_str()),
         sender = full.and_then(|it| it.sender.as_deref()),
         recipient_addresses = to.as_deref().and_then(given),
         original_recipient = full.and_then(|it| given(&it.original_recipient)),
