@@ -10,6 +10,7 @@
 //! | `work` | one message: its groups of recipients, local delivery, outcomes |
 //! | `remote` | delivery by SMTP |
 //! | `derived` | DSNs, group pages, redirects and copies for rules |
+//! | `delay` | where each recipient's time went |
 //! | `telemetry` | metrics, spans and tracking events |
 //!
 //! Deliveries into mailboxes happen exactly once; deliveries to other servers at least once: if the
@@ -19,7 +20,11 @@
 //! section 3): it is converted. A letter that cannot be, since it is signed, say, goes to the next host,
 //! and if none takes it, back to its sender.
 
+// A remote attempt is a deep chain of futures.
+#![recursion_limit = "256"]
+
 mod config;
+mod delay;
 mod derived;
 mod dkim;
 mod process;

@@ -97,8 +97,10 @@ fn story(all: &[Span], trace: &[u8]) -> String {
         .collect();
     while let Some((span, depth)) = left.pop() {
         met += 1;
+        // A step of the delay has a span only if the machine was slow.
+        let is_incidental = span.name == "link" || span.name.starts_with("delay.");
         let is_told =
-            !span.name.contains('/') && span.name != "link" || TOLD.contains(&span.name.as_str());
+            !span.name.contains('/') && !is_incidental || TOLD.contains(&span.name.as_str());
         if is_told {
             text += &format!("{}{}\n", "  ".repeat(depth), line(all, span));
         }
@@ -166,34 +168,35 @@ fn keys(span: &Span) -> Option<&'static str> {
         "raft.commit" => "raft.fsync_us raft.group raft.index raft.term",
         "process mail.queue" if is_local => {
             "email.message_id mail.attempt mail.outcome mail.queue_id mail.recipient \
-             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.wait_ms"
+             mail.recipient_domain mail.recipients mail.sender mail.sender_domain"
         }
         "process mail.queue" if span.get("mail.outcome") == Some("deferred") => {
             "email.message_id mail.attempt mail.next_retry mail.outcome mail.queue_id mail.reason \
              mail.recipient mail.recipient_domain mail.recipients mail.sender mail.sender_domain \
-             mail.site mail.wait_ms"
+             mail.site"
         }
         "process mail.queue" if span.get("mail.outcome") == Some("bounced") => {
             "email.message_id mail.attempt mail.outcome mail.queue_id mail.reason mail.recipient \
-             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site \
-             mail.wait_ms"
+             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site"
         }
         "process mail.queue" => {
             "email.message_id mail.attempt mail.outcome mail.queue_id mail.recipient \
-             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site \
-             mail.wait_ms"
+             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site"
         }
         "MailStore/Deliver" => "email.message_id mail.queue_id rpc.method rpc.service rpc.system",
         "mx.lookup" => "mail.recipient_domain mail.site",
         "smtp.deliver" => {
-            "email.message_id mail.outcome mail.queue_id mail.recipients mail.size server.address \
-             server.port smtp.reply_code smtp.reply_text tls.protocol.version"
+            "email.message_id mail.outcome mail.queue_id mail.recipients mail.size \
+             network.local.address network.local.port network.peer.address network.peer.port \
+             server.address server.port smtp.reply_code smtp.reply_text tls.protocol.version"
         }
         "mail.delivery" if span.get("mail.outcome") == Some("delivered") => {
-            "mail.outcome mail.outcome_detail mail.queue_id mail.recipient mail.recipient_domain"
+            "mail.delay_ms mail.outcome mail.outcome_detail mail.queue_id mail.recipient \
+             mail.recipient_domain"
         }
         "mail.delivery" => {
-            "mail.outcome mail.queue_id mail.reason mail.recipient mail.recipient_domain"
+            "mail.delay_ms mail.outcome mail.queue_id mail.reason mail.recipient \
+             mail.recipient_domain"
         }
         "mail.sign" => "dkim.domain dkim.selectors",
         "settle mail.queue" => "mail.queue_id",
@@ -203,6 +206,7 @@ fn keys(span: &Span) -> Option<&'static str> {
         }
         imap if imap.starts_with("imap.") => "postino.account",
         call if call.contains('/') => return None,
+        step if step.starts_with("delay.") => return None,
         other => panic!("which attributes does {other:?} have?"),
     })
 }
@@ -228,7 +232,13 @@ fn assert_attributes(spans: &[Span]) {
             if is_notification(span) {
                 expected.retain(|key| *key != "mail.sender_domain");
             }
-            assert_eq!(found, expected, "{span:?}");
+            // A DSN that is delivered in the commit that spools it has not waited.
+            let parent = spans.iter().find(|other| other.id == span.parent);
+            if parent.is_some_and(|it| it.name == "send mail.queue") {
+                expected.retain(|key| *key != "mail.delay_ms");
+            }
+            let fixed = found.iter().filter(|key| !key.starts_with("mail.delay."));
+            assert_eq!(Vec::from_iter(fixed.copied()), expected, "{span:?}");
         }
         found.dedup();
         assert_eq!(
@@ -236,6 +246,23 @@ fn assert_attributes(spans: &[Span]) {
             span.attributes.len(),
             "a key twice: {span:?}"
         );
+    }
+}
+
+/// The parts of each delay add up, and no step's span begins before its parent.
+fn assert_delays(spans: &[Span]) {
+    let number = |text: &str| text.parse::<u64>().expect("a number");
+    for span in spans {
+        let parts = span
+            .attributes
+            .iter()
+            .filter(|it| it.0.starts_with("mail.delay."));
+        let sum: u64 = parts.map(|it| number(&it.1)).sum();
+        assert_eq!(span.get("mail.delay_ms").map_or(0, number), sum, "{span:?}");
+        if span.name.starts_with("delay.") {
+            let parent = spans.iter().find(|other| other.id == span.parent);
+            assert!(parent.is_none_or(|it| it.start <= span.start), "{span:?}");
+        }
     }
 }
 
@@ -262,6 +289,7 @@ async fn expect(receiver: &Receiver, trace: &[u8], expected: &str) -> Result<()>
     assert_eq!(story(&receiver.spans(), trace), expected);
     assert_eq!(receiver.unlisted(), BTreeSet::new());
     assert_attributes(&receiver.spans());
+    assert_delays(&receiver.spans());
     assert_beside(&receiver.spans());
     Ok(())
 }
@@ -424,8 +452,11 @@ async fn letters_for_other_servers() -> Result<()> {
     let route = format!("remote.test={}", host().await?);
     let postino = traced(&receiver, 1)
         .arguments(["--route", &route])
+        .set("telemetry.format", "json")
         .start()
         .await?;
+    // From then on, a deferral stores its delay.
+    postino.until_risen().await?;
     let taken = "    \
     process mail.queue (consumer queue) remote.test 1 delivered -> send mail.queue
       mx.lookup (internal routing) remote.test
@@ -472,6 +503,7 @@ async fn letters_for_other_servers() -> Result<()> {
         expect(&receiver, &trace, &format!("{SUBMITTED}{attempts}")).await?;
     }
     assert_deferral(&receiver, "451 4.2.1 <***@remote.test> is busy");
+    assert_retry_is_told(&receiver, &postino.output())?;
     let spans = receiver.spans().into_iter();
     let versions = spans.filter_map(|span| span.get("tls.protocol.version").map(str::to_owned));
     assert_eq!(
@@ -497,6 +529,37 @@ create mail.dsn (producer queue) example.org -> send mail.queue
     assert_eq!(around, "smtp.session");
     expect_notification_elsewhere(&postino, &receiver).await?;
     assert_domains_only(&receiver);
+    Ok(())
+}
+
+/// The wait for the retry has one span, and the delivery's short log line has the delay that its span has.
+fn assert_retry_is_told(receiver: &Receiver, log: &str) -> Result<()> {
+    let is_retry = |it: &&str| it.contains("message delivered") && it.contains(r#""attempt":2"#);
+    let text = log.lines().find(is_retry).context("no such line")?;
+    let line: Value = serde_json::from_str(text)?;
+    let (fields, trace) = (
+        &line["fields"],
+        line["trace_id"].as_str().context("a trace")?,
+    );
+    let counts = [trace, "250 2.0.0 taken"].map(|it| text.matches(it).count());
+    assert!(counts == [1, 1] && text.len() < 800, "{text}");
+    let delays = fields["delays"].as_str().context("the parts")?;
+    assert!(delays.contains("retry="), "{text}");
+
+    let mut spans = receiver.spans();
+    spans.retain(|it| it.get("mail.queue_id") == fields["queue_id"].as_str());
+    let is_delivery = |it: &&Span| it.get("mail.outcome_detail") == Some("remote");
+    let delivery = spans.iter().find(is_delivery).context("no such span")?;
+    let total: f64 = delivery.get("mail.delay_ms").context("a delay")?.parse()?;
+    let logged = fields["delay"].as_f64().context("a number")?;
+    assert!((logged * 1000.0 - total).abs() < 0.5, "{text}");
+    // A slow machine can leave less of the wait than a span needs.
+    let retry: u64 = delivery
+        .get("mail.delay.retry_ms")
+        .context("a retry")?
+        .parse()?;
+    let shown = spans.iter().filter(|it| it.name == "delay.retry");
+    assert_eq!(shown.count(), usize::from(retry >= 50), "{spans:?}");
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use postino_clock::now_ms;
 use postino_proto::groups::HOLD_PAGES_LEVEL;
 use postino_proto::legacy::{GROUP_EXPANDED, MORE_MEMBERS, QUEUED_AS};
-use postino_proto::mail::v1::{Envelope, LocalTarget, Recipient};
+use postino_proto::mail::v1::{DelayStep, Envelope, LocalTarget, Recipient};
 use postino_proto::passage::{Stop, loop_reply};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
@@ -23,6 +23,7 @@ use postino_types::{EnhancedStatus, QueueId, Reply};
 
 pub(crate) use self::members::Members;
 use self::members::Paths;
+use crate::delay::Timing;
 use crate::derived::evaluation::{Evaluator, Source, has_rules};
 use crate::derived::ids::Parent;
 use crate::derived::resubmit::resolved;
@@ -49,9 +50,12 @@ impl Desk {
         letter: &Letter,
         groups: &[u32],
         settler: &Settler,
+        timing: &Timing<'_>,
     ) -> (GroupEnd, Option<NewLetter>) {
+        timing.stopwatch.enter(DelayStep::Turn);
         let _permit = self.expansions.acquire(flow(letter)).await;
-        let paged = self.spool_pages(id, letter, groups, settler).await;
+        timing.stopwatch.enter(DelayStep::Store);
+        let paged = self.spool_pages(id, letter, groups, settler, timing).await;
         paged.unwrap_or_else(|error| {
             tracing::debug!(queue_id = %id, %error, "a group cannot be expanded yet");
             let later = Postponed::briefly(self.internal_retry);
@@ -65,6 +69,7 @@ impl Desk {
         letter: &Letter,
         groups: &[u32],
         settler: &Settler,
+        timing: &Timing<'_>,
     ) -> Result<(GroupEnd, Option<NewLetter>), CallError> {
         let paths = has_rules(&*self.store).await?.then_some(Paths);
         let mut members = Members::read(&*self.notifier.routing, letter, paths).await?;
@@ -102,7 +107,8 @@ impl Desk {
                 }
             }
             match page {
-                Some(page) if !members.is_empty() => {
+                Some(mut page) if !members.is_empty() => {
+                    timing.continue_in(groups.first().copied().unwrap_or(0), &mut page);
                     self.spool_page(id, page, &states, &last_key, settler)
                         .await?;
                     states = self.unchanged_states(id, groups, &last_key).await?;

@@ -8,7 +8,7 @@ use postino_message::dsn::{
     self, Action, Extras, Handed, Original, RecipientReport, Report, Success,
 };
 use postino_message::{Limits, Scanner, deliver, return_path_field};
-use postino_proto::mail::v1::{Envelope, Origin, Recipient, ReturnContent, TraceContext};
+use postino_proto::mail::v1::{Delay, Envelope, Origin, Recipient, ReturnContent, TraceContext};
 use postino_proto::passage::Dsn;
 use postino_proto::store::v1::{Letter, NewLetter};
 use postino_resolver::is_plus_form;
@@ -437,6 +437,8 @@ impl Notifier {
                 recipients,
                 eight_bit: !message.is_ascii(),
                 accepted_ms: now_ms,
+                // Not from `now_ms`, which is before the DSN's trace begins.
+                delay: Some(Delay::since(postino_clock::now_ms())),
                 origin: Some(Origin {
                     ingress: self.hostname.to_string(),
                     ..Origin::default()

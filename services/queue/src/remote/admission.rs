@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Parcel, Remote, Session};
 use crate::asked::Asked;
+use crate::delay::from_store;
 use crate::remote::shaping::{Destination, Pool};
 use crate::remote::sites::{Connection, Postponed, Slot};
 use crate::work::record::{history, is_wanted, state_of};
@@ -185,7 +186,7 @@ impl Remote {
 
     /// Whether the store confirms that no recipient was held, suspended, rerouted or removed.
     async fn is_unchanged(&self, parcel: &Parcel) -> bool {
-        let Ok(Some(letter)) = self.store.letter(parcel.id).await else {
+        let Ok(Some(letter)) = from_store(self.store.letter(parcel.id)).await else {
             return false;
         };
         let mut recipients = parcel.recipients.iter();

@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
+use postino_client::Stopwatch;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::routing::v1::{Hop, Route};
 use postino_scheduler::site::{Kind, REPEATS, Retry};
 use postino_telemetry::mark;
@@ -115,6 +117,10 @@ impl Remote {
         asked: Option<Asked>,
         tenure: &Tenure,
     ) -> GroupEnd {
+        if !route.smart_host.is_empty() {
+            // Its login may need a token from another server.
+            Stopwatch::step(DelayStep::Handshake);
+        }
         let relay = match relay_of(route, &self.smart_hosts).await {
             Ok(relay) => relay,
             Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
@@ -138,7 +144,8 @@ impl Remote {
             let admitted =
                 timeout(longest, self.await_turn(parcel, mail, &lane, asked, tenure)).await;
             longest = FURTHER_TURN;
-            let mut sent = match admitted.unwrap_or_else(|_| Err(self.soon())) {
+            let crowded = |_| Err(Postponed::crowded(self.soon().wait));
+            let mut sent = match admitted.unwrap_or_else(crowded) {
                 Ok(slot) => {
                     self.send_batch(parcel, recipients, route, choices.clone(), &slot, tenure)
                         .await
@@ -348,6 +355,11 @@ impl Remote {
             let preference = preference(route, target);
             course.turn_to(preference);
             let part = parcel.part(course);
+            // The earlier steps end before the span begins, and the last one ends within it.
+            Stopwatch::step(match idle {
+                Some(_) => DelayStep::Signing,
+                None => DelayStep::Connect,
+            });
             let span = deliver_span(&part, target);
             let tried = async {
                 if let Some(session) = idle
@@ -371,7 +383,9 @@ impl Remote {
                 }
                 Ok(transacted)
             };
-            match tried.instrument(span.clone()).await {
+            let tried = tried.instrument(span.clone()).await;
+            span.in_scope(|| Stopwatch::step(DelayStep::Turn));
+            match tried {
                 Ok(Transacted::Done {
                     verdicts,
                     session,
@@ -425,6 +439,7 @@ impl Remote {
         tenure: &Tenure,
     ) -> Option<Transacted> {
         let (messages, began) = (session.messages(), Instant::now());
+        session.show_source();
         slot.begin();
         let transacted = self.transfer(session, part, tenure).await;
         let Transacted::NotBegun(failure) = &transacted else {
@@ -523,6 +538,8 @@ fn deliver_span(parcel: &Parcel, target: &Target) -> Span {
         mail.size = parcel.size,
         server.address = target.host,
         server.port = target.address.port(),
+        network.peer.address = %target.address.ip(),
+        network.peer.port = target.address.port(),
         tls.protocol.version = tracing::field::Empty,
         smtp.reply_code = tracing::field::Empty,
         mail.outcome = tracing::field::Empty,

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use postino_client::Stopwatch;
 use postino_clock::now_ms;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::queue::v1::attempt_progress::Progress;
 use postino_proto::queue::v1::attempt_step::Step;
 use postino_proto::queue::v1::{
@@ -21,7 +23,9 @@ use super::peer_response::response_of;
 use super::security::smart_host_of;
 use super::{Parcel, Remote, Started};
 use crate::asked::Asked;
+use crate::delay::name_site;
 use crate::lease::Tenure;
+use crate::telemetry::spans::first_id;
 use crate::work::group::GroupEnd;
 
 /// The attempts that this process makes for others.
@@ -92,12 +96,15 @@ impl Remote {
             route,
             prefetched,
         } = input.map_or_else(Input::default, |it| Input::decode(it, now_ms()));
+        let stopwatch = Stopwatch::start(DelayStep::Store);
         let letter = match letter {
             Some(letter) => Ok(Some(letter)),
-            None => self.store.letter(id).await,
+            None => stopwatch.timing(self.store.letter(id)).await,
         };
         let letter = letter.map_err(|error| Status::unavailable(error.to_string()))?;
         let letter = letter.ok_or_else(|| Status::not_found("the message is already settled"))?;
+        stopwatch.set_queue_id(first_id(id, &letter));
+        stopwatch.enter(DelayStep::Turn);
         let mut parcel = Parcel::new(id, &letter, &request.recipients, self.cluster())
             .map_err(|reply| Status::internal(reply.to_string()))?;
         parcel.started = started;
@@ -110,7 +117,7 @@ impl Remote {
         let attempt = async {
             let route = match route {
                 Some(route) => {
-                    Span::current().record("mail.site", route.site.as_str());
+                    name_site(&route.site);
                     Ok(route)
                 }
                 None => self.plan_unless_leaving(&parcel, &domain, tenure).await,
@@ -121,7 +128,10 @@ impl Remote {
             }
         };
         tokio::select! {
-            end = attempt => Ok(response_of(end)),
+            end = stopwatch.timing(attempt) => Ok(AttemptResponse {
+                delay: Some(stopwatch.read()),
+                ..response_of(end)
+            }),
             ended = follow(&mut steps, tenure) => Err(ended),
         }
     }

@@ -37,8 +37,8 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use postino_client::QueueClient;
-use postino_proto::mail::v1::Recipient;
+use postino_client::{QueueClient, Stopwatch};
+use postino_proto::mail::v1::{DelayStep, Recipient};
 use postino_proto::routing::v1::Route;
 use postino_proto::split;
 use postino_proto::store::v1::Letter;
@@ -46,7 +46,6 @@ use postino_scheduler::lines::{Lines, Turn};
 use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply, ReversePath};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use tracing::Span;
 
 pub(crate) use for_peer::PeerAttempts;
 pub(crate) use gate::Delivery;
@@ -65,6 +64,7 @@ use self::sites::{Postponed, Sites};
 use self::smart_hosts::Configured;
 use crate::asked::Asked;
 use crate::config::RemoteConfig;
+use crate::delay::name_site;
 use crate::dkim::{Sender, Signer};
 use crate::lease::{Tenure, Terms};
 use crate::peers::{Peers, SiteOwner};
@@ -324,12 +324,16 @@ impl Remote {
             next_hop => next_hop,
         };
         let routing = &self.routing;
-        let route = routing.route(parcel.flow, domain, sender, next_hop, tls);
-        match route.await {
-            Ok(Ok(route)) => {
-                Span::current().record("mail.site", route.site.as_str());
-                Ok(route)
-            }
+        Stopwatch::step(DelayStep::Dns);
+        let route = routing
+            .route(parcel.flow, domain, sender, next_hop, tls)
+            .await;
+        if let Ok(Ok(route)) = &route {
+            name_site(&route.site);
+        }
+        Stopwatch::step(DelayStep::Turn);
+        match route {
+            Ok(Ok(route)) => Ok(route),
             Ok(Err(reply)) => Err(GroupEnd::results(parcel.all(&reply, ""))),
             Err(error) => {
                 tracing::debug!(queue_id = %parcel.id, %error, "the next hop is not known yet");

@@ -7,12 +7,13 @@
 //! | acknowledged it | The outcome is unknown: deferred. | It withdraws, and waits for the answer. |
 
 use std::future::pending;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
-use postino_client::CallError as Failure;
+use postino_client::{CallError as Failure, Stopwatch};
 use postino_clock::now_ms;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::queue::v1::attempt_progress::Progress;
 use postino_proto::queue::v1::attempt_step::Step;
 use postino_proto::queue::v1::{
@@ -73,7 +74,10 @@ impl Remote {
         tenure: &Tenure,
     ) -> Answer {
         let parcel = request.parcel;
-        match self.call(endpoint, request, tenure).await {
+        let acknowledged = OnceLock::new();
+        let answer = self.call(endpoint, request, tenure, &acknowledged).await;
+        count_call(&answer, acknowledged.get().copied());
+        match answer {
             Ok(response) if response.stopping => self.peer_stops(endpoint, request, tenure).await,
             Ok(response) => Answer::End(end_of(parcel, response)),
             Err(NoResponse::NotReached(why)) => {
@@ -92,18 +96,18 @@ impl Remote {
         }
     }
 
-    /// Calls `AcknowledgedQueue.Attempt`.
+    /// Calls `AcknowledgedQueue.Attempt`. `acknowledged` gets the time of the start, before the acknowledgement is
+    /// queued.
     async fn call(
         &self,
         endpoint: &str,
         request: &Request<'_>,
         tenure: &Tenure,
+        acknowledged: &OnceLock<u64>,
     ) -> Result<AttemptResponse, NoResponse> {
         let begin = begin(request, tenure)?;
         let (signals, steps) = steps(begin, tenure.clone(), self.terms.ttl);
-        // Set before the acknowledgement is queued. Both futures run in this task.
-        let acknowledged = AtomicBool::new(false);
-        let broken = |why: &str| match acknowledged.load(Ordering::Relaxed) {
+        let broken = |why: &str| match acknowledged.get().is_some() {
             true => NoResponse::Unknown(why.to_owned()),
             false => NoResponse::NothingSent(why.to_owned()),
         };
@@ -122,7 +126,7 @@ impl Remote {
                 match progress {
                     Some(Progress::Ended(response)) => return Ok(response),
                     Some(Progress::Started(_)) if !tenure.leaving().is_cancelled() => {
-                        acknowledged.store(true, Ordering::Relaxed);
+                        acknowledged.get_or_init(now_ms);
                         let _ = signals.send(Step::Acknowledgement(AttemptAcknowledgement {}));
                         request.parcel.started.mark();
                     }
@@ -133,7 +137,7 @@ impl Remote {
         let withdrawn = async {
             tenure.leaving().cancelled().await;
             let _ = signals.send(Step::Withdrawal(AttemptWithdrawal {}));
-            match acknowledged.load(Ordering::Relaxed) {
+            match acknowledged.get().is_some() {
                 true => pending().await,
                 false => sleep(WITHDRAWAL).await,
             }
@@ -152,9 +156,31 @@ impl Remote {
             return Answer::NotReached;
         }
         let peer = SiteOwner::There(endpoint.to_owned());
+        Stopwatch::step(DelayStep::Failover);
         let replaced = timeout(KEEP_SITES, self.owner_changed(&lane, &peer));
         let _ = tenure.leaving().run_until_cancelled(replaced).await;
         Answer::End(GroupEnd::postponed(self.soon()))
+    }
+}
+
+/// Counts the time of a call in the current delay. If the peer does not say where it went, the site has had it.
+fn count_call(answer: &Result<AttemptResponse, NoResponse>, started_ms: Option<u64>) {
+    let Some(stopwatch) = Stopwatch::current() else {
+        return;
+    };
+    match answer {
+        Ok(AttemptResponse {
+            delay: Some(delay), ..
+        }) => stopwatch.include(delay),
+        Ok(AttemptResponse { stopping: true, .. }) | Err(NoResponse::NotReached(_)) => {
+            stopwatch.count_as(DelayStep::Failover, "", u64::MAX);
+        }
+        _ => {
+            stopwatch.count_as(DelayStep::SiteLimit, "", started_ms.unwrap_or(u64::MAX));
+            if started_ms.is_some() {
+                stopwatch.count_as(DelayStep::Data, "", u64::MAX);
+            }
+        }
     }
 }
 

@@ -22,7 +22,10 @@ pub(super) fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
     let postponed = response.postponed_ms.map(Duration::from_millis);
     let postponed = postponed.map(|wait| match response.site_paused {
         true => paused(wait, &response),
-        false => Postponed::briefly(wait),
+        false => Postponed {
+            scope: response.pause_scope().known(),
+            ..Postponed::briefly(wait)
+        },
     });
     let result = |&(index, _): &(u32, _)| {
         let found = response
@@ -62,6 +65,7 @@ pub(super) fn response_of(end: GroupEnd) -> AttemptResponse {
         pause_reason: reason.map_or_else(String::new, |reason| reason.lines().join(" ")),
         pause_scope: RefusalScope::from(scope).into(),
         stopping: false,
+        delay: None,
         results: end.results.into_iter().map(result_of).collect(),
     }
 }
@@ -125,7 +129,7 @@ mod tests {
         let mut quoted = paused.clone();
         quoted.reason = Some(Reply::new(451, EnhancedStatus::temporary(4, 1), text));
         quoted.scope = Some(Scope::Sender);
-        for postponed in [&brief, &paused, &quoted] {
+        for postponed in [&brief, &Postponed::crowded(minute), &paused, &quoted] {
             let response = response_of(GroupEnd::postponed(postponed.clone()));
             let end = end_of(&parcel, response);
             assert_eq!(end.postponed.as_ref(), Some(postponed));

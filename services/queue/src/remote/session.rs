@@ -1,21 +1,26 @@
 //! One SMTP connection to another server: the machine of `postino-smtp`, driven on a socket under
 //! the time limits of RFC 5321 section 4.5.3.2.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use postino_client::Stopwatch;
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
+use postino_proto::mail::v1::DelayStep;
 use postino_smtp::ClientName;
 use postino_smtp::client::{
     Action, Channel, Client, Extensions, Letter, Options, Report, SessionFailure, Settings, Stage,
     Wait,
 };
+use postino_telemetry::mark;
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply, Scope};
 use rustls::CertificateError;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
+use tracing::Span;
 
 use super::attempt::Target;
 use super::course::Failure;
@@ -23,6 +28,7 @@ use super::pushback::Pushback;
 use super::security::Security;
 use super::source;
 use crate::config::{RemoteConfig, Starttls};
+use crate::delay::recount;
 use crate::process::run::QueueError;
 use crate::remote::proxy::{Fault, ProxyError};
 
@@ -261,6 +267,8 @@ pub(crate) struct Session {
     wire: Option<Wire>,
     machine: Client,
     target: Target,
+    /// Our end of the TCP connection.
+    local: Option<SocketAddr>,
     settings: SessionSettings,
     opened: Instant,
     used: Instant,
@@ -279,6 +287,7 @@ impl Session {
         settings: &SessionSettings,
     ) -> Result<Self, SessionError> {
         let limit = settings.config.connect_timeout.get();
+        Stopwatch::step(DelayStep::Connect);
         let stream = source::connect(target, limit).await?;
         let opened = Self::start(stream, target, tls, settings).await;
         // A proxy that died meanwhile must not count as a failure of the host or of its TLS.
@@ -299,10 +308,13 @@ impl Session {
     ) -> Result<Self, SessionError> {
         // Commands are written whole; waiting for more to send only delays them.
         let _ = stream.set_nodelay(true);
+        let local = stream.local_addr().ok();
+        show_source(target, local);
         let connection = Connection::plain(stream);
         let connection = connection.map_err(|error| SessionError::Connect(error.to_string()))?;
         let (mut wire, mut channel) = (Wire::new(connection), Channel::Plain);
         if target.security.is_implicit() {
+            Stopwatch::step(DelayStep::Handshake);
             let secured = settings.secure(wire, target).await;
             wire = secured
                 .map_err(|error| SessionError::Tls(error.to_string(), certificate_error(&error)))?;
@@ -317,6 +329,7 @@ impl Session {
             wire: Some(wire),
             machine,
             target: target.clone(),
+            local,
             settings: settings.clone(),
             opened: now,
             used: now,
@@ -346,6 +359,11 @@ impl Session {
     /// Where the connection leads.
     pub(super) fn target(&self) -> &Target {
         &self.target
+    }
+
+    /// Records our address on the current span, for a connection that is used again.
+    pub(super) fn show_source(&self) {
+        show_source(&self.target, self.local);
     }
 
     /// The TLS version in use.
@@ -405,6 +423,7 @@ impl Session {
 
     /// Begins a letter; to be followed by [`step`](Self::step)s.
     pub(super) fn begin(&mut self, letter: Letter, options: Options) {
+        Stopwatch::step(DelayStep::Mail);
         self.letters += 1;
         self.used = Instant::now();
         self.machine.send(letter, options);
@@ -500,11 +519,19 @@ impl Session {
     async fn read(&mut self) {
         // RFC 5321 section 4.5.3.2: for the whole reply. A server that sends an octet now and then must
         // not hold the connection.
-        let deadline = self.waiting_since + self.settings.limit(self.machine.waiting_for());
+        let (wait, replies) = (self.machine.waiting_for(), self.machine.replies());
+        let deadline = self.waiting_since + self.settings.limit(wait);
+        if let Some(step) = delay_step(wait, self.letters) {
+            Stopwatch::step(step);
+        }
         let Some(wire) = &mut self.wire else { return };
         match timeout_at(deadline, wire.fill()).await {
             Ok(filled) => self.filled(filled),
             Err(_) => self.machine.connection_lost("no reply in time"),
+        }
+        // RFC 2920 section 3.2: a server may hold the reply to MAIL back until it has checked the recipients.
+        if wait == Wait::Mail && self.machine.replies() > replies + 1 {
+            recount(DelayStep::Rcpt, "pipelined");
         }
     }
 
@@ -545,6 +572,31 @@ impl Session {
         if let Some(wire) = self.wire.take() {
             let _ = timeout(self.settings.config.quit_timeout.get(), wire.close()).await;
         }
+    }
+}
+
+/// The step in which a reply is awaited, on a connection that has begun this many transactions. The wait for the
+/// reply to RSET or QUIT stays with the step before it.
+fn delay_step(wait: Wait, transactions: u32) -> Option<DelayStep> {
+    match wait {
+        Wait::Greeting => Some(DelayStep::Greeting),
+        Wait::Hello if transactions == 0 => Some(DelayStep::Handshake),
+        Wait::Mail => Some(DelayStep::Mail),
+        Wait::Recipient => Some(DelayStep::Rcpt),
+        Wait::DataStart | Wait::DataBlock => Some(DelayStep::Data),
+        Wait::DataEnd => Some(DelayStep::EndOfData),
+        Wait::Hello | Wait::Driver => None,
+    }
+}
+
+/// Records our address on the current span. Through a proxy it is the source's, and the port is not known.
+fn show_source(target: &Target, local: Option<SocketAddr>) {
+    let span = Span::current();
+    if let Some(source) = target.source.as_ref().filter(|it| it.proxy.is_some()) {
+        mark::text(&span, "network.local.address", source.address);
+    } else if let Some(local) = local {
+        mark::text(&span, "network.local.address", local.ip());
+        mark::number(&span, "network.local.port", u64::from(local.port()));
     }
 }
 

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use postino_client::Stopwatch;
+use postino_proto::mail::v1::DelayStep;
 use postino_smtp::Internationalized;
 use postino_smtp::client::Letter;
 use postino_types::{EnhancedStatus, Recipient, Reply};
@@ -16,6 +18,7 @@ use super::session::{Session, Step};
 use super::signing::NotSigned;
 use super::verdicts::lost;
 use super::{Parcel, Remote};
+use crate::delay::from_store;
 use crate::lease::Tenure;
 use crate::ports::CallError;
 use crate::work::result::RecipientResult;
@@ -53,6 +56,7 @@ impl Remote {
             let number = version.trim_start_matches("TLSv");
             Span::current().record("tls.protocol.version", number);
         }
+        Stopwatch::step(DelayStep::Signing);
         let content = match self.content(parcel, session.takes_eight_bit()).await {
             Ok(content) => content,
             Err(error) => {
@@ -129,12 +133,13 @@ impl Remote {
     ) -> Result<(), Transacted> {
         let unread = |error: CallError| unread(parcel, &error);
         let mut writer = content.writer();
-        let mut chunks = self.body(parcel).await.map_err(unread)?;
+        Stopwatch::step(DelayStep::Data);
+        let mut chunks = from_store(self.body(parcel)).await.map_err(unread)?;
         if !content.signatures.is_empty() && !session.body(content.signatures.as_bytes()).await {
             return Ok(());
         }
         let mut sent = 0;
-        while let Some(chunk) = chunks.next().await {
+        while let Some(chunk) = from_store(chunks.next()).await {
             let chunk: Bytes = chunk.map_err(unread)?;
             sent += chunk.len() as u64;
             let Ok(piece) = writer.next(chunk) else {

@@ -167,6 +167,17 @@ pub(crate) struct Lease {
     pub holder: Arc<str>,
     /// How long it holds.
     pub tenure: Tenure,
+    /// The time before it, in which nobody worked the shard.
+    pub vacancy: Vacancy,
+}
+
+/// A time without a lease holder, in Unix milliseconds.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Vacancy {
+    pub since_ms: u64,
+    pub until_ms: u64,
+    /// Whether the store has said when it began. Otherwise it may have begun before `since_ms`.
+    pub is_exact: bool,
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use postino_clock::now_ms;
 use postino_proto::store::v1::{AcquireLeaseRequest, ReleaseLeaseRequest, RenewLeaseRequest};
 use postino_types::{LeaseEpoch, ShardId};
 use tokio::sync::watch;
@@ -14,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ended::Unfinished;
 use super::unsettled::Predecessors;
-use crate::lease::{Lease, Renewal, Tenure, Terms};
+use crate::lease::{Lease, Renewal, Tenure, Terms, Vacancy};
 use crate::peers::Peers;
 use crate::ports::Store;
 
@@ -84,9 +85,11 @@ impl Leases {
         let mut peers = self.peers.clone();
         let predecessors = Predecessors::default();
         let mut ended = JoinSet::new();
+        let mut asking_since_ms = None;
         while !draining.is_cancelled() {
             while ended.try_join_next().is_some() {}
             if !peers.borrow_and_update().suggests_shard(shard) {
+                asking_since_ms = None;
                 tokio::select! {
                     _ = peers.changed() => {}
                     () = sleep(self.interval) => {}
@@ -94,13 +97,18 @@ impl Leases {
                 }
                 continue;
             }
-            let lease = match self.acquire(shard, &predecessors, &draining).await {
+            let since_ms = *asking_since_ms.get_or_insert_with(now_ms);
+            let lease = match self
+                .acquire(shard, since_ms, &predecessors, &draining)
+                .await
+            {
                 Ok(lease) => lease,
                 Err(wait) => {
                     draining.run_until_cancelled(sleep(wait)).await;
                     continue;
                 }
             };
+            asking_since_ms = None;
             if let Some(unfinished) = self.hold(&lease, &predecessors, &mut peers).await {
                 let this = Arc::clone(&self);
                 let (predecessors, draining) = (predecessors.clone(), draining.clone());
@@ -114,10 +122,11 @@ impl Leases {
         while ended.join_next().await.is_some() {}
     }
 
-    /// The lease, or how long to wait before asking again.
+    /// The lease, or how long to wait before asking again. The first request was made at `since_ms`.
     async fn acquire(
         &self,
         shard: u32,
+        since_ms: u64,
         predecessors: &Predecessors,
         draining: &CancellationToken,
     ) -> Result<Lease, Duration> {
@@ -134,7 +143,14 @@ impl Leases {
                 let epoch = LeaseEpoch::new(granted.lease_epoch);
                 predecessors.acquired(epoch);
                 predecessors.learn(&granted.unsettled, asked, Instant::now(), self.terms.ttl);
+                let until_ms = now_ms();
+                let vacant_ms = granted.vacant_ms;
                 Ok(Lease {
+                    vacancy: Vacancy {
+                        since_ms: vacant_ms.map_or(since_ms, |it| until_ms.saturating_sub(it)),
+                        until_ms,
+                        is_exact: vacant_ms.is_some(),
+                    },
                     shard: ShardId::new(shard),
                     epoch,
                     holder: Arc::clone(&self.holder),

@@ -11,6 +11,7 @@ use postino_types::Flow;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
+use crate::delay::Waits;
 use crate::lease::Lease;
 use crate::ports::{CallError, Store};
 use crate::shard::ShardSettings;
@@ -79,6 +80,7 @@ pub(crate) struct Reader {
     pub(crate) lease: Lease,
     pub(crate) settings: ShardSettings,
     pub(crate) news: mpsc::Sender<News>,
+    pub(crate) waits: Arc<Waits>,
 }
 
 impl Reader {
@@ -169,12 +171,16 @@ impl Reader {
             lease_epoch: self.lease.epoch.get(),
         };
         loop {
+            let mut heard_ms = now_ms();
             match self.store.follow(request).await {
                 Ok(mut events) => {
+                    heard_ms = now_ms();
+                    self.waits.resumed(heard_ms);
                     if news.send(News::Gap).await.is_err() {
                         return;
                     }
                     while let Ok(Some(Ok(event))) = timeout(SILENCE, events.next()).await {
+                        heard_ms = now_ms();
                         if event.letters.is_empty() {
                             continue;
                         }
@@ -191,6 +197,7 @@ impl Reader {
                 Err(CallError::LeaseLost) => return self.lease.tenure.lose(),
                 Err(error) => tracing::debug!(%error, "a shard cannot be followed yet"),
             }
+            self.waits.interrupted(heard_ms);
             sleep(self.settings.retry).await;
         }
     }

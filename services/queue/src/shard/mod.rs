@@ -25,6 +25,7 @@ use self::ended::Unfinished;
 use self::listing::{Listed, News, Part, Reader};
 use self::settle::{SettleSettings, Settler};
 use self::unsettled::Predecessors;
+use crate::delay::Waits;
 use crate::lease::Lease;
 use crate::work::{Desk, Holder, Scope};
 use postino_scheduler::schedule::millis;
@@ -68,11 +69,13 @@ pub(crate) async fn work_shard(
     let mut side_tasks = JoinSet::new();
     side_tasks.spawn(postino_telemetry::in_current_role(settling));
     let (news, events) = mpsc::channel(64);
+    let waits = Arc::new(Waits::new(lease.vacancy));
     let reader = Reader {
         store: Arc::clone(&desk.store),
         lease: lease.clone(),
         settings,
         news,
+        waits: Arc::clone(&waits),
     };
     let reader = Arc::new(reader);
     let following = Arc::clone(&reader).follow();
@@ -93,6 +96,7 @@ pub(crate) async fn work_shard(
         predecessors,
         settler,
         planner,
+        waits,
     };
     let mut shard = Shard {
         desk,

@@ -23,11 +23,18 @@ use crate::work::result::RecipientResult;
 use postino_scheduler::schedule::millis;
 
 /// The span that a letter's record names.
-fn letter_span(letter: &Letter) -> RemoteSpan {
+pub(crate) fn letter_span(letter: &Letter) -> RemoteSpan {
     let trace = letter.trace.as_ref();
     trace.map_or_else(RemoteSpan::default, |trace| {
         propagate::from_record(&trace.traceparent, &trace.tracestate)
     })
+}
+
+/// The queue id that spans show: the one that the client got.
+pub(crate) fn first_id(id: QueueId, letter: &Letter) -> String {
+    let own_id = id.to_string();
+    let first_id = letter.envelope.as_ref().map(|it| it.first_id(&own_id));
+    first_id.unwrap_or(own_id)
 }
 
 /// Tells of the span that a letter's record names what the record says, since ingress may have left its
@@ -76,11 +83,9 @@ pub(crate) fn attempt_span(
     let now = now_ms();
     let mut states = letter.recipients.iter();
     let state = states.find(|state| group.recipients().contains(&state.recipient));
-    let (attempts, due_ms) = state.map_or((0, now), |s| (s.attempts, s.next_attempt_ms));
+    let attempts = state.map_or(0, |state| state.attempts);
     let envelope = letter.envelope.as_ref();
-    let own_id = id.to_string();
-    let first_id = envelope.map(|envelope| envelope.first_id(&own_id));
-    let first_id = first_id.unwrap_or(own_id);
+    let first_id = first_id(id, letter);
     let span = tracing::info_span!(
         parent: None,
         "process mail.queue",
@@ -90,7 +95,6 @@ pub(crate) fn attempt_span(
         email.message_id = envelope.map(|envelope| envelope.message_id.as_str()),
         mail.sender_domain = envelope.and_then(|envelope| domain_of(&envelope.reverse_path)),
         mail.attempt = attempts.saturating_add(1),
-        mail.wait_ms = now.saturating_sub(due_ms),
         mail.recipient_domain = group.destination(),
         mail.recipients = group.recipients().len(),
         mail.site = Empty,

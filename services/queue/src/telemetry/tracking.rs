@@ -7,6 +7,7 @@ use postino_proto::store::v1::{
     TrackingEvent, TrackingKind,
 };
 use postino_types::QueueId;
+use prost::Message as _;
 use tracing::Instrument;
 
 use crate::derived::treatment::is_handed_on;
@@ -90,17 +91,16 @@ pub(crate) fn attempted(
     events
 }
 
-/// Logs the `events` of an outcome, and commits it with them and with those of the messages that it spools.
+/// Commits an outcome with its reported `events`, and with those of the messages that it spools.
 /// If the commit records none, the tracker stores them.
 pub(crate) async fn settle(
     settler: &Settler,
     tracker: &Tracker,
     id: QueueId,
     mut outcome: LetterOutcome,
-    mut events: Vec<(u32, TrackingEvent)>,
+    events: Vec<(u32, TrackingEvent)>,
 ) -> Result<(), NotSettled> {
-    for (recipient, event) in &mut events {
-        Tracker::report(event);
+    for (recipient, event) in &events {
         outcome.events.push(RecipientEvent {
             recipient: *recipient,
             event: event.to_bytes(),
@@ -110,6 +110,13 @@ pub(crate) async fn settle(
     let is_too_large = bytes > COMMITTED_BYTES;
     if is_too_large {
         outcome.events.clear();
+    }
+    if outcome.encoded_len() > COMMITTED_BYTES {
+        let records = outcome
+            .recipients
+            .iter_mut()
+            .filter_map(|it| it.record.as_mut());
+        records.for_each(|record| record.delay = None);
     }
     let mut notices = Vec::new();
     for notification in &mut outcome.notifications {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use postino_client::Tracker;
 use postino_clock::now_ms;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::passage::Dsn;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
@@ -11,6 +13,7 @@ use tokio::time::sleep;
 use tracing::Span;
 
 use super::{Desk, Job, Next};
+use crate::delay::Timing;
 use crate::derived::journal;
 use crate::derived::notify::{NotNow, Reported};
 use crate::derived::treatment::{is_handed_on, is_reportable};
@@ -33,9 +36,10 @@ impl Desk {
     pub(super) async fn conclude(
         &self,
         job: &Job<'_>,
+        timing: &Timing<'_>,
         end: GroupEnd,
         decided: Vec<(RecipientResult, Decision)>,
-        resubmitted: Option<NewLetter>,
+        mut resubmitted: Option<NewLetter>,
     ) -> Next {
         let GroupEnd {
             mut results,
@@ -59,6 +63,8 @@ impl Desk {
             // Before what follows from it, which is part of the story.
             mark::failed(&Span::current(), "not delivered");
         }
+        // A DSN quotes the message.
+        timing.stopwatch.enter(DelayStep::Store);
         self.withhold_dsns(job.letter, &mut results, &decisions);
         let mut notifications = match self.notifications(job, &results, &decisions, now).await {
             Ok(notifications) => notifications,
@@ -76,6 +82,7 @@ impl Desk {
                 Vec::new()
             }
         };
+        timing.finish(&mut results, resubmitted.as_mut());
         let parent = self.parent(job.id, job.letter);
         notifications.extend(journal::rescue(parent, &results, &decisions));
         notifications.extend(resubmitted);
@@ -107,6 +114,9 @@ impl Desk {
         if !tried && is_repetition(job.letter, &outcome) {
             events.clear();
         }
+        let reported = events.iter_mut().map(|(_, event)| event);
+        Tracker::report_all(reported, job.letter.recipients.len());
+
         match tracking::settle(job.settler, &self.remote.tracker, job.id, outcome, events).await {
             Ok(()) => {
                 reports

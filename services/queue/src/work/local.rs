@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use postino_proto::mail::v1::TraceContext;
+use postino_client::Stopwatch;
+use postino_proto::mail::v1::{DelayStep, TraceContext};
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
     DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, FolderRole, Letter,
@@ -20,6 +21,7 @@ use postino_types::{EnhancedStatus, Flow, Reply, Scope};
 use tokio::sync::{AcquireError, OnceCell, Semaphore, SemaphorePermit};
 
 use self::batch::{Answers, Batches};
+use crate::delay::recount;
 use crate::ports::{CallError, Store};
 use crate::remote::sites::Postponed;
 use crate::work::group::{Group, GroupEnd};
@@ -138,18 +140,26 @@ impl Local {
         if joint.shards.get(&shard)? != recipients {
             return None;
         }
-        let way = joint.way.get_or_init(|| self.choose_way(letter, joint));
-        match way.await {
-            Way::Batch(answers) => settled(&answers.take(shard).await?, recipients),
+        Stopwatch::step(DelayStep::Turn);
+        let way = joint
+            .way
+            .get_or_init(|| self.choose_way(letter, joint))
+            .await;
+        Stopwatch::step(DelayStep::Store);
+        let results = match way {
+            Way::Batch(answers) => answers.take(shard).await.map(|it| settled(&it, recipients)),
             Way::Nodes(calls) => {
                 let call = calls.iter().find(|call| call.shards.contains(&shard))?;
                 let deliver = || self.call_node(letter, joint.targets(letter, &call.shards));
-                settled(
-                    call.results.get_or_init(deliver).await.as_ref()?,
-                    recipients,
-                )
+                let results = call.results.get_or_init(deliver).await;
+                results.as_ref().map(|it| settled(it, recipients))
             }
+        };
+        // The call may be that of another task or group, so its failure is counted here.
+        if results.is_none() {
+            recount(DelayStep::Failover, "");
         }
+        results.flatten()
     }
 
     async fn call_node(
@@ -171,9 +181,12 @@ impl Local {
     async fn turn(&self, letter: &Letter) -> Result<Turn<'_>, CallError> {
         let closed = |error: AcquireError| CallError::Unavailable(error.to_string());
         let flow = flow(letter);
+        Stopwatch::step(DelayStep::Turn);
         // The memory first: a large letter that waits must not hold up the small ones.
         let memory = self.memory.take(flow, letter.size).await.map_err(closed)?;
-        Ok((memory, self.permits.acquire(flow).await))
+        let permit = self.permits.acquire(flow).await;
+        Stopwatch::step(DelayStep::Store);
+        Ok((memory, permit))
     }
 
     /// Files a letter for recipients whose mailboxes live on one shard. If a joint call leaves any of

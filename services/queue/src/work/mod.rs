@@ -18,7 +18,9 @@ use std::time::{Duration, Instant};
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
+use postino_client::Stopwatch;
 use postino_clock::now_ms;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::store::v1::{Letter, NewLetter};
 use postino_scheduler::Permits;
 use postino_scheduler::flight::{Claim, Loader, Withdrawal};
@@ -33,8 +35,9 @@ use self::backlog::Backlog;
 use self::group::{Group, GroupEnd, groups, later};
 use self::local::{Joint, Local};
 use self::record::{flow, is_wanted, state_of};
-use self::untried::{expired, parked, suspended, unanswered};
+use self::untried::{expired, left_waiting, parked, suspended, unanswered};
 use crate::asked::Asked;
+use crate::delay::{Cause, Timing, Visit, Waits};
 use crate::derived::ids::Parent;
 use crate::derived::notify::Notifier;
 use crate::derived::reclaim;
@@ -66,6 +69,7 @@ pub(crate) struct Holder {
     pub(crate) settler: Settler,
     /// Takes the next time of a group while other groups of its message still run.
     pub(crate) planner: mpsc::UnboundedSender<(QueueId, Next)>,
+    pub(crate) waits: Arc<Waits>,
 }
 
 impl Holder {
@@ -120,11 +124,20 @@ impl Desk {
         let unsettled = holder.predecessors.claimed(id);
         loader.in_flight.extend(unsettled.iter().flatten());
         let lost = holder.lease.tenure.lost();
-        let Some(read) = lost.run_until_cancelled(self.store.due(id)).await else {
+        let call = Stopwatch::start(DelayStep::Store);
+        let Some(due) = lost
+            .run_until_cancelled(call.timing(self.store.due(id)))
+            .await
+        else {
             return Next::Done;
         };
         drop(reading);
-        let (letter, content) = match read {
+        let read = holder.waits.read(id, asked_ms, &call.read());
+        let failed = || {
+            let in_lane_until_ms = place.as_ref().and_then(Place::in_lane_until_ms);
+            holder.waits.failed(id, &read, in_lane_until_ms);
+        };
+        let (letter, content) = match due {
             Ok(Some(due)) => due,
             Ok(None) => {
                 self.remote.lines.forget(id);
@@ -133,6 +146,7 @@ impl Desk {
             }
             Err(error) => {
                 tracing::debug!(queue_id = %id, %error, "a due message cannot be read yet");
+                failed();
                 if is_review {
                     // The next read is no review, and would pass over the parked groups.
                     self.remote.lines.forget(id);
@@ -140,6 +154,10 @@ impl Desk {
                 return Next::Postponed(now_ms() + millis(self.internal_retry));
             }
         };
+        let is_claimed = unsettled.as_ref().is_none_or(|it| !it.is_empty());
+        if is_claimed {
+            failed();
+        }
         loader.withdraw_unless(|recipient, next_hop| is_wanted(&letter, recipient, next_hop));
         let now = now_ms();
         let transaction = self.remote.config.recipients;
@@ -160,9 +178,10 @@ impl Desk {
             is_review,
             lease: &holder.lease,
             settler: &holder.settler,
+            visit: Visit::new(id, &letter, read, &holder.waits, self.one_trace),
         };
         let mut next = later(&letter, now);
-        if unsettled.as_ref().is_none_or(|it| !it.is_empty()) {
+        if is_claimed {
             next = next.earlier(Next::Postponed(now + millis(self.internal_retry)));
         }
         if (scope == Scope::Local || unsettled.is_none()) && groups.iter().any(Group::is_remote) {
@@ -256,6 +275,7 @@ impl Desk {
             return Next::Postponed(now_ms() + millis(self.schedule.min_backoff));
         }
         let span = attempt_span(job.id, job.letter, &group, self.one_trace);
+        let timing = job.visit.time(group.recipients(), turn.in_lane_until_ms());
         let attempt = async {
             let (began, began_ms) = (Instant::now(), now_ms());
             let is_unresolved = job
@@ -263,6 +283,9 @@ impl Desk {
                 .envelope
                 .as_ref()
                 .is_some_and(|it| it.is_unresolved());
+            if is_unresolved || !group.is_remote() {
+                Stopwatch::step(DelayStep::Store);
+            }
             let mut memory = None;
             let (mut end, resubmitted) = match &group {
                 Group::Remote { recipients, .. } if is_unresolved => {
@@ -271,7 +294,10 @@ impl Desk {
                 Group::Local {
                     shard: 0,
                     recipients,
-                } => Box::pin(self.fan_out(job.id, job.letter, recipients, job.settler)).await,
+                } => {
+                    Box::pin(self.fan_out(job.id, job.letter, recipients, job.settler, &timing))
+                        .await
+                }
                 Group::Treated { recipients } => {
                     Box::pin(self.treat(job.id, job.letter, recipients)).await
                 }
@@ -279,11 +305,12 @@ impl Desk {
                     let mut end = match self.attempt(job, group, turn, tenure).await {
                         Delivery::Ended(end) => end,
                         Delivery::Parked(reason) => {
-                            return Box::pin(self.wait_in_line(job, group, &reason)).await;
+                            return Box::pin(self.wait_in_line(job, &timing, group, &reason)).await;
                         }
                     };
                     let mut child = None;
                     if reclaim::applies(job.letter, group) {
+                        Stopwatch::step(DelayStep::Store);
                         let parent = self.parent(job.id, job.letter);
                         child = Box::pin(self.reclaim(parent, group.recipients(), &mut end)).await;
                     }
@@ -307,31 +334,51 @@ impl Desk {
             let mut decided = deferred
                 .unwrap_or_else(|| suspended(&self.schedule, job.letter, &group, &end, now));
             decided.extend(unanswered(&self.schedule, job.letter, &group, &end, now));
+            let left = left_waiting(&group, &end, &decided);
+            let remember = || {
+                if let Some((recipients, cause)) = &left {
+                    timing.wait(recipients, *cause);
+                }
+            };
             if end.results.is_empty() && decided.is_empty() {
                 record_postponed(end.postponed.as_ref(), now);
+                remember();
                 return postponed;
             }
             if let Some(to) = group.to().filter(|_| !is_unresolved) {
                 self.metrics.attempted(to, &end.results, began);
             }
-            let ended = self.conclude(job, end, decided, resubmitted).await;
+            let ended = self.conclude(job, &timing, end, decided, resubmitted).await;
+            remember();
             ended.earlier(postponed)
         };
-        attempt.instrument(span).await
+        timing.stopwatch.timing(attempt.instrument(span)).await
     }
 
     /// Records a delay notice for a parked group, if one is due. Its line wakes it. A group that was withdrawn
     /// from its site for the notice has no entry, and comes up again because it stays due.
-    async fn wait_in_line(&self, job: &Job<'_>, group: &Group, reason: &Reply) -> Next {
+    async fn wait_in_line(
+        &self,
+        job: &Job<'_>,
+        timing: &Timing<'_>,
+        group: &Group,
+        reason: &Reply,
+    ) -> Next {
         let now = now_ms();
         let decided = parked(&self.schedule, job.letter, group, reason, now);
         if decided.is_empty() {
             record_postponed(None, now);
             mark::text(&Span::current(), "mail.reason", reason);
+            let cause = if job.has_seat {
+                Cause::LINE
+            } else {
+                Cause::TURN
+            };
+            timing.wait(group.recipients(), cause);
             return Next::Done;
         }
         let end = GroupEnd::results(Vec::new());
-        self.conclude(job, end, decided, None).await
+        self.conclude(job, timing, end, decided, None).await
     }
 
     pub(crate) fn parent<'a>(&self, id: QueueId, letter: &'a Letter) -> Parent<'a> {
@@ -408,6 +455,7 @@ struct Job<'a> {
     is_review: bool,
     lease: &'a Lease,
     settler: &'a Settler,
+    visit: Visit<'a>,
 }
 
 /// A group that one task tries.

@@ -100,12 +100,17 @@ pub(crate) fn outcome_of(
         }),
         Decision::Bounced(_) => Outcome::Bounced(Bounced { reply, remote }),
     };
+    let mut record = result.record_for(decision);
+    // Only a further attempt needs it. The event has it in any case.
+    record.delay = record
+        .delay
+        .filter(|_| matches!(outcome, Outcome::Deferred(_)));
     RecipientOutcome {
         recipient: result.recipient,
         outcome: Some(outcome),
         attempt: attempt(letter, result.recipient),
         cause,
-        record: Some(result.record_for(decision)),
+        record: Some(record),
     }
 }
 

@@ -3,6 +3,7 @@
 use postino_proto::store::v1::Letter;
 use postino_types::{EnhancedStatus, Reply};
 
+use crate::delay::Cause;
 use crate::outcome::{Decision, Outcome};
 use crate::remote::sites::Postponed;
 use crate::work::group::{Group, GroupEnd};
@@ -138,6 +139,20 @@ pub(crate) fn parked(
             .then(|| (RecipientResult::untried(recipient, reason, None), decision))
     };
     group.recipients().iter().filter_map(late).collect()
+}
+
+/// The postponed recipients of which nothing is settled, and why they wait.
+pub(crate) fn left_waiting(
+    group: &Group,
+    end: &GroupEnd,
+    decided: &[(RecipientResult, Decision)],
+) -> Option<(Vec<u32>, Cause)> {
+    let is_partial = group.is_remote() && !end.results.is_empty();
+    let cause = Cause::of_postponed(end.postponed.as_ref()?, is_partial);
+    let is_left =
+        |one: &u32| !end.tried(*one) && decided.iter().all(|(it, _)| it.recipient != *one);
+    let recipients = group.recipients().iter().copied();
+    Some((recipients.filter(is_left).collect(), cause))
 }
 
 #[cfg(test)]

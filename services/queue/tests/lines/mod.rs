@@ -4,7 +4,9 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use postino_config::Duration;
+use postino_proto::mail::v1::{Delay, DelayStep};
 use postino_proto::store::v1::RecipientStatus::{Bounced, Delivered, Pending};
+use postino_proto::store::v1::TrackingEvent;
 use postino_queue::{DestinationConfig, QueueConfig};
 use postino_types::QueueId;
 use tokio::net::{TcpListener, TcpStream};
@@ -89,6 +91,75 @@ async fn a_message_passes_a_newsletter_whose_lease_has_just_moved() {
     let attempts = |id: &QueueId| store.letter_of(*id).recipients[0].attempts;
     assert!(ids.iter().all(|id| attempts(id) == 1));
     second.stop().await;
+}
+
+/// The delays of all outcomes so far.
+fn delays(store: &MemoryStore) -> Vec<Delay> {
+    let delay = |bytes: &bytes::Bytes| {
+        let event: TrackingEvent = prost::Message::decode(bytes.clone()).expect("an event");
+        let delay = event.record.and_then(|it| it.delay).expect("a delay");
+        assert!(delay.until_ms() <= event.at_ms, "{delay}");
+        delay
+    };
+    store.state().tracked.iter().map(delay).collect()
+}
+
+#[tokio::test]
+async fn the_wait_for_a_slow_site_is_counted_at_the_site_and_in_the_line() {
+    let server = MailServer::start(Manners::default()).await;
+    let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
+    let store = MemoryStore::new();
+    // More than the line has places.
+    let count = newsletter(&store, 30).len();
+    server.hold();
+    let queue = start_one(limited(None), &store, &routing);
+    let all_wait = || server.received().len() == 1 && store.state().reads.len() == count;
+    until("all wait for the first", all_wait).await;
+    let released_ms = now_ms() + 400;
+    until("the site has been slow", || now_ms() >= released_ms).await;
+    server.release();
+    until("all are settled", || store.state().letters.is_empty()).await;
+    queue.stop().await;
+
+    let mut delays = delays(&store);
+    assert_eq!(delays.len(), count);
+    delays.sort_by_key(|it| it.step_ms(DelayStep::SiteLimit));
+    let first = delays.remove(0);
+    assert!(first.step_ms(DelayStep::EndOfData) >= 200, "{first}");
+    for delay in delays {
+        let mut parts = delay.parts.iter();
+        let wait = parts.find(|it| it.step() == DelayStep::SiteLimit);
+        let is_named = wait.is_some_and(|it| it.ms >= 200 && it.detail == "connections");
+        assert!(is_named && delay.total_ms() >= 1_400, "{delay:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_retry_continues_the_delay_of_the_deferral() {
+    let manners = Manners {
+        dots: vec!["451 4.3.0 later"],
+        ..Manners::default()
+    };
+    let server = MailServer::start(manners).await;
+    let routing = MemoryRouting::to(&[("remote.example", &[server.address][..])]);
+    let store = MemoryStore::new();
+    let id = newsletter(&store, 1)[0];
+    let config = QueueConfig {
+        min_backoff: Duration::millis(300),
+        max_backoff: Duration::millis(300),
+        ..config()
+    };
+    let queue = start_one(config, &store, &routing);
+    until("it is settled", || store.is_settled(id)).await;
+    queue.stop().await;
+
+    let [deferred, delivered] = <[Delay; 2]>::try_from(delays(&store)).expect("two outcomes");
+    assert_eq!(deferred.since_ms, delivered.since_ms);
+    let is_kept = |step, ms| delivered.step_ms(step) >= ms;
+    assert!(deferred.parts.iter().all(|it| is_kept(it.step(), it.ms)));
+    assert!(delivered.step_ms(DelayStep::Retry) >= 100, "{delivered}");
+    let record = store.letter_of(id).recipients[0].record();
+    assert_eq!(record.delay, None, "only a deferral stores it");
 }
 
 #[tokio::test]

@@ -57,6 +57,8 @@ pub(crate) struct State {
     /// Another process takes the lease just before the next `Settle` arrives.
     pub(crate) steals_before_settle: bool,
     pub(crate) settles: u32,
+    /// The encoded tracking events of all outcomes.
+    pub(crate) tracked: Vec<Bytes>,
     pub(crate) idle_renewals: u32,
     /// If set, renewals that need a quorum fail, and are counted.
     pub(crate) unconfirmed_renewals: Option<u32>,
@@ -500,6 +502,9 @@ impl Store for MemoryStore {
         }
         state.settles += 1;
         for outcome in request.letters {
+            state
+                .tracked
+                .extend(outcome.events.into_iter().map(|it| it.event));
             let id: QueueId = outcome.queue_id.parse().expect("an id");
             let Some((letter, _)) = state.letters.get_mut(&id) else {
                 continue;

@@ -67,7 +67,15 @@ impl Leases {
             None => {
                 let until = now + Duration::from_millis(row.ttl_ms);
                 let (epoch, seen) = (row.epoch, None);
-                held.insert(shard, Held { term, epoch, until, seen });
+                held.insert(
+                    shard,
+                    Held {
+                        term,
+                        epoch,
+                        until,
+                        seen,
+                    },
+                );
                 until
             }
         };
@@ -98,7 +106,15 @@ impl Leases {
             true => known.and_then(|it| it.seen),
             false => Some(now),
         };
-        held.insert(shard, Held { term, epoch, until, seen });
+        held.insert(
+            shard,
+            Held {
+                term,
+                epoch,
+                until,
+                seen,
+            },
+        );
     }
 
     /// The holder has given the lease back.

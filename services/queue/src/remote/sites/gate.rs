@@ -2,8 +2,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use postino_client::Stopwatch;
 use postino_clock::now_ms;
-use postino_scheduler::site::{Configured, FULL, Mail, Postponed, Site, Step, Ticket};
+use postino_proto::mail::v1::DelayStep;
+use postino_scheduler::site::{Bottleneck, Configured, FULL, Mail, Postponed, Site, Step, Ticket};
 use postino_scheduler::{Permit, Permits};
 use postino_types::Flow;
 use tokio::runtime::Handle;
@@ -12,6 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::SiteSettings;
 use crate::asked::Asked;
+use crate::delay::{USUAL_LIMIT, recount};
 
 pub(super) type Waiter = (Flow, oneshot::Sender<Result<Turn, Postponed>>);
 
@@ -29,6 +32,8 @@ pub(super) struct Turn {
     pub(super) gate: Arc<Gate>,
     pub(super) ticket: Ticket,
     connection: Option<Permit>,
+    /// What it has waited for.
+    bottleneck: Option<Bottleneck>,
 }
 
 /// Takes a message out of the waiting room if its task is dropped.
@@ -61,10 +66,21 @@ impl Gate {
         let flow = mail.flow;
         let mut waiting = self.join(mail, asked, room)?;
         self.wake();
+        if let Some(stopwatch) = Stopwatch::current() {
+            stopwatch.enter_for(DelayStep::SiteLimit, USUAL_LIMIT);
+        }
         let answer = (&mut waiting.turn).await;
         waiting.is_answered = true;
         // The sender is only dropped with the site, which we hold.
         let mut turn = answer.unwrap_or_else(|_| Err(Postponed::briefly(FULL)))?;
+        match turn.bottleneck {
+            Some(Bottleneck::Connections) => {}
+            Some(Bottleneck::Rate) => recount(DelayStep::SiteLimit, "rate"),
+            Some(Bottleneck::Pause) => recount(DelayStep::SiteLimit, "pause"),
+            Some(Bottleneck::Sender) => recount(DelayStep::SiteLimit, "sender"),
+            Some(Bottleneck::Process) | None => recount(DelayStep::Turn, ""),
+        }
+        Stopwatch::step(DelayStep::Turn);
         if turn.connection.is_none() {
             turn.connection = Some(self.all.acquire(flow).await);
             self.site().unblock(turn.ticket, Instant::now());
@@ -108,6 +124,7 @@ impl Gate {
                         gate: Arc::clone(self),
                         ticket,
                         connection,
+                        bottleneck: site.bottleneck(),
                     };
                     (waiter, Ok(turn))
                 }

@@ -76,7 +76,9 @@ impl SpoolService {
             Answer::Lease(answer) => answer,
             answer => return unexpected(&answer),
         };
-        let vacant = self.leases.vacant_for(shard, term, row.epoch, Instant::now());
+        let vacant = self
+            .leases
+            .vacant_for(shard, term, row.epoch, Instant::now());
         if answer.granted {
             self.leases
                 .renew(shard, term, answer.lease_epoch, ttl, Instant::now());
