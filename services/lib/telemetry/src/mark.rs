@@ -83,7 +83,7 @@ pub fn text(span: &Span, key: &'static str, text: impl Display) {
 
 /// Records an SMTP reply as `smtp.reply_code` and, by the rules of [`text`], `smtp.reply_text`.
 pub fn reply(span: &Span, reply: &Reply) {
-    text(span, "smtp.reply_code", reply.code());
+    number(span, "smtp.reply_code", u64::from(reply.code()));
     text(span, "smtp.reply_text", reply);
 }
 

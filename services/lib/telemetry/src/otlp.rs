@@ -2,8 +2,6 @@
 //!
 //! Each span is written straight into its batch. Generated messages would allocate for every id, key and value.
 
-use std::io::Write as _;
-
 use opentelemetry::trace::{SpanContext, SpanId, SpanKind, Status};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{IdGenerator, RandomIdGenerator};
@@ -16,6 +14,9 @@ use crate::record::Record;
 const ROLE: &str = "postino.role";
 /// The child span that carries the links of a root span.
 const LINK: &str = "link";
+/// The least duration of a span, in nanoseconds. Jaeger counts microseconds, and warns of a "negative duration"
+/// unless a span ends after its start. The wall clock may also be set back while a span is open.
+const SHORTEST: u64 = 1000;
 
 /// Protobuf's wire types.
 const VARINT: u8 = 0;
@@ -54,7 +55,7 @@ pub(crate) fn span_count(record: &Record) -> usize {
 }
 
 /// Jaeger takes a link of a root span for a missing parent, and marks the trace "Incomplete". Such links
-/// therefore move to a child without duration.
+/// therefore move to a child.
 fn is_linked_root(record: &Record) -> bool {
     !record.parent.is_valid() && !record.links.is_empty()
 }
@@ -63,14 +64,16 @@ fn is_linked_root(record: &Record) -> bool {
 pub(crate) fn append(out: &mut Vec<u8>, record: &Record) {
     let context = &record.context;
     let moves_links = is_linked_root(record);
+    let start = unix_nanos(record.start);
+    let earliest_end = start.saturating_add(SHORTEST);
     if moves_links {
         message(out, 2, |out| {
             ids(out, context, RandomIdGenerator::default().new_span_id());
             bytes(out, 4, &context.span_id().to_bytes());
             bytes(out, 5, LINK.as_bytes());
             integer(out, 6, kind(&SpanKind::Internal));
-            fixed_64(out, 7, unix_nanos(record.start));
-            fixed_64(out, 8, unix_nanos(record.start));
+            fixed_64(out, 7, start);
+            fixed_64(out, 8, earliest_end);
             role(out, record);
             links(out, record);
             flags(out, 16, true, false);
@@ -83,8 +86,8 @@ pub(crate) fn append(out: &mut Vec<u8>, record: &Record) {
         }
         bytes(out, 5, record.name().as_bytes());
         integer(out, 6, kind(&record.kind()));
-        fixed_64(out, 7, unix_nanos(record.start));
-        fixed_64(out, 8, unix_nanos(record.end));
+        fixed_64(out, 7, start);
+        fixed_64(out, 8, unix_nanos(record.end).max(earliest_end));
         attributes(out, 9, &record.fields);
         role(out, record);
         for event in &record.events {
@@ -164,11 +167,9 @@ fn attribute(out: &mut Vec<u8>, field: u8, key: &[u8], value: Value<'_>) {
         bytes(out, 1, key);
         message(out, 2, |out| match value {
             Value::Text(text) => bytes(out, 1, text),
-            // OTLP has no unsigned integers.
-            Value::Unsigned(number) => message(out, 1, |out| {
-                // Writing to a vector cannot fail.
-                let _ = write!(out, "{number}");
-            }),
+            Value::Unsigned(number) if i64::try_from(number).is_ok() => integer(out, 3, number),
+            // OTLP's integers are signed.
+            Value::Unsigned(number) => bytes(out, 1, number.to_string().as_bytes()),
             Value::Bool(flag) => integer(out, 2, u64::from(flag)),
             Value::Signed(number) => integer(out, 3, number.cast_unsigned()),
             Value::Float(number) => fixed_64(out, 4, number.to_bits()),
@@ -227,8 +228,8 @@ mod tests {
     use opentelemetry::KeyValue;
     use opentelemetry::trace::{TraceFlags, TraceId, TraceState};
     use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
-    use opentelemetry_proto::tonic::trace::v1::span;
     use opentelemetry_proto::tonic::trace::v1::status::StatusCode;
+    use opentelemetry_proto::tonic::trace::v1::{Span, span};
     use prost::Message as _;
 
     use super::*;
@@ -248,7 +249,7 @@ mod tests {
         for length in (0..140).chain(16_200..16_400) {
             let start = SystemTime::UNIX_EPOCH + Duration::from_nanos(5);
             let mut record = Record::new("name", start, Fields::default());
-            record.end = start + Duration::from_nanos(1);
+            record.end = start + Duration::from_nanos(2000);
             (record.context, record.parent) = (context(1), context(2));
             record.fields.set("otel.kind", "consumer");
             record.fields.set("mail.reason", &"x".repeat(length));
@@ -272,13 +273,30 @@ mod tests {
             assert_eq!(found.trace_state, "vendor=value");
             assert_eq!(found.kind(), span::SpanKind::Consumer);
             assert_eq!(found.start_time_unix_nano, 5);
-            assert_eq!(found.end_time_unix_nano, 6);
+            assert_eq!(found.end_time_unix_nano, 2005);
             assert_eq!((found.flags, found.links[0].flags), (0x301, 0x300));
             assert_eq!(found.attributes.len(), 1);
             assert_eq!(found.events[0].name, "slow");
             let status = found.status.as_ref().expect("a status");
             assert_eq!(status.code(), StatusCode::Error);
             assert_eq!(status.message, "deferred");
+        }
+    }
+
+    #[test]
+    fn every_span_ends_after_its_start() {
+        let start = SystemTime::UNIX_EPOCH + Duration::from_secs(5);
+        for end in [start, SystemTime::UNIX_EPOCH] {
+            let mut record = Record::new("root", start, Fields::default());
+            (record.context, record.end) = (context(1), end);
+            record.link(context(3));
+            let mut spans = Vec::new();
+            append(&mut spans, &record);
+            let encoded = request(&[], &spans);
+            let decoded = ExportTraceServiceRequest::decode(encoded.as_slice()).expect("valid");
+            let spans = &decoded.resource_spans[0].scope_spans[0].spans;
+            let length = |it: &Span| it.end_time_unix_nano - it.start_time_unix_nano;
+            assert_eq!(Vec::from_iter(spans.iter().map(length)), [1000, 1000]);
         }
     }
 }

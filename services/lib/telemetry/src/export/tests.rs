@@ -357,7 +357,7 @@ fn replies_and_warnings_have_addresses_only_if_the_setting_is_on() {
         let all: Vec<_> = all.map(pair).collect();
         let expected = [
             ("mail.outcome", text("deferred")),
-            ("smtp.reply_code", text("451")),
+            ("smtp.reply_code", Value::IntValue(451)),
             ("smtp.reply_text", text(&format!("451 {shown} is busy"))),
             ("to", text(shown)),
         ];
@@ -375,7 +375,8 @@ fn a_held_span_keeps_the_types_and_last_values_of_its_attributes() {
         "held",
         flag = true,
         signed = -7,
-        mail.size = u64::MAX,
+        mail.size = 3000_u64,
+        huge = u64::MAX,
         spam.score = 0.5,
         mail.outcome = "open",
         shown = %7,
@@ -386,7 +387,8 @@ fn a_held_span_keeps_the_types_and_last_values_of_its_attributes() {
     let expected = [
         ("flag", Value::BoolValue(true)),
         ("signed", Value::IntValue(-7)),
-        ("mail.size", text("18446744073709551615")),
+        ("mail.size", Value::IntValue(3000)),
+        ("huge", text("18446744073709551615")),
         ("spam.score", Value::DoubleValue(0.5)),
         ("mail.outcome", text("accepted")),
         ("shown", text("7")),
