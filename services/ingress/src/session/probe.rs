@@ -22,7 +22,7 @@ impl Session {
         }
         match self.machine.hello().map(|hello| hello.name().as_str()) {
             Some(PERIODIC_EHLO) => mark::periodic_probe(span),
-            _ => mark::probe(span),
+            _ => mark::keep(span),
         }
     }
 }

@@ -6,6 +6,7 @@ use tracing::Event;
 use tracing::dispatcher::get_default;
 
 use crate::recorder;
+use crate::recording::Recording;
 
 /// The id of the current trace, 32 hexadecimal digits, if it is exported: a metric's exemplar must
 /// not name a trace that nobody can look up.
@@ -18,6 +19,15 @@ pub fn current_trace_id() -> Option<String> {
 pub fn trace_id() -> Option<String> {
     let current = current_span();
     current.is_valid().then(|| current.trace_id().to_string())
+}
+
+/// Whether the current span is part of receiving, creating or delivering a message. The spans of a server that is
+/// called for a message are not.
+pub fn is_in_message() -> bool {
+    get_default(|dispatch| {
+        let recording = dispatch.downcast_ref::<Recording>();
+        recording.is_some_and(Recording::is_in_message)
+    })
 }
 
 /// The current span, or else that of an attached OpenTelemetry context; not valid if there is none.

@@ -1,5 +1,5 @@
 //! A tower layer for gRPC servers: each call runs for the role that serves it, and a call that
-//! carries a trace runs in a span of its own.
+//! carries a trace runs in a span of its own. A response reports the [`outage`] that has delayed it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -11,7 +11,7 @@ use tower::{Layer, Service};
 use tracing::{Instrument, Span};
 
 use crate::role::{self, Role};
-use crate::{mark, propagate};
+use crate::{mark, outage, propagate};
 
 /// Calls that last, or that come all the time, get no span.
 const QUIET: [&str; 8] = [
@@ -60,9 +60,12 @@ where
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let served_by = Role::of_grpc_path(request.uri().path());
         let span = server_span(&request);
-        let call = self.inner.call(request);
+        let call = outage::collect(self.inner.call(request));
         let call = async move {
-            let answer = call.await;
+            let (mut answer, met) = call.await;
+            if let (Ok(answer), Some(met)) = (&mut answer, met) {
+                met.add_header(answer.headers_mut());
+            }
             if let Ok(answer) = &answer
                 && let Some(status) = Status::from_header_map(answer.headers())
             {
@@ -119,15 +122,30 @@ pub fn call_span(path: &str) -> Span {
         return Span::none();
     }
     // The span is made inside the role, since its target is this shared library.
-    role::with_role(served_by, || method_span(service, method))
+    role::with_role(served_by, || method_span("server", service, method))
 }
 
-fn method_span(service: &str, method: &str) -> Span {
+/// The client's span for a call of the gRPC method at `path` on `server`, `HOST:PORT`, which has ended with `code`.
+pub fn client_span(path: &str, server: &str, code: Code) -> Span {
+    let Some((service, method)) = path.trim_start_matches('/').split_once('/') else {
+        return Span::none();
+    };
+    let span = method_span("client", service, method);
+    span.record("rpc.grpc.status_code", i32::from(code));
+    let (host, port) = server.rsplit_once(':').unwrap_or((server, ""));
+    mark::text(&span, "server.address", host.trim_matches(['[', ']']));
+    if let Ok(port) = port.parse() {
+        mark::number(&span, "server.port", port);
+    }
+    span
+}
+
+fn method_span(kind: &str, service: &str, method: &str) -> Span {
     let short = service.rsplit('.').next().unwrap_or(service);
     tracing::info_span!(
         "rpc",
         otel.name = %format_args!("{short}/{method}"),
-        otel.kind = "server",
+        otel.kind = kind,
         rpc.system = "grpc",
         rpc.service = service,
         rpc.method = method,

@@ -19,6 +19,7 @@ mod metrics;
 mod one_line;
 mod open;
 mod otlp;
+pub mod outage;
 mod packed;
 pub mod propagate;
 mod record;
@@ -33,8 +34,8 @@ mod traceparent;
 mod undecided;
 mod waiting;
 
-pub use current::{current_trace_id, trace_id};
-pub use grpc::{ServerTrace, ServerTraceLayer, call_span, record_call_status};
+pub use current::{current_trace_id, is_in_message, trace_id};
+pub use grpc::{ServerTrace, ServerTraceLayer, call_span, client_span, record_call_status};
 pub use init::{Guard, InitError, LogFormat, Quiet, TelemetryConfig, init, logs_addresses};
 pub use metrics::{MetricsFormat, Registry, metric};
 pub use recorder::exports;

@@ -27,9 +27,16 @@ pub fn discard(span: &Span) {
     with_record(span, |_, record| record.is_discarded = true);
 }
 
-/// Exports the trace of a probe's message whatever the ratio says, as [`failed`] does without a failure.
-/// Only an operator can cause such a trace.
-pub fn probe(span: &Span) {
+/// As [`failed`], for the time in which a failure inside the cluster has delayed a message. Such spans of all roles are
+/// exported under one service, because a search in Jaeger covers only one.
+pub fn delayed(span: &Span, why: &'static str) {
+    failed(span, why);
+    with_record(span, |_, record| record.is_failover = true);
+}
+
+/// Exports a span's trace whatever the ratio says, as [`failed`] does, and leaves its status.
+/// A mail client must not be able to cause this.
+pub fn keep(span: &Span) {
     with_record(span, |recorder, record| {
         recorder.undecided.keep(recorder.context(record).trace_id());
     });

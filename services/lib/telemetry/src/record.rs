@@ -38,6 +38,8 @@ pub(crate) struct Record {
     pub(crate) is_periodic: bool,
     /// See [`crate::mark::past`].
     pub(crate) is_past: bool,
+    /// See [`crate::mark::delayed`].
+    pub(crate) is_failover: bool,
 }
 
 impl Record {
@@ -57,6 +59,7 @@ impl Record {
             is_discarded: false,
             is_periodic: false,
             is_past: false,
+            is_failover: false,
         }
     }
 
@@ -147,6 +150,7 @@ impl Record {
             is_discarded: false,
             is_periodic: false,
             is_past: false,
+            is_failover: false,
         })
     }
 }

@@ -19,6 +19,7 @@ use tracing_core::span::Current;
 use crate::open::{OpenSpans, Place, is_own};
 use crate::recorder::Recorder;
 use crate::role::Role;
+use crate::sampler::is_of_message;
 use crate::subscriber::Layers;
 
 /// Spans that exist only for export. Log lines do not name them, so their fields are not formatted.
@@ -78,6 +79,14 @@ impl Recording {
         self.spans.edit_nearest(span, |record| {
             (self.recorder.context(record).clone(), record.role)
         })
+    }
+
+    /// Whether the outermost span around the current one, in this process, is that of a message.
+    pub(crate) fn is_in_message(&self) -> bool {
+        let parent = |id: &Id| self.spans.place(id)?.parent;
+        let ancestors = std::iter::successors(current(), parent);
+        let answers = ancestors.filter_map(|id| self.spans.edit(&id, |it| is_of_message(it)));
+        answers.last().unwrap_or(false)
     }
 
     fn logged(&self, span: &Id) -> Option<Id> {

@@ -20,7 +20,7 @@ pub(crate) fn is_brief(span: &SpanContext) -> bool {
 
 /// Whether a root span receives, submits, creates or delivers a message. Any other root counts as a read, so a
 /// new periodic job cannot push messages out of a collector.
-fn is_of_message(root: &Record) -> bool {
+pub(crate) fn is_of_message(root: &Record) -> bool {
     let name = root.name();
     let takes_message = matches!(name, "smtp.transaction" | "jmap.EmailSubmission/set")
         || name.starts_with("send.")

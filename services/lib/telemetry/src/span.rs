@@ -2,10 +2,14 @@
 //!
 //! `tracing` wants literals in its macros; what is written there is held against this list by the
 //! end-to-end tests, which know no other name. A call of a service is a span of its own, named
-//! `Service/Method`, and so is an IMAP command that asks the store, named `imap.fetch` and the like.
+//! `Service/Method`, in the client only if it fails or is slow. So is an IMAP command that asks
+//! the store, named `imap.fetch` and the like.
 //! A JMAP method is named like `jmap.Email/get`, a DAV request like `dav.PROPFIND`, and a request
 //! of the send API like `send.emails`. A step of a message's delay is named like `delay.greeting`.
 //! Keys that have an OpenTelemetry semantic convention use it. Addresses appear as domains only.
+
+/// The `service.name` of the spans that say which failure has delayed a message, whichever role makes them.
+pub const FAILURES: &str = "postino-failures";
 
 /// Names of spans.
 pub const NAMES: &[&str] = &[
@@ -56,6 +60,8 @@ pub const NAMES: &[&str] = &[
     "create mail.itip",
     // CONSUMER. A delivered scheduling message is applied to one recipient's calendar.
     "process mail.itip",
+    // A wait for a failed process that other work has called: a batch, a lease, or a server that was called.
+    "outage",
     // The links of a root span to other traces; its child, without duration.
     "link",
 ];
@@ -136,6 +142,21 @@ pub const KEYS: &[&str] = &[
     "postino.role",
     // Account id.
     "postino.account",
+    // The shard of a call or an outage.
+    "postino.shard",
+    // `HOST:PORT` of the process that has failed, or of a shard's lost leader; and its node id.
+    "postino.failed_peer",
+    "postino.failed_node",
+    // Of `outage`: the milliseconds of the wait that fall into it.
+    "postino.outage_ms",
+    // How many failed attempts of a call a span stands for.
+    "postino.attempts",
+    // The error of the first of them.
+    "postino.error",
+    // The node id of the store at `server.address`.
+    "postino.node",
+    // The IP address of a routing process, whose name may stand for several (semantic convention).
+    "network.peer.address",
     // Address of the client (semantic convention).
     "client.address",
     // The trace id in an authenticated or relay client's `traceparent`.

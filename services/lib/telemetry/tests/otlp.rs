@@ -13,7 +13,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 };
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
-use postino_telemetry::{Role, TelemetryConfig, init, propagate, role};
+use postino_telemetry::{Role, TelemetryConfig, init, mark, propagate, role};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
@@ -99,7 +99,7 @@ async fn one_letter_is_one_trace_under_every_roles_own_name() {
     let first =
         info_span!(target: "postino_queue::attempt", "process mail.queue", otel.kind = "consumer");
     remote.adopt(&first);
-    first.in_scope(|| {});
+    first.in_scope(|| mark::delayed(&info_span!(target: "postino_client", "outage"), "failover"));
     let later = info_span!(target: "postino_queue::attempt", "create mail.dsn");
     remote.link(&later);
     later.in_scope(|| {});
@@ -127,6 +127,7 @@ async fn one_letter_is_one_trace_under_every_roles_own_name() {
         [
             ("create mail.dsn", "postino-queue"),
             ("link", "postino-queue"),
+            ("outage", "postino-failures"),
             ("process mail.queue", "postino-queue"),
             ("raft.commit", "postino-store"),
             ("send mail.queue", "postino-ingress"),
@@ -140,6 +141,7 @@ async fn one_letter_is_one_trace_under_every_roles_own_name() {
         ("send mail.queue", "smtp.transaction"),
         ("raft.commit", "send mail.queue"),
         ("process mail.queue", "smtp.transaction"),
+        ("outage", "process mail.queue"),
     ] {
         assert_eq!(span(child).parent_span_id, span(parent).span_id, "{child}");
         assert_eq!(span(child).trace_id, root.trace_id, "{child}");

@@ -10,6 +10,7 @@ use super::health::Health;
 use super::retry::{Failure, PAUSES, RETRY_TIME};
 use super::{Exporter, resource};
 use crate::record::Record;
+use crate::span::FAILURES;
 use crate::{Role, TelemetryConfig, otlp};
 
 /// A batch is sent at once when it has this many spans or bytes. gRPC receivers accept 4 MiB by default.
@@ -18,7 +19,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// How long a shutdown waits for a receiver that hangs.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(5);
 
-/// Exports the spans of a role in batches, under the role's `service.name`.
+/// Exports the spans of a role in batches, under the role's `service.name` or under [`FAILURES`].
 #[derive(Debug)]
 pub(crate) struct Exit {
     pub(crate) role: Role,
@@ -47,9 +48,37 @@ struct Queue {
 #[derive(Debug)]
 struct Batch {
     encoded: Vec<u8>,
+    /// The spans of the service [`FAILURES`].
+    failures: Vec<u8>,
     spans: usize,
     is_full: bool,
     due: Instant,
+}
+
+/// The encoded resources of a role.
+struct Resources {
+    own: Vec<u8>,
+    failures: Vec<u8>,
+}
+
+impl Resources {
+    fn of(role: Role) -> Self {
+        let variable = |name: &str| std::env::var(name).ok();
+        let encoded = |service| otlp::resource(&resource::of(role, service, variable));
+        Self {
+            own: encoded(role.service_name()),
+            failures: encoded(FAILURES),
+        }
+    }
+
+    /// Protobuf merges messages that follow each other.
+    fn request(&self, batch: &Batch) -> Vec<u8> {
+        let mut request = otlp::request(&self.own, &batch.encoded);
+        if !batch.failures.is_empty() {
+            request.extend(otlp::request(&self.failures, &batch.failures));
+        }
+        request
+    }
 }
 
 impl Queue {
@@ -66,7 +95,7 @@ impl Exit {
         config: &TelemetryConfig,
         health: &Arc<Health>,
     ) -> Result<Self, String> {
-        let resource = otlp::resource(&resource::of(role, |name| std::env::var(name).ok()));
+        let resources = Resources::of(role);
         let shared = Arc::new(Shared {
             queue: Mutex::default(),
             changed: Condvar::new(),
@@ -76,7 +105,7 @@ impl Exit {
         let sending = Arc::clone(&shared);
         std::thread::Builder::new()
             .name("span-export".to_owned())
-            .spawn(move || sending.run(&exporter, &resource))
+            .spawn(move || sending.run(&exporter, &resources))
             .map_err(|error| format!("cannot start the export thread: {error}"))?;
         Ok(Self {
             role,
@@ -97,14 +126,18 @@ impl Exit {
         let open = queue.batches.pop_back_if(|batch| !batch.is_full);
         let mut batch = open.unwrap_or_else(|| Batch {
             encoded: Vec::new(),
+            failures: Vec::new(),
             spans: 0,
             is_full: false,
             due: Instant::now() + self.interval,
         });
-        otlp::append(&mut batch.encoded, record);
+        match record.is_failover {
+            true => otlp::append(&mut batch.failures, record),
+            false => otlp::append(&mut batch.encoded, record),
+        }
         batch.spans += spans;
-        batch.is_full =
-            batch.spans >= BATCH_SPANS.min(shared.capacity) || batch.encoded.len() >= BATCH_BYTES;
+        let bytes = batch.encoded.len() + batch.failures.len();
+        batch.is_full = batch.spans >= BATCH_SPANS.min(shared.capacity) || bytes >= BATCH_BYTES;
         let wakes = is_first || batch.is_full;
         queue.batches.push_back(batch);
         drop(queue);
@@ -157,13 +190,13 @@ impl Shared {
     }
 
     /// The export thread. Later spans wait in the queue while it sends a batch.
-    fn run(&self, exporter: &impl Exporter, resource: &[u8]) {
+    fn run(&self, exporter: &impl Exporter, resources: &Resources) {
         // If the receiver is down during the shutdown, the remaining batches are not tried.
         let mut outage: Option<Failure> = None;
         while let Some(batch) = self.next_batch() {
             let result = match &outage {
                 Some(failure) => Err(failure.clone()),
-                None => self.export(exporter, otlp::request(resource, &batch.encoded)),
+                None => self.export(exporter, resources.request(&batch)),
             };
             self.health.count_export(batch.spans, &result);
             let mut queue = self.queue();

@@ -6,8 +6,12 @@ use percent_encoding::percent_decode_str;
 
 use crate::Role;
 
-/// Each role keeps its own `service.name`, so the operator's name becomes `service.namespace`.
-pub(super) fn of(role: Role, variable: impl Fn(&str) -> Option<String>) -> Resource {
+/// The resource of a role's spans in `service`. The operator's name becomes `service.namespace`.
+pub(super) fn of(
+    role: Role,
+    service: &'static str,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Resource {
     let list = variable("OTEL_RESOURCE_ATTRIBUTES").unwrap_or_default();
     let pairs = list.split(',').filter_map(|pair| pair.split_once('='));
     let given: Vec<KeyValue> = pairs
@@ -26,7 +30,7 @@ pub(super) fn of(role: Role, variable: impl Fn(&str) -> Option<String>) -> Resou
         .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
         .with_attributes(namespace.map(|name| KeyValue::new("service.namespace", name)))
         .with_attributes(given)
-        .with_service_name(role.service_name())
+        .with_service_name(service)
         .with_attribute(KeyValue::new("service.instance.id", instance(role)))
         .build()
 }
@@ -55,7 +59,7 @@ mod tests {
             ("staging", "service.namespace=mail", namespace, "mail"),
             ("", "odd, a = b%20c%2Cd=e+f ,", "a", "b c,d=e+f"),
         ] {
-            let resource = of(Role::Queue, |variable| match variable {
+            let resource = of(Role::Queue, "postino-queue", |variable| match variable {
                 "OTEL_SERVICE_NAME" => Some(name.to_owned()),
                 _ => Some(list.to_owned()),
             });

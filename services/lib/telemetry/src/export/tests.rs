@@ -26,8 +26,10 @@ struct Seen(Arc<Mutex<Vec<Exported>>>);
 
 impl Exporter for Seen {
     fn export(&self, request: Bytes) -> Result<(), Failure> {
-        let mut request = ExportTraceServiceRequest::decode(request).expect("valid");
-        let batch = request.resource_spans[0].scope_spans.remove(0).spans;
+        let request = ExportTraceServiceRequest::decode(request).expect("valid");
+        let scopes = request.resource_spans.into_iter();
+        let scopes = scopes.flat_map(|resource| resource.scope_spans);
+        let batch: Vec<Exported> = scopes.flat_map(|scope| scope.spans).collect();
         if batch.iter().any(|span| span.name == "poison") {
             return Err(Failure::http(400, None));
         }
@@ -198,6 +200,24 @@ fn a_trace_can_be_kept_before_its_failed_span_ends() {
     assert_eq!(process.exported(), ["answered", "before", "settled"]);
 }
 
+#[test]
+fn only_the_outermost_span_says_whether_work_is_for_a_message() {
+    let _process = Process::new(1000);
+    assert!(!crate::is_in_message());
+    for (outermost, expected) in [
+        ("smtp.transaction", true),
+        ("imap.fetch", false),
+        ("Routing/Resolve", false),
+    ] {
+        let inner = begin("send.emails", &root(outermost));
+        assert_eq!(
+            inner.in_scope(crate::is_in_message),
+            expected,
+            "{outermost}"
+        );
+    }
+}
+
 /// A span of another process, which left its trace out.
 fn left_out_elsewhere() -> SpanContext {
     let (trace, span) = (TraceId::from(7_u128), SpanId::from(7_u64));
@@ -300,7 +320,7 @@ fn a_read_rate_drops_the_periodic_probe_and_its_session_but_no_other_probe() {
     let periodic: fn(&Span) = mark::periodic_probe;
     for (share, mark, expected) in [
         (Share::new(1.0, Some(0.0)), periodic, &whole[..0]),
-        (Share::new(1.0, Some(0.0)), mark::probe, &whole[..]),
+        (Share::new(1.0, Some(0.0)), mark::keep, &whole[..]),
         (Share::new(0.0, Some(1.0)), periodic, &whole[..]),
     ] {
         let process = Process::sampling(share, &[Role::Ingress], &TelemetryConfig::default());
