@@ -19,11 +19,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
+use postino_telemetry::outage;
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep};
 use tracing::Instrument;
 
-use crate::{BodyStream, CallError};
+use crate::{BodyStream, CallError, failover};
 use pool::Pace;
 pub(crate) use pool::Pool;
 
@@ -259,7 +260,7 @@ impl Download {
         let wanted = if takes_rest { rest } else { wanted };
         let (length, permit) = self.pool.range(wanted, pace);
         range.length = length;
-        let reading = receive((self.open)(range));
+        let reading = outage::collect(receive((self.open)(range)));
         // A task reads the response, since the reader may stop polling. Later ranges take turns, and
         // stay out of the reader's trace.
         let task = match range.is_first {
@@ -270,7 +271,9 @@ impl Download {
             }
         };
         let ended = task.await;
-        let read = ended.map_err(|error| CallError::Unavailable(error.to_string()))??;
+        let (read, met) = ended.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        failover::waited(met);
+        let read = read?;
         self.email = read.email.unwrap_or(self.email);
         if read.is_complete && read.length < length {
             self.end = self.offset + read.length;

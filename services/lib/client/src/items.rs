@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
 use crate::CallError;
-use crate::retry::{Verdict, judge};
+use crate::outages::Source;
+use crate::retry::{Verdict, judge, timed_out};
 
 /// The items of a stream, under a deadline for each. It ends after its first error; the caller
 /// subscribes again, or reads again from where it stands.
@@ -24,15 +25,32 @@ type Paced<T> = Pin<Box<dyn Stream<Item = Result<T, CallError>> + Send>>;
 
 impl<T: Send + 'static> Items<T> {
     /// `patience` is how long the service may be silent.
-    pub(crate) fn new(mut inner: Streaming<T>, patience: Duration) -> Self {
+    pub(crate) fn new(inner: Streaming<T>, patience: Duration) -> Self {
+        Self::from_source(inner, patience, None)
+    }
+
+    /// As [`Self::new`]. A failure of `source` counts as an outage, from when the reader began to wait for the item.
+    pub(crate) fn from_source(
+        mut inner: Streaming<T>,
+        patience: Duration,
+        source: Option<Source>,
+    ) -> Self {
         let mut silence = Box::pin(tokio::time::sleep(patience));
+        let mut waiting: Option<Instant> = None;
         Self::paced(Box::pin(stream::poll_fn(move |cx| {
-            let Poll::Ready(item) = Pin::new(&mut inner).poll_next(cx) else {
-                ready!(silence.as_mut().poll(cx));
-                let error = CallError::Unavailable("the stream timed out".to_owned());
-                return Poll::Ready(Some(Err(error)));
+            let item = match Pin::new(&mut inner).poll_next(cx) {
+                Poll::Ready(item) => item,
+                Poll::Pending => {
+                    waiting = waiting.or_else(|| Some(Instant::now()));
+                    ready!(silence.as_mut().poll(cx));
+                    Some(Err(timed_out("the stream timed out")))
+                }
             };
-            silence.as_mut().reset(Instant::now() + patience);
+            let (now, since) = (Instant::now(), waiting.take());
+            if let (Some(Err(status)), Some(source)) = (&item, &source) {
+                source.failed(status, since.unwrap_or(now).into_std());
+            }
+            silence.as_mut().reset(now + patience);
             Poll::Ready(item.map(|item| item.map_err(|status| stream_error(&status))))
         })))
     }

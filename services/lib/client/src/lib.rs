@@ -7,6 +7,7 @@
 //! [`credential`] checks logins against the store.
 
 mod admin;
+mod attempts;
 mod channel;
 mod cluster;
 pub mod credential;
@@ -14,6 +15,7 @@ mod dial;
 mod directory;
 mod download;
 mod error;
+mod failover;
 mod ingress;
 mod items;
 mod lane;
@@ -21,6 +23,7 @@ mod link;
 mod local;
 mod multiplexer;
 mod names;
+mod outages;
 pub mod outcome_spans;
 mod queue;
 mod queue_status;

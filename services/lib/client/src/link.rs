@@ -10,6 +10,7 @@ mod callee;
 mod probe;
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -218,6 +219,11 @@ impl Link {
     #[cfg(test)]
     pub(crate) fn since(&self) -> Instant {
         self.lock().since
+    }
+
+    /// The server's address, while the connection is open.
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        self.lock().connection.peer.get().map(|it| it.ip())
     }
 
     /// The outage, if the endpoint is skipped. Asking keeps the probes going.

@@ -1,14 +1,31 @@
 //! The rules of repeating a call: what a failed attempt proves, and how long to wait.
 
 use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
+use postino_proto::calls::Call;
 pub(crate) use postino_proto::calls::Repeat;
 use postino_proto::{Fault, FaultKind};
 use postino_types::Backoff;
-use tonic::{Code, ConnectError, Status};
+use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use crate::CallError;
+
+/// A gRPC method, and when its call may be repeated.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Method {
+    pub(crate) path: &'static str,
+    pub(crate) repeat: Repeat,
+}
+
+impl Method {
+    /// With the rule of its `.proto` file.
+    pub(crate) fn of(call: &Call) -> Self {
+        let (path, repeat) = (call.path, call.repeat);
+        Self { path, repeat }
+    }
+}
 
 /// What a failed attempt proves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +75,23 @@ pub(crate) fn judge(status: &Status) -> Verdict {
     }
 }
 
+/// The status of an attempt that this process has stopped waiting for.
+pub(crate) fn timed_out(text: &str) -> Status {
+    let mut status = Status::deadline_exceeded(text);
+    status.set_source(Arc::new(TimeoutExpired(())));
+    status
+}
+
+/// Whether the process that was called has failed. One that only passes on the failure of its own call has not: its
+/// status has no source.
+pub(crate) fn is_down(status: &Status) -> bool {
+    match judge(status) {
+        Verdict::NodeDown(_) => true,
+        Verdict::Lost(_) => status.source().is_some(),
+        _ => false,
+    }
+}
+
 /// Whether the status comes from a broken HTTP/2 stream, whatever its code.
 ///
 /// In this process, it then has a source. A store that returns the status of its own call to another store
@@ -88,6 +122,11 @@ pub(crate) struct Redirects(u32);
 impl Redirects {
     /// Redirects that are followed at once.
     const FREE: u32 = 3;
+
+    /// Whether the next one is followed at once.
+    pub(crate) fn is_next_free(&self) -> bool {
+        self.0 < Self::FREE
+    }
 
     /// The wait before following a hint; `random` is in 0.0..1.0.
     pub(crate) fn wait(&mut self, backoff: &mut Backoff, random: f64) -> Duration {
@@ -157,6 +196,8 @@ mod tests {
             judge(&Status::deadline_exceeded("x")),
             Verdict::Lost(_)
         ));
+        assert_eq!(judge(&timed_out("x")), Verdict::Lost("x".to_owned()));
+        assert!(is_down(&timed_out("x")));
     }
 
     /// Resets the stream of the first request with this HTTP/2 error code.
@@ -192,6 +233,7 @@ mod tests {
             let status = answer.unwrap_err();
             let response = status.clone().into_http::<()>();
             let forwarded = Status::from_header_map(response.headers()).unwrap();
+            assert!(is_down(&status) && !is_down(&forwarded), "{code}");
             for status in [status, forwarded] {
                 let verdict = judge(&status);
                 assert!(matches!(verdict, Verdict::Lost(_)), "{code}: {verdict:?}");

@@ -42,9 +42,11 @@ use postino_proto::{Fault, FaultKind};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 
-use crate::retry::{BACKOFF, Repeat, Verdict, judge};
+use crate::attempts::{Attempts, Callee, Cause};
+use crate::failover::NOTICED;
+use crate::retry::{BACKOFF, Repeat, Verdict, is_down, judge, timed_out};
 use crate::{AdminToken, CallError, Channel, Channels};
 
 /// How long a call looks for a routing process that reaches a store.
@@ -113,7 +115,7 @@ macro_rules! reads {
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                 const { assert!(matches!($stub::CALLS.$name.repeat, Repeat::Always)) };
                 let max = self.channels.max_message();
-                self.call(|channel| {
+                self.call($stub::CALLS.$name.path, |channel| {
                     let request = request.clone();
                     async move {
                         let mut stub = $stub::new(channel).max_decoding_message_size(max);
@@ -185,7 +187,7 @@ impl RoutingClient {
         token: &AdminToken,
         request: DescribeZoneRequest,
     ) -> Result<ZoneDescription, CallError> {
-        self.call(|channel| {
+        self.call(ZonesClient::CALLS.describe_zone.path, |channel| {
             let request = token.attach(tonic::Request::new(request.clone()));
             async move {
                 let mut stub = ZonesClient::new(channel);
@@ -195,7 +197,7 @@ impl RoutingClient {
         .await
     }
 
-    async fn call<R, A, F>(&self, attempt: A) -> Result<R, CallError>
+    async fn call<R, A, F>(&self, path: &'static str, attempt: A) -> Result<R, CallError>
     where
         A: Fn(Channel) -> F,
         F: Future<Output = Result<R, Status>>,
@@ -203,25 +205,46 @@ impl RoutingClient {
         let began = Instant::now();
         let mut deadline = began + self.config.call_timeout.get();
         let mut backoff = BACKOFF;
+        let mut attempts = Attempts::new(path, None);
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
+            let choosing = Instant::now();
+            let left = deadline.saturating_duration_since(choosing);
             let (endpoint, channel) = self.channel().await?;
+            // The choice waits only while all endpoints are silent.
+            if choosing.elapsed() >= NOTICED {
+                let wait = attempts.begin(Callee::at(endpoint), choosing.into_std());
+                wait.failed(&timed_out("no routing process answers"), Cause::Down);
+            }
             let limit = left.min(self.config.attempt_timeout.get());
-            let text = match timeout(limit, attempt(channel)).await {
-                Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(status)) if is_cut_off(&status) => {
-                    self.channels.reconnect(endpoint, Role::Routing);
-                    deadline = deadline.min(began + WITHOUT_STORES);
-                    status.message().to_owned()
+            let address = self.channels.address(endpoint, Role::Routing);
+            let running = attempts.begin(Callee { endpoint, address }, Instant::now().into_std());
+            let status = match timeout(limit, attempt(channel)).await {
+                Ok(Ok(answer)) => {
+                    running.answered(Code::Ok);
+                    return Ok(answer);
                 }
-                Ok(Err(status)) => match judge(&status) {
-                    Verdict::Final(error) => return Err(error),
-                    Verdict::Busy(fault) | Verdict::Moving(fault) => fault.message,
-                    Verdict::NodeDown(text) | Verdict::Lost(text) => text,
-                    Verdict::Elsewhere(_) => "the store has no leader".to_owned(),
-                },
-                Err(_) => "no answer in time".to_owned(),
+                Ok(Err(status)) => status,
+                Err(_) => timed_out("no answer in time"),
             };
+            if is_cut_off(&status) {
+                self.channels.reconnect(endpoint, Role::Routing);
+                deadline = deadline.min(began + WITHOUT_STORES);
+            }
+            let text = match judge(&status) {
+                Verdict::Final(error) => {
+                    running.answered(status.code());
+                    return Err(error);
+                }
+                Verdict::Busy(fault) | Verdict::Moving(fault) => fault.message,
+                Verdict::NodeDown(text) | Verdict::Lost(text) => text,
+                Verdict::Elsewhere(_) => "the store has no leader".to_owned(),
+            };
+            // A routing process reports a store's outage in its response.
+            let cause = match is_down(&status) {
+                true => Cause::Down,
+                false => Cause::Refused,
+            };
+            running.failed(&status, cause);
             let wait = backoff.advance_with_jitter(fastrand::f64());
             if Instant::now() + wait >= deadline {
                 return Err(CallError::Unavailable(text));

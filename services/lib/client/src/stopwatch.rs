@@ -65,9 +65,15 @@ impl Stopwatch {
 
     /// Counts the time since `since_ms` as `step`, as far as the running step has had it. The running step goes on.
     pub fn count_since(&self, step: DelayStep, since_ms: u64) {
+        self.count_between(step, since_ms, u64::MAX);
+    }
+
+    /// Counts the time from `since_ms` to `until_ms` as `step`, as far as the running step has had it. The running
+    /// step goes on.
+    pub fn count_between(&self, step: DelayStep, since_ms: u64, until_ms: u64) {
         let running = &mut *self.running();
         extend(&mut running.delay, running.step, &running.detail, since_ms);
-        extend(&mut running.delay, step, "", u64::MAX);
+        extend(&mut running.delay, step, "", until_ms);
     }
 
     /// The delay until now. The running step goes on.

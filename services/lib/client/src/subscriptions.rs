@@ -15,6 +15,7 @@ use postino_types::ShardId;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
+use crate::retry::Method;
 use crate::{CallError, Items, StoreClient};
 
 /// Subscriptions in one request.
@@ -221,7 +222,7 @@ async fn open(
     let (max, silence) = (store.max_message(), store.config().watch_timeout.get());
     let opened = store.call(
         shard,
-        AccountWatchClient::CALLS.watch_accounts.repeat,
+        Method::of(&AccountWatchClient::CALLS.watch_accounts),
         store.quick(),
         |channel, _| async move {
             let (requests, later) = mpsc::unbounded_channel();

@@ -220,6 +220,7 @@ mod tests {
                 shard,
                 term,
                 endpoint: endpoint.into(),
+                node: 0,
             }],
             endpoints: vec!["a".into(), "b".into()],
             ..Topology::default()

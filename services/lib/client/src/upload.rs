@@ -10,6 +10,7 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use futures::Stream;
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::store::v1::accept_request::Step as AcceptStep;
 use postino_proto::store::v1::append_request::Step as AppendStep;
 use postino_proto::store::v1::mail_store_client::MailStoreClient;
@@ -18,6 +19,7 @@ use postino_proto::store::v1::{
     AcceptBegin, AcceptFinish, AcceptRequest, AcceptResponse, Account, AppendBegin, AppendFinish,
     AppendRequest, AppendResponse, ResolveAcceptRequest,
 };
+use postino_telemetry::propagate;
 use postino_types::{Permanence, QueueId, ShardId};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -27,7 +29,8 @@ use tonic::{Response, Status};
 use tracing::Instrument;
 
 use crate::lane::Lane;
-use crate::retry::Repeat;
+use crate::outages::Source;
+use crate::retry::{Method, Repeat, timed_out};
 use crate::store::{Doubt, GivesUp, MOVES, StoreClient};
 use crate::{CallError, Channel};
 
@@ -76,6 +79,9 @@ pub trait Kind: Clone + Send + Sync + 'static {
     /// What the store says.
     type Response: Send + 'static;
 
+    /// The path of the gRPC method.
+    const PATH: &'static str;
+
     /// The account that it is for, if it is for one.
     fn account(&mut self) -> Option<&mut Account> {
         None
@@ -84,6 +90,8 @@ pub trait Kind: Clone + Send + Sync + 'static {
     fn queue_id(&mut self) -> Option<&mut QueueId> {
         None
     }
+    /// Updates the last step for an attempt that follows an outage.
+    fn after_outage(_finish: &mut Self::Finish) {}
     fn begin(&self) -> Self::Request;
     fn chunk(octets: Bytes) -> Self::Request;
     fn finish(finish: Self::Finish) -> Self::Request;
@@ -131,6 +139,7 @@ enum State<K: Kind> {
     Flowing {
         steps: mpsc::Sender<K::Request>,
         answer: Attempt<K::Response>,
+        source: Option<Box<Source>>,
     },
     Broken(CallError),
 }
@@ -218,16 +227,25 @@ impl<K: Kind> Upload<K> {
         }
         self.send(K::finish(finish)).await?;
         // The stream ends behind the finish.
-        let State::Flowing { steps, mut answer } = self.state else {
+        let State::Flowing {
+            steps,
+            mut answer,
+            source,
+        } = self.state
+        else {
             return Err(CallError::Unavailable("the upload is broken".to_owned()).into());
         };
         drop(steps);
-        let deadline = Instant::now() + self.client.config().upload_timeout.get();
+        let began = Instant::now();
+        let deadline = began + self.client.config().upload_timeout.get();
         let error = match timeout_at(deadline, &mut answer.0).await {
             Ok(Ok(Ok(response))) => return Ok(response),
-            Ok(Ok(Err(error))) => error,
+            Ok(Ok(Err(error))) => {
+                self.client.waited_for(self.shard, began.elapsed());
+                error
+            }
             Ok(Err(error)) => CallError::Unknown(error.to_string()),
-            Err(_) => CallError::Unknown("no answer in time".to_owned()),
+            Err(_) => CallError::Unknown(hung(source.as_deref(), began, "no answer in time")),
         };
         if !error.is_unknown() {
             // The octets are gone; the next message goes where the account lives.
@@ -291,21 +309,28 @@ impl<K: Kind> Upload<K> {
         // An attempt that the deadline cuts short would tie the message to a shard that refused it.
         limits.answer = limits.attempt;
         limits.gives_up = self.gives_up;
-        let accepted = self
-            .client
-            .call(self.shard, Repeat::Always, limits, |channel, _| {
-                let steps = self.steps(chunks, finish);
-                K::call(channel, max, futures::stream::iter(steps))
-            });
+        let method = Method {
+            path: K::PATH,
+            repeat: Repeat::Always,
+        };
+        let began = Instant::now();
+        let accepted = self.client.call(self.shard, method, limits, |channel, _| {
+            let mut finish = finish.clone();
+            if self.client.had_outage(self.shard, began.elapsed()) {
+                K::after_outage(&mut finish);
+            }
+            let steps = self.steps(chunks, finish);
+            K::call(channel, max, futures::stream::iter(steps))
+        });
         accepted.await
     }
 
     /// The requests of a whole call.
-    fn steps(&self, chunks: &[K::Request], finish: &K::Finish) -> Vec<K::Request> {
+    fn steps(&self, chunks: &[K::Request], finish: K::Finish) -> Vec<K::Request> {
         let mut steps = Vec::with_capacity(chunks.len() + 2);
         steps.push(self.kind.begin());
         steps.extend_from_slice(chunks);
-        steps.push(K::finish(finish.clone()));
+        steps.push(K::finish(finish));
         steps
     }
 
@@ -334,32 +359,47 @@ impl<K: Kind> Upload<K> {
                     None => Box::pin(async { Err(Status::aborted("the leader changed")) }),
                 }
             };
-            client
-                .call(shard, Repeat::Unsubmitted, limits, attempt)
-                .await
+            let method = Method {
+                path: K::PATH,
+                repeat: Repeat::Unsubmitted,
+            };
+            client.call(shard, method, limits, attempt).await
         };
         let attempt = postino_telemetry::in_current_role(attempt.in_current_span());
         State::Flowing {
             steps,
             answer: Attempt(tokio::spawn(attempt)),
+            source: self.client.source(K::PATH, shard).map(Box::new),
         }
     }
 
     async fn send(&mut self, step: K::Request) -> Result<(), UploadError> {
         let limit = self.client.config().upload_timeout.get();
         let error = match &mut self.state {
-            State::Flowing { steps, answer } => {
+            State::Flowing {
+                steps,
+                answer,
+                source,
+            } => {
+                let began = Instant::now();
                 match tokio::time::timeout(limit, steps.send(step)).await {
                     Ok(Ok(())) => return Ok(()),
                     // The attempt is over before the message is: it says why.
-                    Ok(Err(_)) => match (&mut answer.0).await {
-                        Ok(Err(CallError::Unknown(text))) => CallError::Unavailable(text),
-                        Ok(Err(error)) => error,
-                        Ok(Ok(_)) | Err(_) => {
-                            CallError::Unavailable("the store ended the upload".to_owned())
+                    Ok(Err(_)) => {
+                        let ended = (&mut answer.0).await;
+                        self.client.waited_for(self.shard, began.elapsed());
+                        match ended {
+                            Ok(Err(CallError::Unknown(text))) => CallError::Unavailable(text),
+                            Ok(Err(error)) => error,
+                            Ok(Ok(_)) | Err(_) => {
+                                CallError::Unavailable("the store ended the upload".to_owned())
+                            }
                         }
-                    },
-                    Err(_) => CallError::Unavailable("the store is not accepting data".to_owned()),
+                    }
+                    Err(_) => {
+                        let text = "the store is not accepting data";
+                        CallError::Unavailable(hung(source.as_deref(), began, text))
+                    }
                 }
             }
             State::Broken(error) => error.clone(),
@@ -369,6 +409,14 @@ impl<K: Kind> Upload<K> {
         self.state = State::Broken(error.clone());
         Err(UploadError::NotAccepted(error))
     }
+}
+
+/// Records that the store of a streamed upload has been silent since `since`, and returns the error's text.
+fn hung(source: Option<&Source>, since: Instant, text: &str) -> String {
+    if let Some(source) = source {
+        source.failed(&timed_out(text), since.into_std());
+    }
+    text.to_owned()
 }
 
 /// An upload into the spool.
@@ -419,6 +467,8 @@ impl Kind for LetterUpload {
     type Finish = AcceptFinish;
     type Response = AcceptResponse;
 
+    const PATH: &'static str = SpoolClient::CALLS.accept.path;
+
     fn queue_id(&mut self) -> Option<&mut QueueId> {
         Some(&mut self.queue_id)
     }
@@ -437,6 +487,18 @@ impl Kind for LetterUpload {
     fn chunk(octets: Bytes) -> AcceptRequest {
         AcceptRequest {
             step: Some(AcceptStep::Chunk(octets)),
+        }
+    }
+
+    /// The queue continues the delay and the trace from what the record says.
+    fn after_outage(finish: &mut AcceptFinish) {
+        if let Some(delay) = finish.envelope.as_mut().and_then(|it| it.delay.as_mut()) {
+            delay.extend(DelayStep::Failover, "", postino_clock::now_ms());
+        }
+        // The trace is now exported, whatever the sampling had decided.
+        let (traceparent, _) = propagate::to_record();
+        if let Some(trace) = finish.trace.as_mut().filter(|_| !traceparent.is_empty()) {
+            trace.traceparent = traceparent;
         }
     }
 
@@ -488,6 +550,8 @@ impl Kind for MessageUpload {
     type Request = AppendRequest;
     type Finish = AppendFinish;
     type Response = AppendResponse;
+
+    const PATH: &'static str = MailStoreClient::CALLS.append.path;
 
     fn account(&mut self) -> Option<&mut Account> {
         self.0.account.as_mut()

@@ -14,6 +14,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 
 use crate::channel::in_time;
+use crate::failover;
 
 /// Calls that wait to be taken.
 const BACKLOG: usize = 64;
@@ -69,7 +70,9 @@ impl Within {
             // As on a closed port: certainly nothing was done.
             return Err(ConnectError("this process does not run the service".into()).into());
         }
-        Ok(answered.await?)
+        let response = answered.await?;
+        failover::reported(response.headers());
+        Ok(response)
     }
 }
 

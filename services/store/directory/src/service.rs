@@ -43,11 +43,13 @@ impl Directory for DirectoryService {
                 shard: group.shard().get(),
                 term,
                 endpoint: leader.endpoint,
+                node: leader.id.get(),
             },
             None => ShardLeader {
                 shard: group.shard().get(),
                 term: group.leadership().borrow().term,
                 endpoint: String::new(),
+                node: 0,
             },
         };
         let control = node.group(ShardId::CONTROL).map(|group| group.status());

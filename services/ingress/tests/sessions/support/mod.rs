@@ -108,6 +108,7 @@ impl Node {
             shard,
             term: 1,
             endpoint: endpoint.clone(),
+            node: 0,
         };
         Topology {
             mail_shards: 4,

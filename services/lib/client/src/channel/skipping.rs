@@ -1,5 +1,6 @@
 //! What the clients of a process ask about endpoints that do not answer. `link` finds out.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -17,12 +18,17 @@ const LOOK: Duration = Duration::from_millis(25);
 const RECONNECT: Duration = Duration::from_millis(250);
 
 impl Channels {
-    /// Asks the endpoint's link; false if there is none.
-    fn link_says(&self, endpoint: &str, role: Role, question: fn(&Link) -> bool) -> bool {
+    /// Asks the endpoint's link; false or `None` if there is none.
+    fn link_says<T: Default>(&self, endpoint: &str, role: Role, question: fn(&Link) -> T) -> T {
         let known = self.shared.lock();
         let open = known.open.get(&role);
         let link = open.and_then(|open| open.get(&*self.plain(endpoint)));
-        link.is_some_and(|link| question(link))
+        link.map(|link| question(link)).unwrap_or_default()
+    }
+
+    /// The address to which the endpoint's connection leads, while that is open.
+    pub(crate) fn address(&self, endpoint: &str, role: Role) -> Option<IpAddr> {
+        self.link_says(endpoint, role, Link::address)
     }
 
     /// Whether the last connection to the endpoint has failed, and no probe has succeeded since.

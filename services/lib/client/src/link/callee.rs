@@ -25,6 +25,7 @@ use tower::ServiceExt as _;
 use super::{Connection, Link, Target};
 use crate::channel::{BoxError, host_name};
 use crate::dial::{Cause, Failure, Peer};
+use crate::failover;
 use crate::lane::Lane;
 use crate::multiplexer::{Multiplexer, ordinary};
 
@@ -110,6 +111,7 @@ impl Checked {
 /// Tells the link what a response shows about its server.
 fn inspect(response: Response<Body>, origin: Option<Origin>) -> Result<Response<Body>, BoxError> {
     let headers = response.headers();
+    failover::reported(headers);
     // Only a call that has failed at once has its status in the headers.
     let Some(code) = headers.get("grpc-status") else {
         return Ok(response);

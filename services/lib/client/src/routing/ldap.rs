@@ -13,7 +13,7 @@ impl RoutingClient {
     /// Checks an account's password at its domain's directory.
     #[postino_boxed::boxed]
     pub async fn bind(&self, request: BindRequest) -> Result<BindResponse, CallError> {
-        let answer = self.call(|channel| {
+        let answer = self.call(LdapClient::CALLS.bind.path, |channel| {
             let request = request.clone();
             async move { LdapClient::new(channel).bind(request).await }
         });
@@ -23,7 +23,7 @@ impl RoutingClient {
     /// Connects to a directory, and returns its settings with the defaults filled in.
     #[postino_boxed::boxed]
     pub async fn probe_directory(&self, request: LdapDirectory) -> Result<LdapSettings, CallError> {
-        let answer = self.call(|channel| {
+        let answer = self.call(LdapClient::CALLS.probe_directory.path, |channel| {
             let request = request.clone();
             async move { LdapClient::new(channel).probe_directory(request).await }
         });

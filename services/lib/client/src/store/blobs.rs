@@ -32,6 +32,6 @@ impl StoreClient {
             request,
             place
         )
-        .map(tonic::Response::into_inner)
+        .map(|(_, response)| tonic::Response::into_inner(response))
     }
 }

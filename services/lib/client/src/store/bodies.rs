@@ -16,6 +16,7 @@ use tonic::{Response, Streaming};
 
 use super::{Place, StoreClient, leader_call, shard_of, untimed};
 use crate::download::{self, Open, Opened, Range};
+use crate::outages::Source;
 use crate::{CallError, Items};
 
 type Opening = BoxFuture<'static, Result<Opened, CallError>>;
@@ -30,7 +31,9 @@ macro_rules! ranges {
                 async fn $open(&self, request: $request, range: Range) -> Result<Opened, CallError> {
                     let ranged: fn($request, Range) -> $request = $ranged;
                     leader_call!(self, $stub::$name, quick, untimed, ranged(request, range), $place)
-                        .map(|response| self.opened(response))
+                        .map(|(shard, response)| {
+                            self.opened(response, self.source($stub::CALLS.$name.path, shard))
+                        })
                 }
             )*
         }
@@ -143,10 +146,10 @@ impl StoreClient {
         ))
     }
 
-    fn opened(&self, response: Response<Streaming<BodyChunk>>) -> Opened {
+    fn opened(&self, response: Response<Streaming<BodyChunk>>, source: Option<Source>) -> Opened {
         let (metadata, chunks, _) = response.into_parts();
         let number = |key: &str| -> Option<u64> { metadata.get(key)?.to_str().ok()?.parse().ok() };
-        let chunks = Items::new(chunks, self.config().read_timeout.get());
+        let chunks = Items::from_source(chunks, self.config().read_timeout.get(), source);
         Opened {
             chunks: chunks.map_ok(|chunk| chunk.data).boxed(),
             length: number(LENGTH),

@@ -32,6 +32,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::{Limits, StoreClient, StoreClientConfig, timed};
+use crate::retry::Method;
 use crate::{CallError, Channel, DIRECTORY_MEMORY};
 pub use colleagues::Colleagues;
 use known::{Answer, Cached, Known};
@@ -214,6 +215,7 @@ impl StoreClient {
             }
             if is_expired && renewal.is_none() && !state.outage.is_suspected() {
                 renewal = Some(state.turn_to_renew().await);
+                self.waited_for(ShardId::CONTROL, arrived.elapsed());
                 continue;
             }
             if !is_expired {
@@ -306,7 +308,7 @@ impl StoreClient {
         let response = self
             .call(
                 ShardId::CONTROL,
-                postino_proto::calls::store::DIRECTORY_READS.read.repeat,
+                Method::of(&postino_proto::calls::store::DIRECTORY_READS.read),
                 limits,
                 attempt,
             )

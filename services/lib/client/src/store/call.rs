@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
-use postino_proto::FaultKind;
+use postino_proto::{Fault, FaultKind};
 use postino_types::{Backoff, ShardId};
 use tokio::time::{Instant, timeout_at};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::{GivesUp, Limits, StoreClient};
-use crate::retry::{BACKOFF, Redirects, Repeat, Verdict};
+use crate::attempts::{Attempts, Callee, Cause};
+use crate::retry::{BACKOFF, Method, Redirects, Repeat, Verdict, is_down, timed_out};
 use crate::{CallError, Channel};
 
 /// How often an overloaded leader is asked again before its answer is handed on.
@@ -54,7 +55,7 @@ impl StoreClient {
     pub(crate) async fn call<R, A, F>(
         &self,
         shard: ShardId,
-        repeat: Repeat,
+        method: Method,
         limits: Limits,
         attempt: A,
     ) -> Result<R, CallError>
@@ -67,7 +68,7 @@ impl StoreClient {
             let answer = attempt(channel, limit);
             Box::pin(answer.map_ok(|answer| -> Answer { Box::new(answer) }))
         };
-        let answer = self.call_untyped(shard, repeat, limits, &untyped).await?;
+        let answer = self.call_untyped(shard, method, limits, &untyped).await?;
         Ok(*answer.downcast().expect("the answer comes from `attempt`"))
     }
 
@@ -75,11 +76,13 @@ impl StoreClient {
     async fn call_untyped<'a>(
         &self,
         shard: ShardId,
-        repeat: Repeat,
+        method: Method,
         limits: Limits,
         attempt: &(dyn Fn(Channel, Duration) -> Attempt<'a> + Sync),
     ) -> Result<Answer, CallError> {
+        let repeat = method.repeat;
         let mut call = Call::new(self, shard, repeat, limits);
+        let mut attempts = Attempts::new(method.path, Some((shard, &*self.0.outages)));
         self.refresh_if_old().await;
         loop {
             let left = call.deadline.saturating_duration_since(Instant::now());
@@ -91,19 +94,28 @@ impl StoreClient {
                 Repeat::Always => left.max(limits.answer).min(limits.attempt),
                 Repeat::Unsubmitted => left.max(limits.answer),
             };
+            let running = attempts.begin(Callee::at(&endpoint), std::time::Instant::now());
             let outcome = tokio::select! {
                 biased;
-                outcome = self.attempt(self.lane(), &endpoint, limit, &attempt) => outcome,
+                outcome = self.exchange(self.lane(), &endpoint, limit, &attempt) => outcome,
                 () = self.replaced(shard, &endpoint), if repeat == Repeat::Always => {
-                    Err(Verdict::Lost("no answer from the former leader".to_owned()))
+                    Err(timed_out("no answer from the former leader"))
                 }
             };
             let verdict = match outcome {
                 Ok(answer) => {
+                    running.answered(Code::Ok);
                     call.answered(&endpoint);
                     return Ok(answer);
                 }
-                Err(verdict) => verdict,
+                Err(status) => {
+                    let verdict = self.verdict(&endpoint, &status);
+                    match call.cause(&endpoint, &status, &verdict) {
+                        Some(cause) => running.failed(&status, cause),
+                        None => running.answered(status.code()),
+                    }
+                    verdict
+                }
             };
             let (wait, reason) = call.failed(&endpoint, verdict).await?;
             tracing::debug!(%shard, %endpoint, %reason, "call to the store is made again");
@@ -163,6 +175,31 @@ impl<'a> Call<'a> {
     /// Whether a node was silent in this call, or is skipped by the whole process.
     fn avoids(&self, endpoint: &str) -> bool {
         self.silent.iter().any(|it| it == endpoint) || self.client.is_skipped(endpoint)
+    }
+
+    /// Whether a redirect from `endpoint` to `leader` is followed.
+    fn follows(&self, endpoint: &str, leader: &str) -> bool {
+        leader != endpoint && !self.avoids(leader)
+    }
+
+    /// Why an attempt has failed; `None` if its status is the call's answer, or a harmless redirect.
+    fn cause(&self, endpoint: &str, status: &Status, verdict: &Verdict) -> Option<Cause> {
+        match verdict {
+            Verdict::Final(_) => None,
+            Verdict::Busy(_) | Verdict::Moving(_) => Some(Cause::Refused),
+            _ if is_down(status) => Some(Cause::Down),
+            Verdict::Elsewhere(Some(leader)) if leader != endpoint => {
+                let is_harmless = self.follows(endpoint, leader) && self.redirects.is_next_free();
+                (!is_harmless).then(|| Cause::Leaderless(Some(leader.clone())))
+            }
+            _ => Some(match self.client.0.outages.last_leader(self.shard) {
+                Some(leader) if leader != endpoint => Cause::Leaderless(Some(leader)),
+                // The leader itself answers, and lacks something else, such as its object storage.
+                Some(_) if Fault::of(status).is_none() => Cause::Refused,
+                // It has lost its quorum, or has stepped down.
+                leader => Cause::Leaderless(self.client.skipped_stores().pop().or(leader)),
+            }),
+        }
     }
 
     /// Whom to ask next. Once all nodes were silent, they are asked again; skipped ones only if all are.
@@ -227,7 +264,7 @@ impl<'a> Call<'a> {
                     false => Err(fault.into()),
                 };
             }
-            Verdict::Elsewhere(Some(leader)) if leader != endpoint && !self.avoids(&leader) => {
+            Verdict::Elsewhere(Some(leader)) if self.follows(endpoint, &leader) => {
                 self.client.update(|view| view.hint(self.shard, leader));
                 let wait = self.redirects.wait(&mut self.backoff, random);
                 return Ok((wait, "the leader changed".to_owned()));

@@ -14,6 +14,7 @@ use postino_proto::store::v1::{
 use postino_types::ShardId;
 
 use super::{Place, StoreClient, streaming, timed, unary};
+use crate::retry::Method;
 use crate::{CallError, Items};
 
 unary! { CollectionsClient, quick:
@@ -73,7 +74,7 @@ impl StoreClient {
             |request, shard| async move {
                 self.call(
                     shard,
-                    CollectionsClient::CALLS.change_collections.repeat,
+                    Method::of(&CollectionsClient::CALLS.change_collections),
                     self.patient(),
                     |channel, limit| {
                         let request = timed(request.clone(), limit);

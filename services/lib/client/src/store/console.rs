@@ -11,6 +11,7 @@ use tonic::{Request, Status};
 use super::{StoreClient, timed};
 use crate::CallError;
 use crate::admin::methods;
+use crate::retry::Method;
 
 const TOKEN: &str = "postino-token-bin";
 const CLIENT: &str = "postino-client";
@@ -79,7 +80,7 @@ impl ConsoleClient {
         };
         let answer = self
             .store
-            .call(ShardId::CONTROL, call.repeat, limits, attempt);
+            .call(ShardId::CONTROL, Method::of(call), limits, attempt);
         answer.await
     }
 }

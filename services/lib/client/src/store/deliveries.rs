@@ -1,5 +1,9 @@
 //! Local delivery of messages that name their parts.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
 use futures::StreamExt as _;
 use postino_proto::store::v1::local_deliveries_client::LocalDeliveriesClient;
 use postino_proto::store::v1::{
@@ -10,8 +14,11 @@ use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use super::{GivesUp, Limits, StoreClient};
-use crate::retry::Repeat;
+use crate::outages::Source;
+use crate::retry::{Method, Repeat, timed_out};
 use crate::{CallError, Channel, Items};
+
+const PATH: &str = LocalDeliveriesClient::CALLS.deliver_batch.path;
 
 impl StoreClient {
     /// Makes one attempt, on the leader of the first message's first shard. It fails at once if calls to
@@ -28,10 +35,20 @@ impl StoreClient {
         };
         let channel = self.channel_to(self.lane(), &endpoint);
         let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
-        let patience = self.quick().attempt;
-        match timeout(patience, self.start_batch(channel, request)).await {
-            Ok(responses) => Ok(Items::new(responses?, patience)),
-            Err(_) => Err(CallError::Unknown("no answer in time".to_owned())),
+        let source = Source {
+            outages: Arc::clone(&self.0.outages),
+            path: PATH,
+            endpoint,
+            shards: shards(&request),
+        };
+        let (patience, began) = (self.quick().attempt, Instant::now());
+        let started = timeout(patience, self.start_batch(channel, request)).await;
+        match started.unwrap_or_else(|_| Err(timed_out("no answer in time"))) {
+            Ok(responses) => Ok(Items::from_source(responses, patience, Some(source))),
+            Err(status) => {
+                source.failed(&status, began);
+                Err(status.into())
+            }
         }
     }
 
@@ -45,7 +62,11 @@ impl StoreClient {
         let shard = ShardId::new(begin.shard);
         let attempt = |channel, _| self.deliver_once(channel, begin.clone());
         // The deduplication record makes a repeat harmless.
-        let results = self.call(shard, Repeat::Always, self.delivery_limits(), attempt);
+        let method = Method {
+            path: PATH,
+            repeat: Repeat::Always,
+        };
+        let results = self.call(shard, method, self.delivery_limits(), attempt);
         let results = results.await?;
         if !results.is_empty() {
             return Ok(results);
@@ -96,4 +117,14 @@ impl StoreClient {
         };
         leader.filter(|it| !self.is_skipped(it))
     }
+}
+
+/// The shards that a batch delivers to.
+fn shards(request: &DeliverBatchRequest) -> Vec<ShardId> {
+    let mut shards = BTreeSet::new();
+    for message in &request.messages {
+        shards.insert(message.shard);
+        shards.extend(message.others.iter().map(|it| it.shard));
+    }
+    shards.into_iter().map(ShardId::new).collect()
 }

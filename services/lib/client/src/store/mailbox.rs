@@ -21,6 +21,7 @@ use postino_types::ShardId;
 
 use super::{BodyStream, Place, StoreClient, streaming, timed, unary};
 use crate::lane::Lane;
+use crate::retry::Method;
 use crate::upload::{AppendUpload, Upload};
 use crate::{CallError, Items};
 
@@ -121,7 +122,7 @@ impl StoreClient {
         };
         let delivered = client.call(
             shard,
-            MailStoreClient::CALLS.deliver.repeat,
+            Method::of(&MailStoreClient::CALLS.deliver),
             limits,
             |channel, limit| {
                 let steps = steps(begin.clone(), body(), Arc::clone(&broken));

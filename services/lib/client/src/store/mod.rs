@@ -16,6 +16,7 @@ mod details;
 mod directory;
 mod documents;
 mod external;
+mod failures;
 mod greylist;
 mod homes;
 mod import;
@@ -48,7 +49,7 @@ mod web_login;
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -59,10 +60,11 @@ use postino_proto::store::v1::{GetTopologyRequest, Topology};
 use postino_proto::{Fault, FaultKind};
 use postino_types::{Opaque, QueueId, ShardId};
 use tokio::time::{Instant, timeout};
-use tonic::Status;
+use tonic::{ConnectError, Status};
 
 use crate::lane::Lane;
-use crate::retry::{BACKOFF, Verdict, judge};
+use crate::outages::Outages;
+use crate::retry::{BACKOFF, Verdict, judge, timed_out};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
@@ -108,6 +110,7 @@ struct Inner {
     config: StoreClientConfig,
     channels: Channels,
     view: Mutex<View>,
+    outages: Arc<Outages>,
     /// Where accounts live that have moved since their users looked them up.
     homes: Homes,
     /// When the view was last refreshed; held while it is, so that one refresh serves all.
@@ -161,6 +164,7 @@ impl StoreClient {
             config,
             channels: channels.of_one_cluster(),
             view,
+            outages: Arc::default(),
             homes: Homes::default(),
             refreshed: tokio::sync::Mutex::default(),
             foreign: Mutex::default(),
@@ -257,14 +261,28 @@ impl StoreClient {
         A: Fn(Channel, Duration) -> F,
         F: Future<Output = Result<R, Status>>,
     {
+        let answer = self.exchange(lane, endpoint, limit, attempt).await;
+        answer.map_err(|status| self.verdict(endpoint, &status))
+    }
+
+    /// Calls one store, and waits for `limit` at most.
+    async fn exchange<R, A, F>(
+        &self,
+        lane: Lane,
+        endpoint: &str,
+        limit: Duration,
+        attempt: &A,
+    ) -> Result<R, Status>
+    where
+        A: Fn(Channel, Duration) -> F,
+        F: Future<Output = Result<R, Status>>,
+    {
         let channel = match self.channel_to(lane, endpoint) {
             Ok(channel) => channel,
-            Err(error) => return Err(Verdict::NodeDown(error.to_string())),
+            Err(error) => return Err(Status::from_error(Box::new(ConnectError(error.into())))),
         };
-        match timeout(limit, attempt(channel, limit)).await {
-            Ok(answer) => answer.map_err(|status| self.verdict(endpoint, &status)),
-            Err(_) => Err(Verdict::Lost("no answer in time".to_owned())),
-        }
+        let answer = timeout(limit, attempt(channel, limit)).await;
+        answer.unwrap_or_else(|_| Err(timed_out("no answer in time")))
     }
 
     /// Reads a failed attempt, and tells operators of a node that belongs to another cluster.
@@ -471,6 +489,7 @@ impl StoreClient {
         let topology = answer
             .and_then(|topology| self.own_topology(endpoint, topology))
             .map_err(|verdict| CallError::Unavailable(format!("{endpoint}: {verdict:?}")))?;
+        self.0.outages.learn(&topology);
         if self.follows(topology.clock_ms) {
             postino_clock::hint(topology.clock_ms);
         }
@@ -491,15 +510,17 @@ impl StoreClient {
     }
 }
 
-/// Awaits one call on the leader of its shard. `$prepare` is [`timed`] or [`untimed`].
+/// Awaits one call on the leader of its shard, and gives that shard and the response. `$prepare` is
+/// [`timed`] or [`untimed`].
 macro_rules! leader_call {
     ($client:expr, $stub:ident::$name:ident, $limits:ident, $prepare:expr, $request:expr, $place:expr) => {{
         let client: &StoreClient = $client;
-        let (max, repeat) = (client.max_message(), $stub::CALLS.$name.repeat);
+        let max = client.max_message();
+        let method = crate::retry::Method::of(&$stub::CALLS.$name);
         client
             .placed($request, $place, |request, shard| async move {
                 client
-                    .call(shard, repeat, client.$limits(), |channel, limit| {
+                    .call(shard, method, client.$limits(), |channel, limit| {
                         let request = $prepare(request.clone(), limit);
                         async move {
                             let mut stub = $stub::new(channel)
@@ -509,6 +530,7 @@ macro_rules! leader_call {
                         }
                     })
                     .await
+                    .map(|response| (shard, response))
             })
             .await
     }};
@@ -524,7 +546,7 @@ macro_rules! unary {
                 #[postino_boxed::boxed]
                 pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                     crate::store::leader_call!(self, $stub::$name, $limits, timed, request, $place)
-                        .map(tonic::Response::into_inner)
+                        .map(|(_, response)| tonic::Response::into_inner(response))
                 }
             )*
         }
@@ -542,8 +564,11 @@ macro_rules! streaming {
                 pub async fn $name(&self, request: $request) -> Result<Items<$item>, CallError> {
                     let patience = self.config().$patience.get();
                     crate::store::leader_call!(self, $stub::$name, quick, crate::store::untimed, request, $place)
-                        .map(tonic::Response::into_inner)
-                        .map(|stream| Items::new(stream, patience))
+                        .map(|(shard, response)| {
+                            let source = self.source($stub::CALLS.$name.path, shard);
+                            let stream = tonic::Response::into_inner(response);
+                            Items::from_source(stream, patience, source)
+                        })
                 }
             )*
         }

@@ -11,6 +11,7 @@ use postino_proto::store::v1::{
 };
 
 use super::{Place, StoreClient, timed};
+use crate::retry::Method;
 use crate::{CallError, Items};
 
 /// The pages of [`StoreClient::fetch`]. The stream ends after its first error.
@@ -52,7 +53,7 @@ impl StoreClient {
         self.placed(request, place, |request, shard| async move {
             self.call(
                 shard,
-                MailboxReadsClient::CALLS.select.repeat,
+                Method::of(&MailboxReadsClient::CALLS.select),
                 self.quick(),
                 |channel, limit| {
                     let request = timed(request.clone(), limit);
@@ -76,7 +77,7 @@ impl StoreClient {
         self.placed(request, place, |request, shard| async move {
             self.call(
                 shard,
-                MailboxReadsClient::CALLS.fetch.repeat,
+                Method::of(&MailboxReadsClient::CALLS.fetch),
                 self.quick(),
                 |channel, _| {
                     // A deadline would apply to the whole stream.

@@ -6,6 +6,7 @@ use postino_proto::store::v1::{FindTextRequest, FindTextResponse};
 
 use super::{Place, StoreClient, timed};
 use crate::CallError;
+use crate::retry::Method;
 
 /// Calls for one part of the needles; each waits up to 2 s while a mailbox is being indexed.
 const MAX_CALLS: usize = 5;
@@ -55,7 +56,7 @@ impl StoreClient {
         self.placed(request, place, |request, shard| async move {
             self.call(
                 shard,
-                SearchIndexClient::CALLS.find_text.repeat,
+                Method::of(&SearchIndexClient::CALLS.find_text),
                 self.quick(),
                 |channel, limit| {
                     let request = timed(request.clone(), limit);

@@ -1,5 +1,7 @@
 //! The spool: letters that are accepted and not yet settled.
 
+use std::time::Instant;
+
 use bytes::Bytes;
 use futures::StreamExt;
 use postino_proto::store::v1::directory_client::DirectoryClient;
@@ -16,7 +18,10 @@ use postino_proto::store::v1::{
 };
 use postino_types::{QueueId, ShardId};
 
-use super::{BodyStream, GivesUp, Limits, Place, StoreClient, shard_of, streaming, timed, unary};
+use super::{
+    BodyStream, GivesUp, Limits, Place, StoreClient, leader_call, shard_of, timed, unary, untimed,
+};
+use crate::retry::Method;
 use crate::upload::{AcceptUpload, Upload};
 use crate::{CallError, Items};
 
@@ -59,12 +64,20 @@ unary! { ShardQuarantineClient, quick:
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }
 
-streaming! { SpoolClient:
-    /// Events of one shard for its lease holder; ends with an error after 5 s of silence.
-    follow(FollowRequest) -> FollowEvent, watch_timeout, Place::Shard(|r| Ok(ShardId::new(r.shard)));
-}
-
 impl StoreClient {
+    /// Events of one shard for its lease holder; ends with an error after 5 s of silence.
+    #[postino_boxed::boxed]
+    pub async fn follow(&self, request: FollowRequest) -> Result<Items<FollowEvent>, CallError> {
+        let place = Place::Shard(|r: &FollowRequest| Ok(ShardId::new(r.shard)));
+        let opened = leader_call!(self, SpoolClient::follow, quick, untimed, request, place);
+        let (shard, response) = opened?;
+        // The holder has heard of no new message since its last stream broke.
+        self.0.outages.extend(shard, Instant::now());
+        let source = self.source(SpoolClient::CALLS.follow.path, shard);
+        let patience = self.config().watch_timeout.get();
+        Ok(Items::from_source(response.into_inner(), patience, source))
+    }
+
     /// Begins to hand a letter over. `size_hint` is what the client announced, or 0. Nothing is
     /// accepted before [`finish`](Upload::finish) says so; dropping the upload accepts nothing.
     pub fn accept(&self, queue_id: QueueId, size_hint: u64) -> AcceptUpload {
@@ -79,8 +92,8 @@ impl StoreClient {
             finds_leader: true,
             ..self.quick()
         };
-        let repeat = DirectoryClient::CALLS.confirm_leader.repeat;
-        let asked = self.call(shard, repeat, limits, |channel, limit| {
+        let method = Method::of(&DirectoryClient::CALLS.confirm_leader);
+        let asked = self.call(shard, method, limits, |channel, limit| {
             let request = timed(ConfirmLeaderRequest { shard: shard.get() }, limit);
             let mut directory = DirectoryClient::new(channel);
             async move { directory.confirm_leader(request).await.map(drop) }

@@ -44,6 +44,8 @@ impl Kind for MessagesUpload {
     type Finish = AppendAllCommit;
     type Response = AppendResponse;
 
+    const PATH: &'static str = MailAppendClient::CALLS.append_all.path;
+
     fn account(&mut self) -> Option<&mut Account> {
         self.0.account.as_mut()
     }

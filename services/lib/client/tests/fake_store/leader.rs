@@ -1,9 +1,12 @@
 //! Following the leader, and repeating only what may be repeated.
 
+use std::time::Duration;
+
 use futures::StreamExt;
-use postino_client::{CallError, Channels, StoreClient, StoreClientConfig};
+use postino_client::{CallError, Channels, Stopwatch, StoreClient, StoreClientConfig};
 use postino_config::GrpcConfig;
 use postino_net::{Shutdown, serve_grpc_in_process};
+use postino_proto::mail::v1::DelayStep;
 use postino_proto::store::v1::{
     Account, LookupRequest, SettleRequest, ShardLeader, StoreFlagsRequest, Topology, WatchRequest,
 };
@@ -43,6 +46,7 @@ pub(crate) fn led_by(endpoint: &str, term: u64) -> Topology {
             shard: 1,
             term,
             endpoint: endpoint.to_owned(),
+            node: 0,
         }],
         endpoints: vec![endpoint.to_owned()],
         ..Topology::default()
@@ -71,7 +75,7 @@ async fn without_a_hint_the_topology_is_asked_again() {
     assert_eq!(client.mail_shards().await, Ok(2));
     old.topology(led_by(&new_at, 2));
     // The refresh is not repeated within 100 ms, so let the first one be that old.
-    tokio::time::sleep(std::time::Duration::from_millis(110)).await;
+    tokio::time::sleep(Duration::from_millis(110)).await;
     client.settle(settle()).await.expect("done");
     assert_eq!((old.count("settle"), new.count("settle")), (1, 1));
 }
@@ -102,6 +106,32 @@ async fn what_is_the_same_twice_is_done_again_even_after_silence() {
     );
     client.settle(settle()).await.expect("done in the end");
     assert_eq!(node.count("settle"), 4);
+}
+
+#[tokio::test]
+async fn a_hung_store_counts_as_failover_and_a_redirect_or_a_slow_answer_does_not() {
+    let (old, new) = (Node::default(), Node::default());
+    let (old_at, new_at) = (old.start().await, new.start().await);
+    old.script("settle", [refuse(Fault::not_leader(Some(new_at)))]);
+    new.script("settle", [Act::Late(Duration::from_millis(120))]);
+    let patient = client(&[&old_at]);
+    let stopwatch = Stopwatch::start(DelayStep::Store);
+    let settled = stopwatch.timing(patient.settle(settle())).await;
+    settled.expect("done");
+    assert_eq!(stopwatch.read().step_ms(DelayStep::Failover), 0);
+
+    let hung = Node::default();
+    let client = hasty_client(&[hung.start().await]);
+    hung.script("settle", [Act::Hang]);
+    let (caller, waiter) = (DelayStep::Store, DelayStep::Turn);
+    let [caller, waiter] = [caller, waiter].map(Stopwatch::start);
+    caller.timing(client.settle(settle())).await.expect("done");
+    let waited = async { client.waited_for(ShardId::new(1), Duration::from_secs(60)) };
+    waiter.timing(waited).await;
+    // The attempt has timed out after 200 ms.
+    for delay in [caller.read(), waiter.read()] {
+        assert!(delay.step_ms(DelayStep::Failover) >= 190, "{delay}");
+    }
 }
 
 #[tokio::test]
@@ -277,7 +307,7 @@ async fn in_one_process_the_same_stubs_reconnect() {
     const ENDPOINT: &str = "http://store.in-process:1";
     let (node, channels) = (Node::default(), Channels::new(GrpcConfig::default()));
     let serve = |routes, listener| {
-        let shutdown = Shutdown::new(std::time::Duration::ZERO);
+        let shutdown = Shutdown::new(Duration::ZERO);
         let task = tokio::spawn(serve_grpc_in_process(listener, routes, shutdown.clone()));
         (shutdown, task)
     };

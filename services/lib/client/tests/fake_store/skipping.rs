@@ -88,6 +88,7 @@ fn cluster(leader: &str, term: u64, endpoints: &[&str]) -> Topology {
         shard,
         term,
         endpoint: leader.to_owned(),
+        node: 0,
     };
     Topology {
         mail_shards: 2,
