@@ -10,6 +10,7 @@ use anyhow::{Context, Result};
 use postino_proto::store::v1::SettleRequest;
 use postino_proto::store::v1::spool_client::SpoolClient;
 use postino_proto::{Fault, FaultKind};
+use postino_telemetry::span::FAILURES;
 use postino_tests::cluster::roles;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::load::journal::Journal;
@@ -342,7 +343,12 @@ async fn killing_all_ingress_leaves_imap_serving() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
-    let cluster = Cluster::builder().start().await?;
+    let receiver = Receiver::start().await?;
+    let cluster = Cluster::builder()
+        .environment("OTEL_EXPORTER_OTLP_ENDPOINT", &receiver.endpoint())
+        .set("telemetry.sampling", "0.0")
+        .start()
+        .await?;
     cluster
         .command(&["alias", "add", "u0@example.org", BOB])
         .await?
@@ -370,7 +376,12 @@ async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
         until("more letters", seconds(30), more).await
     };
     grows(50).await?;
-    let leader = cluster.leader(1).await?;
+    // Every message is for Bob, so some must wait for the election.
+    let shown = cluster.command(&["account", "show", BOB, "--json"]).await?;
+    let shown: serde_json::Value = serde_json::from_str(&shown.success()?)?;
+    let shard = shown["shard"].as_u64().context("Bob's shard")?;
+    let leader = cluster.leader(u32::try_from(shard)?).await?;
+    let killed = cluster.address(&leader, "admin")?;
     cluster.kill(&leader).await?;
     // Two of three keep serving, and take the third back.
     grows(50).await?;
@@ -396,6 +407,7 @@ async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
     assert!(outcome.longest_gap < Duration::from_secs(10), "{outcome:?}");
 
     cluster.until_queue_is_empty(seconds(60)).await?;
+    expect_victims(&receiver, killed).await?;
     let journal = Journal::read(&path)?;
     let u0 = journal.get("u0@example.org").context("letters")?.clone();
     let u1 = journal.get("u1@example.org").context("letters")?.clone();
@@ -417,6 +429,38 @@ async fn killing_a_leading_store_loses_and_doubles_nothing() -> Result<()> {
         caught_up,
     )
     .await
+}
+
+/// One service and one tag find the messages that a killed store has delayed, although no trace is sampled.
+async fn expect_victims(receiver: &Receiver, killed: SocketAddr) -> Result<()> {
+    let (peer, port) = (killed.to_string(), killed.port().to_string());
+    let names_it = |span: &&Span| {
+        span.service == FAILURES && span.get("postino.failed_peer") == Some(peer.as_str())
+    };
+    let is_message = |span: &&Span| {
+        let name = span.name.as_str();
+        name == "smtp.transaction" || name == "process mail.queue"
+    };
+    let found = async || {
+        let spans = receiver.spans();
+        let victims: Vec<Span> = spans.iter().filter(names_it).cloned().collect();
+        let messages = spans.iter().filter(is_message);
+        let messages: BTreeSet<&Vec<u8>> = messages.map(|span| &span.trace).collect();
+        let are_known = victims.iter().all(|span| messages.contains(&span.trace));
+        (are_known && !victims.is_empty()).then_some(victims)
+    };
+    for span in until("the victims and their messages", seconds(40), found).await? {
+        assert!(span.failed && span.start < span.end, "{span:?}");
+        assert!(span.get("postino.shard").is_some(), "{span:?}");
+        if span.get("server.port") == Some(port.as_str()) {
+            assert_eq!(span.kind.as_str_name(), "SPAN_KIND_CLIENT");
+            for key in ["rpc.method", "rpc.grpc.status_code", "postino.error"] {
+                assert!(span.get(key).is_some(), "{key}: {span:?}");
+            }
+        }
+    }
+    assert_eq!(receiver.unlisted(), BTreeSet::new());
+    Ok(())
 }
 
 /// Waits until a letter's queue process has logged that it filed it, by what the reader sees.

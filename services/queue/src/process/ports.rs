@@ -1,6 +1,8 @@
 //! What the queue asks of the store and of routing. `crate::process::clients` answers it with gRPC; tests of
 //! the shell answer it themselves.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use postino_client::StoreClient;
@@ -12,7 +14,7 @@ use postino_proto::store::v1::{
     Letter, ListDueRequest, ListDueResponse, MessageProgress, Peer, ReleaseLeaseRequest,
     RenewLeaseRequest, RenewLeaseResponse, SettleRequest, SettleResponse, TrackMessagesRequest,
 };
-use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply};
+use postino_types::{Domain, EmailAddress, Flow, QueueId, Reply, ShardId};
 
 /// Why a call came back without an answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -79,6 +81,13 @@ pub trait Store: Send + Sync + 'static {
     async fn past_holder(&self, address: &str, time_ms: u64) -> Result<Option<u64>, CallError>;
     /// The client that caches the rules and the directory. Without one, no rule applies.
     fn directory(&self) -> Option<&StoreClient>;
+    /// The current message has waited this long for calls that other tasks make to a shard. If those have met an
+    /// outage, its trace names the failed store, and the time counts as failover.
+    fn waited_for(&self, shard: u32, wait: Duration) {
+        if let Some(client) = self.directory() {
+            client.waited_for(ShardId::new(shard), wait);
+        }
+    }
     /// A domain's DKIM keys.
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError>;
 }

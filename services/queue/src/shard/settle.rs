@@ -51,6 +51,7 @@ pub(crate) struct SettleSettings {
 struct Order {
     outcome: LetterOutcome,
     span: Span,
+    since: Instant,
     done: oneshot::Sender<Result<SettleResponse, NotSettled>>,
 }
 
@@ -87,6 +88,7 @@ impl Settler {
         let order = Order {
             outcome,
             span,
+            since: Instant::now(),
             done,
         };
         self.0
@@ -154,13 +156,24 @@ impl Writer {
         }
         let result = self.submit(&mut batch).instrument(span).await;
         if result != Err(NotSettled::Refused) || batch.len() == 1 {
-            return answer(batch, result);
+            return self.answer(batch, result);
         }
         for order in batch {
             let span = order.span.clone();
             let mut alone = vec![order];
             let result = self.submit(&mut alone).instrument(span).await;
-            answer(alone, result);
+            self.answer(alone, result);
+        }
+    }
+
+    fn answer(&self, batch: Vec<Order>, result: Result<SettleResponse, NotSettled>) {
+        let shard = self.lease.shard.get();
+        for order in batch {
+            // A commit's calls are only in the trace of its first message.
+            let waited = || self.store.waited_for(shard, order.since.elapsed());
+            order.span.in_scope(waited);
+            // Its letter may have been aborted meanwhile; the record stands.
+            let _ = order.done.send(result);
         }
     }
 
@@ -234,13 +247,6 @@ fn merged<'a>(outcomes: impl Iterator<Item = &'a LetterOutcome>) -> Vec<LetterOu
         }
     }
     letters
-}
-
-fn answer(batch: Vec<Order>, result: Result<SettleResponse, NotSettled>) {
-    for order in batch {
-        // Its letter may have been aborted meanwhile; the record stands.
-        let _ = order.done.send(result);
-    }
 }
 
 #[cfg(test)]

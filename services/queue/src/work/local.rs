@@ -6,7 +6,7 @@ mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::sieve::REJECTED;
@@ -185,10 +185,12 @@ impl Local {
         recipients: &[u32],
         joint: Option<&Joint>,
     ) -> GroupEnd {
+        let began = Instant::now();
         let together = match joint {
             Some(joint) => self.filed_together(letter, joint, shard, recipients).await,
             None => None,
         };
+        self.store.waited_for(shard, began.elapsed());
         let filed = match together {
             Some(results) => Ok(results),
             None => self.file(letter, shard, recipients).await,

@@ -257,6 +257,9 @@ impl Desk {
         }
         let span = attempt_span(job.id, job.letter, &group, self.one_trace);
         let attempt = async {
+            if matches!(turn, Turn::New) {
+                self.charge_outages(job, &group);
+            }
             let (began, began_ms) = (Instant::now(), now_ms());
             let is_unresolved = job
                 .letter
@@ -318,6 +321,23 @@ impl Desk {
             ended.earlier(postponed)
         };
         attempt.instrument(span).await
+    }
+
+    /// Names the outages that have kept a due group from starting: that of the message's shard, which this process
+    /// must follow and read, and that of its mailboxes, which postpones it. A group from a line has waited for its site.
+    fn charge_outages(&self, job: &Job<'_>, group: &Group) {
+        let first = group.recipients().first();
+        let Some(state) = first.and_then(|first| state_of(job.letter, *first)) else {
+            return;
+        };
+        let wait = Duration::from_millis(now_ms().saturating_sub(state.next_attempt_ms));
+        let own = job.id.shard().get();
+        self.store.waited_for(own, wait);
+        if let Group::Local { shard, .. } = group
+            && *shard != own
+        {
+            self.store.waited_for(*shard, wait);
+        }
     }
 
     /// Records a delay notice for a parked group, if one is due. Its line wakes it. A group that was withdrawn

@@ -12,11 +12,14 @@ use postino_proto::store::v1::shards_client::ShardsClient;
 use postino_proto::store::v1::{ProposeRequest, ReadIndexRequest, RefusalKind, Refused};
 use postino_proto::{Fault, FaultKind};
 use postino_store_db::{Db, DbError, ShareId, Snapshot, Space};
-use postino_store_raft::{Applied, Group, Proposal, ProposeError, RaftNode, applied_index};
+use postino_store_raft::{
+    Applied, Group, NodeAddress, Proposal, ProposeError, RaftNode, applied_index,
+};
 use postino_store_state::command;
 use postino_store_state::levels;
 use postino_store_state::notify::Notifier;
 use postino_store_state::row_changes::{Table, Watch};
+use postino_telemetry::outage::{self, FailedPeer, Outage};
 use postino_telemetry::{Role, mark};
 use postino_types::{Opaque, ShardId};
 use tokio::time::Instant;
@@ -346,6 +349,7 @@ impl Shards {
             // A node that hangs must not use up the time in which another one may lead.
             let now = Instant::now();
             let one = deadline.clamp(now + SHORTEST_TRY, now + ONE_TRY);
+            let leader = self.group(shard).ok().and_then(|group| group.leader());
             let tried = self.propose_once(shard, kind.clone(), body.clone());
             let outcome = tokio::time::timeout_at(one, tried).await;
             match outcome.unwrap_or_else(|_| Err(unknown(&before))) {
@@ -359,6 +363,7 @@ impl Shards {
                         before = format!("; before: {}", status.message());
                     }
                     tokio::time::sleep(Duration::from_millis(100)).await;
+                    note_outage(shard, leader, &status, now);
                 }
                 outcome => return outcome,
             }
@@ -597,6 +602,21 @@ impl Shards {
         });
         read.await.map_err(internal)?
     }
+}
+
+/// Tells the caller that a try, and the pause after it, have waited for a leader. `leader` is the one that was asked.
+fn note_outage(shard: ShardId, leader: Option<NodeAddress>, status: &Status, since: Instant) {
+    let lost = match Fault::of(status).map(|fault| fault.kind) {
+        Some(FaultKind::Overloaded | FaultKind::Moving) => return,
+        Some(FaultKind::NotLeader) => None,
+        _ => leader,
+    };
+    outage::note(&Outage {
+        since: since.into_std(),
+        until: Instant::now().into_std(),
+        shard: Some(shard.get()),
+        peer: lost.map(|it| FailedPeer::at(&it.endpoint, Some(it.id.get()))),
+    });
 }
 
 /// A command as it is proposed.
