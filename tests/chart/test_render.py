@@ -404,6 +404,27 @@ class Render(unittest.TestCase):
                      if "valueFrom" in one}
             self.assertEqual(found.get("POSTINO__STORE__ZONE"), wanted)
 
+    def test_spans_name_the_pod_and_keep_the_operators_attributes(self):
+        name = "OTEL_RESOURCE_ATTRIBUTES"
+        fields = {"metadata.name": "pod", "metadata.namespace": "mail", "spec.nodeName": "node"}
+        pods = dict(chart.tiers(chart.rendered({
+            "ingress": {"extraEnv": [{"name": name, "value": "team=mail"}]},
+            "queue": {"extraEnv": [{"name": name, "valueFrom": {"secretKeyRef": {"name": "more", "key": "team=queue"}}}]},
+            "access": {"extraEnvFrom": [{"secretRef": {"name": "more"}}]}})))
+        for role, own in (("store", ""), ("routing", ""), ("ingress", ",team=mail"), ("queue", ",team=queue"), ("access", ",team=web")):
+            container, = pods[role]["containers"]
+            names = [one["name"] for one in container["env"]]
+            self.assertEqual(len(names), len(set(names)), role)
+            # As the kubelet does: envFrom first, then each variable in turn.
+            known = {name: "team=web"} if "envFrom" in container else {}
+            for one in container["env"]:
+                source, = one.get("valueFrom", {"": {}}).values()
+                value = one.get("value") or source.get("key") or fields.get(source["fieldPath"], "")
+                for earlier, text in known.items():
+                    value = value.replace(f"$({earlier})", text)
+                known[one["name"]] = value
+            self.assertEqual(known[name], f"k8s.pod.name=pod,k8s.namespace.name=mail,k8s.node.name=node{own}", role)
+
     def test_a_tier_s_own_wins_over_the_default_of_the_same_name(self):
         """Helm 4 refuses a list that has both."""
         variable = lambda name, value: {"name": name, "value": value}
@@ -415,7 +436,8 @@ class Render(unittest.TestCase):
             "ingress": {"extraEnv": [variable("TZ", "Europe/Vienna")], "tolerations": tolerations[1:],
                         "extraVolumeMounts": [mount("own", "/two")]}})))["ingress"]
         container, = pod["containers"]
-        self.assertEqual(container["env"], [variable("LANG", "C"), variable("TZ", "Europe/Vienna")])
+        own = [one for one in container["env"] if not one["name"].startswith(("TRACE_", "OTEL_"))]
+        self.assertEqual(own, [variable("LANG", "C"), variable("TZ", "Europe/Vienna")])
         self.assertEqual(container["volumeMounts"][-2:], [mount("all", "/one"), mount("own", "/two")])
         self.assertEqual(pod["tolerations"], tolerations)
 

@@ -154,7 +154,8 @@ def convert(name, template, files, address):
     spec = copy.deepcopy(template["spec"])
     maps, claims, volumes = convert_volumes(name, spec.get("volumes", []), files)
     container, = spec["containers"]
-    known = {"status.podIP": address, "metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": ""}
+    known = {"status.podIP": address, "metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": "",
+             "metadata.namespace": "default", "spec.nodeName": "localhost"}
     container["env"] = convert_variables(container.get("env", []), known)
     convert_mounts(name, container)
     for key in ("ports", "startupProbe", "livenessProbe", "readinessProbe", "lifecycle"):

@@ -107,6 +107,27 @@ by which the others know it again when it comes back without its disk.
 {{- end }}
 {{- end -}}
 
+{{/*
+A tier's extraEnv, and the resource attributes that name the pod in its spans. The operator's own attributes come last,
+so they win. If extraEnvFrom has none, Kubernetes leaves the reference as it is, and Postino ignores it.
+*/}}
+{{- define "postino.tierEnv" -}}
+{{- $own := ternary ",$(OTEL_RESOURCE_ATTRIBUTES)" "" (not (empty .extraEnvFrom)) -}}
+{{- range .extraEnv -}}
+{{- $variable := . -}}
+{{- if eq .name "OTEL_RESOURCE_ATTRIBUTES" -}}
+{{- $variable = set (deepCopy .) "name" "TRACE_OWN_ATTRIBUTES" -}}
+{{- $own = ",$(TRACE_OWN_ATTRIBUTES)" -}}
+{{- end -}}
+{{ list $variable | toYaml }}
+{{ end -}}
+- {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+- {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+- name: OTEL_RESOURCE_ATTRIBUTES
+  value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE){{ $own }}
+{{- end -}}
+
 {{/* The ports of a tier's pods that clients come to: (list $ "ingress"), name to number, as JSON. */}}
 {{- define "postino.clientPorts" -}}
 {{- $access := dict "imap" 2143 "imaps" 2993 "pop3" 2110 "pop3s" 2995 -}}
@@ -235,15 +256,11 @@ spec:
       workingDir: /var/lib/postino
       securityContext:
         {{- include "postino.containerSecurity" $ | nindent 8 }}
-      {{- if or $grpc $tier.extraEnv }}
       env:
         {{- if $grpc }}
         {{- include "postino.env" . | nindent 8 }}
         {{- end }}
-        {{- with $tier.extraEnv }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- end }}
+        {{- include "postino.tierEnv" $tier | nindent 8 }}
       {{- with $tier.extraEnvFrom }}
       envFrom:
         {{- toYaml . | nindent 8 }}

@@ -1990,6 +1990,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2141,6 +2146,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2285,6 +2295,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: smtp, containerPort: 2525}
@@ -2431,6 +2447,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: imap, containerPort: 2143}
@@ -2608,6 +2630,11 @@ spec:
             - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
             - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
             - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -4020,6 +4047,20 @@ spec:
           value: /etc/postino/admin/ca.crt
         - name: POSTINO_TRUST_DOMAIN
           value: postino.internal
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -4040,6 +4081,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -4060,6 +4115,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -4073,6 +4142,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -4086,6 +4170,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}

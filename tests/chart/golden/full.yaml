@@ -3474,6 +3474,11 @@ spec:
               value: "$(POD_IP):2090"
             - name: TZ
               value: UTC
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -3634,6 +3639,11 @@ spec:
               value: "$(POD_IP):2090"
             - name: TZ
               value: UTC
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -3795,6 +3805,11 @@ spec:
               value: "$(POD_IP):2090"
             - name: TZ
               value: UTC
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE),$(OTEL_RESOURCE_ATTRIBUTES)
           envFrom:
             - secretRef:
                 name: more
@@ -3968,6 +3983,11 @@ spec:
           env:
             - name: TZ
               value: UTC
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: account, containerPort: 2443}
@@ -4452,6 +4472,20 @@ spec:
           value: mail.example
         - name: TZ
           value: Europe/Vienna
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
         image: registry.example/postino:1.2.3
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -7383,6 +7417,20 @@ spec:
           value: mail.example
         - name: TZ
           value: Europe/Vienna
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -7405,6 +7453,20 @@ spec:
           value: $(POD_IP):2090
         - name: TZ
           value: UTC
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -7427,6 +7489,20 @@ spec:
           value: $(POD_IP):2090
         - name: TZ
           value: UTC
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -7449,6 +7525,20 @@ spec:
           value: $(POD_IP):2090
         - name: TZ
           value: UTC
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE),$(OTEL_RESOURCE_ATTRIBUTES)
       envFrom:
         - secretRef:
             name: more
@@ -7473,6 +7563,20 @@ spec:
       env:
         - name: TZ
           value: UTC
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}

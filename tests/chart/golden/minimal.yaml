@@ -1879,6 +1879,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2030,6 +2035,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2174,6 +2184,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: smtp, containerPort: 2525}
@@ -2320,6 +2336,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: imap, containerPort: 2143}
@@ -2497,6 +2519,11 @@ spec:
             - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
             - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
             - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -3724,6 +3751,20 @@ spec:
           value: /etc/postino/admin/ca.crt
         - name: POSTINO_TRUST_DOMAIN
           value: postino.internal
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3744,6 +3785,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3764,6 +3819,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3777,6 +3846,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3790,6 +3874,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}

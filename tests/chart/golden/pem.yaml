@@ -1905,6 +1905,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2055,6 +2060,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "$(POD_IP):2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2200,6 +2210,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: smtp, containerPort: 2525}
@@ -2354,6 +2370,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: imap, containerPort: 2143}
@@ -2585,6 +2607,11 @@ spec:
             - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
             - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
             - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -3671,6 +3698,20 @@ spec:
           value: /etc/postino/admin/ca.crt
         - name: POSTINO_TRUST_DOMAIN
           value: postino.internal
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3691,6 +3732,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3711,6 +3766,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: $(POD_IP):2090
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3724,6 +3793,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -3737,6 +3821,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}

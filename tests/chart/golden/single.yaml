@@ -1027,6 +1027,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "[$(POD_IP)]:2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -1168,6 +1173,11 @@ spec:
                   fieldPath: status.podIP
             - name: POSTINO__LISTEN__ADMIN
               value: "[$(POD_IP)]:2090"
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -1302,6 +1312,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: smtp, containerPort: 2525}
@@ -1445,6 +1461,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          env:
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: account, containerPort: 2443}
@@ -1616,6 +1638,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - {name: TRACE_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: TRACE_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: TRACE_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - name: OTEL_RESOURCE_ATTRIBUTES
+              value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
           ports:
             - {name: http, containerPort: 2080}
             - {name: grpc, containerPort: 2090}
@@ -2288,6 +2315,20 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -2308,6 +2349,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: '[$(POD_IP)]:2090'
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -2328,6 +2383,20 @@ spec:
               fieldPath: status.podIP
         - name: POSTINO__LISTEN__ADMIN
           value: '[$(POD_IP)]:2090'
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -2341,6 +2410,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
@@ -2354,6 +2438,21 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+      env:
+        - name: TRACE_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: TRACE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: TRACE_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: OTEL_RESOURCE_ATTRIBUTES
+          value: k8s.pod.name=$(TRACE_POD),k8s.namespace.name=$(TRACE_NAMESPACE),k8s.node.name=$(TRACE_NODE)
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: settings, mountPath: /settings, readOnly: true}
