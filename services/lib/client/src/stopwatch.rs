@@ -87,10 +87,16 @@ impl Stopwatch {
 
     /// Counts the time since `since_ms` as `step`, as far as the running step has had it. The running step goes on.
     pub fn count_since(&self, step: DelayStep, since_ms: u64) {
+        self.count_between(step, since_ms, u64::MAX);
+    }
+
+    /// Counts the time from `since_ms` to `until_ms` as `step`, as far as the running step has had it. The running
+    /// step goes on.
+    pub fn count_between(&self, step: DelayStep, since_ms: u64, until_ms: u64) {
         let running = &mut *self.running();
         let (delay, subject) = (&mut running.delay, &running.subject);
         extend(delay, subject, running.step, &running.detail, since_ms);
-        extend(delay, subject, step, "", u64::MAX);
+        extend(delay, subject, step, "", until_ms);
     }
 
     /// Takes the parts that another process has measured, and shown as spans, out of the running step's time.

@@ -6,7 +6,7 @@ mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use postino_client::Stopwatch;
 use postino_proto::mail::v1::{DelayStep, TraceContext};
@@ -198,10 +198,12 @@ impl Local {
         recipients: &[u32],
         joint: Option<&Joint>,
     ) -> GroupEnd {
+        let began = Instant::now();
         let together = match joint {
             Some(joint) => self.filed_together(letter, joint, shard, recipients).await,
             None => None,
         };
+        self.store.waited_for(shard, began.elapsed());
         let filed = match together {
             Some(results) => Ok(results),
             None => self.file(letter, shard, recipients).await,

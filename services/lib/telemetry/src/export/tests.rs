@@ -26,8 +26,10 @@ struct Seen(Arc<Mutex<Vec<Exported>>>);
 
 impl Exporter for Seen {
     fn export(&self, request: Bytes) -> Result<(), Failure> {
-        let mut request = ExportTraceServiceRequest::decode(request).expect("valid");
-        let batch = request.resource_spans[0].scope_spans.remove(0).spans;
+        let request = ExportTraceServiceRequest::decode(request).expect("valid");
+        let scopes = request.resource_spans.into_iter();
+        let scopes = scopes.flat_map(|resource| resource.scope_spans);
+        let batch: Vec<Exported> = scopes.flat_map(|scope| scope.spans).collect();
         if batch.iter().any(|span| span.name == "poison") {
             return Err(Failure::http(400, None));
         }
@@ -198,6 +200,24 @@ fn a_trace_can_be_kept_before_its_failed_span_ends() {
     assert_eq!(process.exported(), ["answered", "before", "settled"]);
 }
 
+#[test]
+fn only_the_outermost_span_says_whether_work_is_for_a_message() {
+    let _process = Process::new(1000);
+    assert!(!crate::is_in_message());
+    for (outermost, expected) in [
+        ("smtp.transaction", true),
+        ("imap.fetch", false),
+        ("Routing/Resolve", false),
+    ] {
+        let inner = begin("send.emails", &root(outermost));
+        assert_eq!(
+            inner.in_scope(crate::is_in_message),
+            expected,
+            "{outermost}"
+        );
+    }
+}
+
 /// A span of another process, which left its trace out.
 fn left_out_elsewhere() -> SpanContext {
     let (trace, span) = (TraceId::from(7_u128), SpanId::from(7_u64));
@@ -300,7 +320,7 @@ fn a_read_rate_drops_the_periodic_probe_and_its_session_but_no_other_probe() {
     let periodic: fn(&Span) = mark::periodic_probe;
     for (share, mark, expected) in [
         (Share::new(1.0, Some(0.0)), periodic, &whole[..0]),
-        (Share::new(1.0, Some(0.0)), mark::probe, &whole[..]),
+        (Share::new(1.0, Some(0.0)), mark::keep, &whole[..]),
         (Share::new(0.0, Some(1.0)), periodic, &whole[..]),
     ] {
         let process = Process::sampling(share, &[Role::Ingress], &TelemetryConfig::default());
@@ -357,7 +377,7 @@ fn replies_and_warnings_have_addresses_only_if_the_setting_is_on() {
         let all: Vec<_> = all.map(pair).collect();
         let expected = [
             ("mail.outcome", text("deferred")),
-            ("smtp.reply_code", text("451")),
+            ("smtp.reply_code", Value::IntValue(451)),
             ("smtp.reply_text", text(&format!("451 {shown} is busy"))),
             ("to", text(shown)),
         ];
@@ -375,7 +395,8 @@ fn a_held_span_keeps_the_types_and_last_values_of_its_attributes() {
         "held",
         flag = true,
         signed = -7,
-        mail.size = u64::MAX,
+        mail.size = 3000_u64,
+        huge = u64::MAX,
         spam.score = 0.5,
         mail.outcome = "open",
         shown = %7,
@@ -386,7 +407,8 @@ fn a_held_span_keeps_the_types_and_last_values_of_its_attributes() {
     let expected = [
         ("flag", Value::BoolValue(true)),
         ("signed", Value::IntValue(-7)),
-        ("mail.size", text("18446744073709551615")),
+        ("mail.size", Value::IntValue(3000)),
+        ("huge", text("18446744073709551615")),
         ("spam.score", Value::DoubleValue(0.5)),
         ("mail.outcome", text("accepted")),
         ("shown", text("7")),
