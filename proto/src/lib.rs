@@ -3,6 +3,7 @@
 //!
 //! The `.proto` files below `proto/postino/` are the documentation of each call.
 
+pub mod acceptance;
 pub mod acme;
 pub mod application;
 pub mod body;

@@ -81,6 +81,7 @@ impl Outcome {
             TrackingKind::Refused
             | TrackingKind::TlsFailed
             | TrackingKind::Complained
+            | TrackingKind::SlowCommit
             | TrackingKind::Unspecified => None,
         }
     }
@@ -122,10 +123,11 @@ pub fn worst_state(latest: &[TrackingKind]) -> Option<TrackingKind> {
 }
 
 impl TrackingEvent {
-    /// Whether the event gives its recipients this state: `refused`, or the name of an outcome.
+    /// Whether the event gives its recipients this state: `refused`, `unknown`, or the name of an outcome.
     pub fn gives_state(&self, state: &str) -> bool {
         match Outcome::of(self) {
             Some(outcome) => outcome.name() == state,
+            None if state == "unknown" => self.is_outcome_unknown(),
             None => self.kind() == TrackingKind::Refused && state == "refused",
         }
     }

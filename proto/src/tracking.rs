@@ -11,7 +11,7 @@ use crate::store::v1::{FilterReport, FolderRole, TrackingEvent, TrackingKind};
 const RECIPIENTS: usize = 100;
 
 impl TrackingKind {
-    /// The kinds that a reader gets without asking for more: all but `Cancelled` and `Complained`.
+    /// The kinds that a reader gets without asking for more: neither `Cancelled` nor `Complained`.
     pub const ALL: [Self; 7] = [
         Self::Accepted,
         Self::Refused,
@@ -35,6 +35,7 @@ impl TrackingKind {
             Self::Discarded => "discarded",
             Self::Cancelled => "cancelled",
             Self::Complained => "complained",
+            Self::SlowCommit => "slow_commit",
         }
     }
 }

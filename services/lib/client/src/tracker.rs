@@ -6,9 +6,11 @@ mod json;
 mod line;
 mod saver;
 
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use postino_proto::acceptance::SLOW_COMMIT_LEVEL;
 use postino_proto::mail::v1::Recipient;
 use postino_proto::store::v1::{
     AppendEventsRequest, AppendShardEventsRequest, FilterReport, TrackingEvent,
@@ -18,7 +20,7 @@ use postino_telemetry::{Registry, Role};
 use postino_types::ShardId;
 use tokio::sync::Notify;
 
-use crate::{CallError, StoreClient, outcome_spans};
+use crate::{CallError, Stopwatch, StoreClient, outcome_spans};
 use buffer::Buffer;
 pub use json::EventJson;
 use saver::Saver;
@@ -27,6 +29,8 @@ use saver::Saver;
 pub const TRACKING_DELAY: Duration = Duration::from_millis(200);
 /// Time to save the last events when the process stops.
 const LAST_SAVE: Duration = Duration::from_secs(1);
+/// The least time between two reads of the feature level.
+const LEVEL_PAUSE: Duration = Duration::from_millis(500);
 
 /// Records tracking events without waiting for the store. Clones share the buffer.
 #[derive(Clone)]
@@ -36,6 +40,8 @@ struct Shared {
     buffer: Mutex<Buffer>,
     /// Signals the first event in an empty buffer.
     filled: Notify,
+    /// Signals the event of a slow commit.
+    slow_commit: Notify,
     dropped: Counter,
 }
 
@@ -46,6 +52,7 @@ impl Tracker {
         Self(Arc::new(Shared {
             buffer: Mutex::default(),
             filled: Notify::new(),
+            slow_commit: Notify::new(),
             dropped: registry.register(role, "tracking_events_dropped", help, Counter::default()),
         }))
     }
@@ -80,12 +87,14 @@ impl Tracker {
     }
 
     /// Logs a prepared acceptance and the deliveries that `shard` made with it. Returns those events, and buffers none.
+    /// The deliveries get the delay of `stopwatch`, which is read only if there are any.
     pub fn report_accepted(
         accepted: TrackingEvent,
         shard: ShardId,
         targets: &[Recipient],
         mailbox: &str,
         filtered: &[FilterReport],
+        stopwatch: Option<&Stopwatch>,
     ) -> Vec<TrackingEvent> {
         line::log(&accepted);
         // The queue delivers to a recipient that wants a success DSN, or that has a rule's treatment.
@@ -95,10 +104,13 @@ impl Tracker {
                 && to.treatment == 0
         };
         let mut events = vec![accepted];
+        let mut delay = None;
         for (index, target) in (0_u32..).zip(targets).filter(is_here) {
             let report = filtered.iter().find(|report| report.recipient == index);
             if report.is_none_or(|report| !report.pending) {
-                let mut delivery = events[0].filed(target, mailbox, report);
+                delay = delay.or_else(|| stopwatch.map(Stopwatch::read));
+                let delivery = events[0].filed(target, mailbox, report);
+                let mut delivery = delivery.with_commit_delay(delay.as_ref());
                 Self::report(&mut delivery);
                 events.push(delivery);
             }
@@ -130,14 +142,49 @@ impl Tracker {
         event.into_stored(|part| self.push(part));
     }
 
+    /// Buffers the event of a slow commit, if there is space. The history is complete without it.
+    pub fn store_slow_commit(&self, event: TrackingEvent) {
+        event.into_stored(|part| {
+            self.try_push(part);
+        });
+        self.0.slow_commit.notify_one();
+    }
+
     fn push(&self, event: TrackingEvent) {
+        if !self.try_push(event) {
+            self.0.dropped.inc();
+        }
+    }
+
+    fn try_push(&self, event: TrackingEvent) -> bool {
         let mut buffer = self.buffer();
         if buffer.is_empty() {
             self.0.filled.notify_one();
         }
-        if !buffer.push(event) {
-            self.0.dropped.inc();
+        buffer.push(event)
+    }
+
+    /// Keeps the events of slow commits from older stores, which would pass them to webhooks. The first one makes
+    /// this read the feature level, so that no reply and no batch waits for shard 0.
+    #[postino_boxed::boxed]
+    async fn gate_slow_commits(&self, store: &StoreClient) -> Infallible {
+        self.0.slow_commit.notified().await;
+        loop {
+            let is_reached = store.has_level(SLOW_COMMIT_LEVEL).await.ok();
+            match is_reached {
+                Some(true) => break,
+                Some(false) => {
+                    self.buffer().drop_slow_commits();
+                    self.0.slow_commit.notified().await;
+                }
+                // The failure that has delayed the commit may also concern shard 0.
+                None => {}
+            }
+            tokio::time::sleep(LEVEL_PAUSE).await;
         }
+        self.buffer().send_slow_commits();
+        self.0.filled.notify_one();
+        std::future::pending().await
     }
 
     fn buffer(&self) -> MutexGuard<'_, Buffer> {
@@ -150,6 +197,7 @@ impl Tracker {
         let result = tokio::select! {
             result = work => result,
             never = saver.keep_saving() => match never {},
+            never = self.gate_slow_commits(store) => match never {},
         };
         if tokio::time::timeout(LAST_SAVE, saver.finish())
             .await

@@ -210,6 +210,13 @@ impl Notice {
         // A local sender's DSN may be delivered already, which belongs in the DSN's trace.
         let is_local = self.targets.iter().any(|to| to.local.is_some());
         let _entered = is_local.then(|| spooled_span(&self.trace, &self.event).entered());
-        Tracker::report_accepted(self.event, self.id.shard(), &self.targets, "INBOX", &[])
+        Tracker::report_accepted(
+            self.event,
+            self.id.shard(),
+            &self.targets,
+            "INBOX",
+            &[],
+            None,
+        )
     }
 }

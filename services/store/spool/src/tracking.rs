@@ -163,6 +163,7 @@ impl TrackingLog for History {
         page.events.retain(|event| match event.kind() {
             TrackingKind::Cancelled => request.cancelled,
             TrackingKind::Complained => request.complained,
+            TrackingKind::SlowCommit => false,
             _ => true,
         });
         Ok(Response::new(page))

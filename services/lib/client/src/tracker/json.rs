@@ -32,6 +32,8 @@ pub struct EventJson<'a> {
     message_id: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
     stage: &'a str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    outcome_unknown: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     scope: Option<&'static str>,
     reason: &'a str,
@@ -102,6 +104,7 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             })),
             message_id: &event.message_id,
             stage: record.stage().name().unwrap_or(&event.stage),
+            outcome_unknown: event.is_outcome_unknown(),
             scope: record.scope().name(),
             reason: &event.reason,
             class: &event.class,

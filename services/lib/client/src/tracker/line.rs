@@ -90,6 +90,7 @@ pub(super) fn log(event: &TrackingEvent) {
         TrackingKind::Discarded => "message discarded",
         TrackingKind::Cancelled => "message cancelled",
         TrackingKind::Complained => "complaint received",
+        TrackingKind::SlowCommit => "slow commit",
     };
     let recipients = event.recipients.len();
     let retry_in_s = event.next_attempt_ms.saturating_sub(event.at_ms) / 1000;

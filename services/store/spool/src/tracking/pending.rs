@@ -178,7 +178,8 @@ fn events_of(row: PendingRow) -> Vec<TrackingEvent> {
     for filed in &row.filed {
         if let (Some(accepted), Some(to)) = (given.first(), envelope.recipient(filed.recipient)) {
             let report = sieve::report(&filed.mark);
-            derived.push(accepted.filed(to, envelope.usual_mailbox(), report.as_ref()));
+            let delivery = accepted.filed(to, envelope.usual_mailbox(), report.as_ref());
+            derived.push(delivery.with_commit_delay(envelope.delay.as_ref()));
         }
     }
     // By the clock of ingress, the acceptance may be later than its commit.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
+use postino_proto::acceptance;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::store::v1::shard_events_server::ShardEvents;
 use postino_proto::store::v1::{ReadTimelinesRequest, ShardTimeline, TrackingEvent};
@@ -120,6 +121,7 @@ pub fn join(hits: &[TrackingEvent], lists: Vec<Vec<ShardTimeline>>) -> Vec<Timel
 fn joined(parts: Vec<ShardTimeline>) -> Timeline {
     let is_cut = parts.iter().any(|part| part.truncated);
     let mut events: Vec<_> = parts.into_iter().flat_map(|part| part.events).collect();
+    acceptance::merge(&mut events);
     // The queue may record an attempt before ingress records the acceptance.
     events.sort_by_key(|event| (!event.is_acceptance(), event.at_ms, event.cursor));
     let mut bytes = 0;

@@ -12,6 +12,7 @@ const MESSAGE_ID: u64 = 3;
 const CLIENT: u64 = 4;
 const QUEUE_ID: u64 = 5;
 const USER: u64 = 6;
+const OUTCOME: u64 = 7;
 
 /// FNV-1a of a value without case and angle brackets, starting from `field`.
 fn term(field: u64, value: &str) -> u64 {
@@ -92,6 +93,10 @@ fn users_mark() -> u64 {
     term(USER, "")
 }
 
+fn of_unknown_outcome() -> u64 {
+    term(OUTCOME, "unknown")
+}
+
 /// Adds the terms of an event.
 pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     let original = Some(&event.original_recipient).filter(|address| !address.is_empty());
@@ -117,6 +122,7 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     if !event.user.is_empty() {
         terms.extend(forms(&event.user).map(of_user));
     }
+    terms.extend(event.is_outcome_unknown().then(of_unknown_outcome));
     let others = [
         (MESSAGE_ID, &event.message_id),
         (CLIENT, &event.client),
@@ -179,6 +185,7 @@ pub(crate) fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
     if to.contains('@') && from.contains('@') {
         terms.push(term(term(FROM, from), to));
     }
+    terms.extend(search.outcome_unknown.then(of_unknown_outcome));
     terms
 }
 

@@ -151,6 +151,58 @@ async fn a_search_gives_whole_timelines_of_the_latest_matches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_ingress_learns_after_a_commit_is_merged_into_its_timeline() {
+    use TrackingKind::{Accepted, Delivered, Refused, SlowCommit};
+    use postino_proto::mail::v1::Delay;
+    use postino_proto::store::v1::{OutcomeCause, OutcomeRecord};
+
+    let directory = tempfile::tempdir().unwrap();
+    let store = started(directory.path()).await;
+    let delayed = |since_ms| OutcomeRecord {
+        delay: Some(Delay::since(since_ms)),
+        ..OutcomeRecord::default()
+    };
+    for (shard, queue_id, kind, record) in [
+        (2, "slow", SlowCommit, delayed(2)),
+        (1, "slow", Delivered, delayed(1)),
+        (1, "lost", Accepted, OutcomeRecord::default()),
+        (3, "lost", Refused, OutcomeCause::Unknown.into()),
+    ] {
+        let event = TrackingEvent {
+            kind: kind.into(),
+            queue_id: queue_id.to_owned(),
+            record: Some(record),
+            ..event(1)
+        };
+        let batch = Some(AppendEventsRequest {
+            events: vec![event],
+            ..AppendEventsRequest::default()
+        });
+        let request = Request::new(AppendShardEventsRequest { shard, batch });
+        let history = store.services().spool.history();
+        history.append_shard_events(request).await.unwrap();
+    }
+    let only = async |queue_id: &str, outcome_unknown: bool| {
+        let request = Request::new(SearchHistoryRequest {
+            queue_id: queue_id.to_owned(),
+            outcome_unknown,
+            ..SearchHistoryRequest::default()
+        });
+        let found = store.services().admin.tracking.search_history(request);
+        let mut timelines = found.await.unwrap().into_inner().timelines;
+        assert_eq!(timelines.len(), 1);
+        timelines.remove(0).events
+    };
+    let slow = only("slow", false).await;
+    assert_eq!((slow.len(), slow[0].record()), (1, delayed(2)));
+    assert!(only("", true).await[0].reason.starts_with("stored, but"));
+    let (followed, _) = read_all(&store, 0, 0).await;
+    assert_eq!(followed.len(), 3);
+    assert!(followed.iter().all(|it| it.kind() != SlowCommit));
+    store.shutdown(Duration::from_millis(100)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pages_give_each_event_once_from_any_cursor() {
     let directory = tempfile::tempdir().unwrap();
     let store = filled(directory.path()).await;

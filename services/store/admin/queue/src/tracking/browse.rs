@@ -20,13 +20,14 @@ use tonic::Status;
 pub const SCANNED: u64 = 100_000;
 
 /// The states that a search can ask for.
-const STATES: [&str; 6] = [
+const STATES: [&str; 7] = [
     "refused",
     "deferred",
     "delivered",
     "bounced",
     "discarded",
     "cancelled",
+    "unknown",
 ];
 
 /// The order of results: an event's time, then its queue id.

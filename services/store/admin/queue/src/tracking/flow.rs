@@ -168,6 +168,7 @@ impl Counts {
             | TrackingKind::Discarded
             | TrackingKind::Cancelled
             | TrackingKind::Complained
+            | TrackingKind::SlowCommit
             | TrackingKind::Unspecified => {}
         }
     }
