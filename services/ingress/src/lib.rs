@@ -19,6 +19,7 @@ mod server;
 mod service;
 mod session;
 mod spam;
+mod waiting;
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::load::cost::get;
 use postino_tests::next_hop::{Mode, NextHop};
@@ -11,6 +11,7 @@ use postino_tests::status::{is_settled, until_status};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, imap, smtp};
 use rustix::process::Signal;
+use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -142,7 +143,8 @@ async fn frozen_followers_neither_tie_a_message_nor_repeat_a_delivery() -> Resul
     }
     accepts.set(Mode::Accept);
     refuses.set(Mode::Refuse);
-    let reply = session.data(&letter(&fresh_id(), ALICE, BOB, 1000)).await?;
+    let stalled = fresh_id();
+    let reply = session.data(&letter(&stalled, ALICE, BOB, 1000)).await?;
     assert_eq!(reply.code, 451, "{reply:?}");
     let logs = async |queue, text| cluster.log(queue).contains(text).then_some(());
     let has_lost = async || logs("queue-1", "lease lost").await;
@@ -165,7 +167,44 @@ async fn frozen_followers_neither_tie_a_message_nor_repeat_a_delivery() -> Resul
     assert_eq!(arrivals(), [2, 1, 1]);
     let dsns = imap::inbox(cluster.imap()?, ALICE, PASSWORD, 1).await?;
     assert_eq!(dsns.len(), 1);
+    assert_stalled_history(&cluster, &stalled).await?;
     cluster.down().await
+}
+
+/// The output of `postino trace --json`.
+async fn trace(cluster: &Cluster, arguments: &[&str]) -> Result<Value> {
+    let arguments = [&["trace", "--json"], arguments].concat();
+    let output = cluster.command(&arguments).await?.success()?;
+    Ok(serde_json::from_str(&output)?)
+}
+
+/// Checks the history of Bob's second message, which has got 451 from a shard without quorum. Its outcome was unknown
+/// unless the leader had stepped down before, and the next leader may or may not have committed it.
+async fn assert_stalled_history(cluster: &Cluster, message_id: &str) -> Result<()> {
+    let refused = async || {
+        let found = trace(cluster, &["--message-id", message_id]).await.ok()?;
+        found.to_string().contains("451 4.").then_some(found)
+    };
+    let found = until("the history has the refusal", seconds(30), refused).await?;
+    assert!(!found.to_string().contains("250 2.0.0"), "{found}");
+    let is_unknown = cluster.log("ingress-1").contains("it is unknown whether");
+    let conditions = ["--outcome", "unknown", "--message-id", message_id];
+    let listed = trace(cluster, &conditions).await?;
+    assert_eq!(listed[0]["outcome_unknown"] == true, is_unknown, "{found}");
+    let inbox = imap::inbox(cluster.imap()?, BOB, PASSWORD, 1).await?;
+    let state = match (is_unknown, inbox.len()) {
+        (true, 2) => "delivered",
+        (true, 1) => "unknown",
+        (false, 1) => "refused",
+        other => bail!("{other:?}: {found}"),
+    };
+    assert_eq!(found[0]["state"], state, "{found}");
+    if is_unknown {
+        let id = listed[0]["queue_id"].as_str().context("a queue id")?;
+        let history = trace(cluster, &[id]).await?.to_string();
+        assert!(history.contains("outcome unknown: shard 1: "), "{history}");
+    }
+    Ok(())
 }
 
 /// A large message is streamed once, so ingress must find the new leader first, with its own certificate.

@@ -97,8 +97,10 @@ fn story(all: &[Span], trace: &[u8]) -> String {
         .collect();
     while let Some((span, depth)) = left.pop() {
         met += 1;
+        // A step of the delay has a span only if the machine was slow.
+        let is_incidental = span.name == "link" || span.name.starts_with("delay.");
         let is_told =
-            !span.name.contains('/') && span.name != "link" || TOLD.contains(&span.name.as_str());
+            !span.name.contains('/') && !is_incidental || TOLD.contains(&span.name.as_str());
         if is_told {
             text += &format!("{}{}\n", "  ".repeat(depth), line(all, span));
         }
@@ -203,6 +205,7 @@ fn keys(span: &Span) -> Option<&'static str> {
         }
         imap if imap.starts_with("imap.") => "postino.account",
         call if call.contains('/') => return None,
+        step if step.starts_with("delay.") => return None,
         other => panic!("which attributes does {other:?} have?"),
     })
 }

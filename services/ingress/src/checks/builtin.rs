@@ -22,6 +22,7 @@ use crate::spam::config::SpamConfig;
 use crate::spam::defaults;
 use crate::spam::observer::Observer;
 use crate::spam::reasons::{Explanation, Reason, Reasons};
+use crate::waiting::Waiting;
 
 /// The strongest tokens of either kind, among which the signs of spam are found.
 const CANDIDATES: usize = 24;
@@ -111,6 +112,7 @@ impl Session {
             signs.reasons.extend(&earlier.reasons);
         }
         let added = defaults::log_odds(&signs.reasons);
+        let _waiting = Waiting::for_filter("built-in");
         let mut explanation = self.classify(model, message.header, earlier, added);
         explanation.is_junk |= signs.is_junk;
         explanation.reasons.extend(signs.reasons);

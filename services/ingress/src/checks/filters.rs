@@ -52,8 +52,9 @@ pub(super) fn filters(
         }));
     }
     checks.extend(reputation.if_configured());
-    for milter in &config.milters {
+    for (index, milter) in config.milters.iter().enumerate() {
         checks.push(Box::new(Arc::new(Milter {
+            name: format!("milter {}", index + 1),
             config: milter.clone(),
             inbound: Arc::clone(inbound),
             hostname: hostname.clone(),

@@ -18,11 +18,14 @@ use crate::spam::client_dns::{ClientDns, ClientName};
 use crate::spam::config::{MilterConfig, OnFailure};
 use crate::spam::observer::{Observation, Observer};
 use crate::spam::reasons::Reason;
+use crate::waiting::Waiting;
 
 use changes::Changes;
 use link::{Link, MilterError};
 
 pub(super) struct Milter {
+    /// Names it in a message's delay by its place in `ingress.milters`, such as `milter 1`.
+    pub(super) name: String,
     pub(super) config: MilterConfig,
     pub(super) inbound: Arc<Inbound>,
     pub(super) hostname: Domain,
@@ -157,6 +160,7 @@ impl Stages for Session {
 
     fn mail<'a>(&'a mut self, mail: &'a Mail) -> Pending<'a> {
         Box::pin(async move {
+            let _waiting = Waiting::for_filter(&self.check.name);
             let result = self.begin(mail).await;
             self.settle(result).await
         })
@@ -167,6 +171,7 @@ impl Stages for Session {
             let Some(link) = &mut self.link else {
                 return self.verdict.clone().into();
             };
+            let _waiting = Waiting::for_filter(&self.check.name);
             let result = link
                 .step(Step::Rcpt(recipient), &[("{rcpt_addr}", recipient)])
                 .await;
@@ -188,6 +193,7 @@ impl Stages for Session {
                 (self.link, self.verdict) = (None, observation.decided(Verdict::Refuse(reply)));
                 return self.verdict.clone().into();
             }
+            let _waiting = Waiting::for_filter(&self.check.name);
             let mut steps = vec![Step::Data];
             let mut fields = fields(header);
             // In batches, because a header can have very many fields.
@@ -213,6 +219,7 @@ impl Stages for Session {
             let Some(link) = &mut self.link else {
                 return self.verdict.clone().into();
             };
+            let _waiting = Waiting::for_filter(&self.check.name);
             let steps: Vec<Step<'_>> = chunk.chunks(Step::MAX_BODY).map(Step::Body).collect();
             let result = link.steps(&steps).await;
             self.settle(result).await
@@ -224,6 +231,7 @@ impl Stages for Session {
             let Some(mut link) = self.link.take() else {
                 return self.verdict.clone().into();
             };
+            let _waiting = Waiting::for_filter(&self.check.name);
             let (check, client) = (&self.check, &message.mail.client);
             let observation = check.observer.start("milter");
             let memory = self

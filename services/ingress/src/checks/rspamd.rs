@@ -18,6 +18,7 @@ use crate::spam::client_dns::{ClientDns, ClientName};
 use crate::spam::config::{OnFailure, RspamdConfig};
 use crate::spam::observer::Observer;
 use crate::spam::reasons::Reason;
+use crate::waiting::Waiting;
 
 /// The bytes that are collected before they are sent.
 const BATCH: usize = 128 << 10;
@@ -71,6 +72,7 @@ impl Session {
         } else if upload.scan.is_ok() {
             upload.batch.extend_from_slice(bytes);
             if upload.batch.len() >= BATCH {
+                let _waiting = Waiting::for_filter("rspamd");
                 self.send_batch(None).await;
             }
         }
@@ -110,6 +112,7 @@ impl Session {
 
     /// The report; `None` if the message is too large to scan.
     async fn finish(&mut self, queue_id: QueueId) -> Result<Option<Report>, Error> {
+        let _waiting = Waiting::for_filter("rspamd");
         let max_size = self.check.config.max_size.get();
         if self
             .upload

@@ -11,9 +11,7 @@ use postino_smtp::server::{Event, HandOver, Verdict};
 use postino_smtp::{DataFault, DataSummary};
 use postino_types::{Reply, ShardId};
 use tokio::time::Instant;
-use tracing::Instrument;
 
-use super::hand_over::refusal;
 use super::header::{Header, Rest};
 use super::mail::{Transaction, refused};
 use super::separator::Separator;
@@ -23,6 +21,7 @@ use crate::config::SyntaxMode;
 use crate::rates::Reservation;
 use crate::received::{Client, Login};
 use crate::server::Port;
+use crate::waiting::Waiting;
 
 /// A message in transfer is checked against `inbound.limits` each time it has grown by this many bytes.
 const RESERVATION_STEP: u64 = 1 << 20;
@@ -83,6 +82,10 @@ impl Letter {
 
     /// Sends pending bytes in chunks of up to `size`, as long as `least` are pending.
     pub(super) async fn flush(&mut self, size: usize, least: usize) -> Result<(), UploadError> {
+        if self.pending.len() < least {
+            return Ok(());
+        }
+        let _waiting = Waiting::for_store();
         while self.pending.len() >= least {
             let chunk = self.pending.split_to(size.min(self.pending.len()));
             self.sent += chunk.len() as u64;
@@ -95,8 +98,7 @@ impl Letter {
 impl Session {
     pub(super) async fn open_body(&mut self, tls: Option<&TlsInfo>) {
         let (span, began) = (self.span(), Clock::now());
-        let begun = self.begin_letter(tls).instrument(span.clone());
-        let begun = begun.await;
+        let begun = self.timer().checks(self.begin_letter(tls)).await;
         span.in_scope(|| self.server.metrics.data.since(began));
         let verdict = match begun {
             Ok(letter) => {
@@ -126,7 +128,7 @@ impl Session {
             Ok(id) => id,
             Err(error) => {
                 tracing::warn!(%error, "the store is not accepting messages");
-                return Err(unavailable());
+                return Err(self.fail(error));
             }
         };
         let trace = Trace {
@@ -173,8 +175,8 @@ impl Session {
     }
 
     pub(super) async fn body_chunk(&mut self, chunk: Bytes) {
-        let span = self.span();
-        if let Err(reply) = self.take_chunk(chunk).instrument(span).await {
+        // The client's step goes on unless a filter or the store is waited for, so that a slow transfer is one span.
+        if let Err(reply) = self.timer().run(self.take_chunk(chunk)).await {
             self.server.metrics.letter_refused(&reply);
             self.note_refusal(&reply);
             self.letter = None;
@@ -224,7 +226,7 @@ impl Session {
         };
         sent.map_err(|error| {
             tracing::warn!(%error, "a message was not accepted");
-            refusal(&error)
+            self.fail_upload(&error)
         })
     }
 
@@ -270,6 +272,7 @@ impl Session {
 
     pub(super) async fn body_end(&mut self, summary: DataSummary) {
         let (span, began) = (self.span(), Clock::now());
+        let timer = self.timer();
         let outcome = match (self.letter.take(), self.transaction.take()) {
             (Some(letter), Some(transaction)) => {
                 let summary = DataSummary {
@@ -277,8 +280,14 @@ impl Session {
                     size: letter.received,
                     ..summary
                 };
+                let stopwatch = transaction.stopwatch.clone();
                 let handing = self.hand_over_within_limits(letter, transaction, summary);
-                handing.instrument(span.clone()).await
+                let outcome = timer.checks(handing).await;
+                // The last step of an accepted message is shown with its deliveries, or by the queue.
+                if matches!(outcome, HandOver::Refused(_)) {
+                    span.in_scope(|| stopwatch.read());
+                }
+                outcome
             }
             _ => HandOver::Refused(unavailable()),
         };

@@ -117,6 +117,7 @@ impl Finish<'_> {
             screening: Some(self.screening),
             origin: Some(self.origin.clone()),
             flow: self.transaction.ruling.flow.clone(),
+            delay: Some(self.transaction.stopwatch.read()),
             ..Envelope::default()
         }
     }

@@ -5,21 +5,16 @@ use postino_proto::mail::v1::{AuthorGrant, LocalTarget, Notify, Recipient};
 use postino_proto::store::v1::ShareOwner;
 use postino_types::{AccountId, EmailAddress, Reply, ReversePath};
 
+use super::Session;
 use super::data::Letter;
 use super::from::{from_addresses, is_cut};
 use super::mail::Transaction;
-use super::{Session, unavailable};
 use crate::checks::{Edit, NewField};
 
 /// The author of a message, and the account or group whose address it is.
 pub(super) struct Granted {
     author: EmailAddress,
     owner: ShareOwner,
-}
-
-fn failed(error: postino_client::CallError) -> Reply {
-    tracing::warn!(%error, "a sender cannot be checked");
-    unavailable()
 }
 
 /// The only address in From. Without one, submission puts the reverse-path there.
@@ -35,6 +30,12 @@ fn sole_author(structure: &Structure, sender: &ReversePath) -> Option<EmailAddre
 }
 
 impl Session {
+    /// The reply if the directory cannot be read for a sender.
+    pub(super) fn sender_unchecked(&self, error: postino_client::CallError) -> Reply {
+        tracing::warn!(%error, "a sender cannot be checked");
+        self.fail(error)
+    }
+
     /// The owner that lets an account send from an address.
     pub(super) async fn send_grant(
         &self,
@@ -45,7 +46,7 @@ impl Session {
         store
             .send_grant(account.get(), address)
             .await
-            .map_err(failed)
+            .map_err(|it| self.sender_unchecked(it))
     }
 
     /// The grant that covers the author. It is read again, since `MAIL` may be long past.
@@ -92,7 +93,7 @@ impl Session {
             .store
             .cached_principal(owner.id)
             .await
-            .map_err(failed)?;
+            .map_err(|it| self.sender_unchecked(it))?;
         // As a recipient, the copy is delivered exactly once, and only if the message is sent.
         if let Some(entry) = entry.filter(|it| !it.is_group) {
             transaction.targets.push(Recipient {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use postino_client::{AcceptUpload, CallError, UploadError};
+use postino_client::{AcceptUpload, CallError, Stopwatch, UploadError};
 use postino_message::{Limits, Scanner};
-use postino_proto::mail::v1::{EmailContent, Screening};
+use postino_proto::mail::v1::{DelayStep, EmailContent, Screening};
 use postino_proto::store::v1::{AcceptResponse, ResolveAcceptRequest, TrackingEvent};
 use postino_proto::{Fault, FaultKind, Reason};
 use postino_smtp::DataSummary;
@@ -29,6 +29,8 @@ use crate::checks::{Edit, Outcome, Verdict, edited};
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long a shard that has failed for a whole call may take to say whether it has the message.
 const LAST_QUESTION: Duration = Duration::from_secs(2);
+/// The cause if a shard says that an attempt without an answer was not committed.
+const GIVEN_UP: &str = "the store has not committed the message in time";
 
 impl Session {
     /// Begins an upload. Only a delegated message must keep its id, and so its shard.
@@ -98,7 +100,7 @@ impl Session {
         let chunk = self.server.config.chunk.as_usize();
         if letter.sent > 0 {
             let flushed = letter.flush(chunk, 1).await;
-            flushed.map_err(|error| refusal(&error))?;
+            flushed.map_err(|error| self.fail_upload(&error))?;
         }
         let mut winmail = letter.scanner.take_winmail();
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
@@ -212,32 +214,46 @@ impl Session {
             screening,
             eight_bit,
         };
-        let handed = self.submit(letter.upload, finish, kept.as_deref()).await;
-        finish.describe(*handed.as_ref().unwrap_or(&first));
-        handed
+        let mut id = first;
+        let handed = self
+            .submit(letter.upload, finish, kept.as_deref(), &mut id)
+            .await;
+        finish.describe(id);
+        handed.map(|()| id)
     }
 
     /// Submits the last step, and the whole letter again as long as that may help. `kept` is the
-    /// letter if it is small; `upload` has none of it then.
+    /// letter if it is small; `upload` has none of it then. `latest` gets the id of each attempt.
     async fn submit(
         &self,
         mut upload: AcceptUpload,
         finish: Finish<'_>,
         kept: Option<&[Bytes]>,
-    ) -> Result<QueueId, Reply> {
+        latest: &mut QueueId,
+    ) -> Result<(), Reply> {
         let store = &self.server.clients.store;
+        let stopwatch = &finish.transaction.stopwatch;
         let size = finish.structure.size;
         let is_whole = kept.is_some();
-        let deadline = Instant::now() + self.server.config.hand_over_timeout.get();
+        let submitted = Instant::now();
+        let deadline = submitted + self.server.config.hand_over_timeout.get();
         let mut tie = Tie::Loose;
         let (id, event, response) = loop {
-            for chunk in kept.unwrap_or_default() {
-                let sent = upload.chunk(chunk.clone()).await;
-                sent.map_err(|error| refusal(&error))?;
-            }
+            stopwatch.enter(DelayStep::Store);
+            let pushed = push(&mut upload, kept.unwrap_or_default()).await;
             let id = upload.queue_id();
+            *latest = id;
             let began = Instant::now();
             let event = self.acceptance(id, &finish);
+            match (pushed, tie) {
+                (Ok(()), _) => {}
+                (Err(error), Tie::Loose) => return Err(self.fail_upload(&error)),
+                // The failure of this copy says nothing of the first.
+                (Err(error), Tie::Tied) => {
+                    begin_failover(stopwatch);
+                    break (id, event, self.outcome_of(id, &error).await?);
+                }
+            }
             let sent = send(upload, finish, id, &event).await;
             let error = match sent {
                 Ok(response) => break (id, event, response),
@@ -248,9 +264,12 @@ impl Session {
             }
             if tie == Tie::Loose && self.is_for_application() && needs_new_id(&error) {
                 tracing::debug!(%error, mail.queue_id = %id, "the store refused an application's message");
-                return Err(unavailable());
+                return Err(self.fail(&error));
             }
             let retry = tie.after(&error);
+            if tie == Tie::Tied || retry != Retry::Never {
+                begin_failover(stopwatch);
+            }
             let is_over = !is_whole || Instant::now() >= deadline || retry == Retry::Never;
             let took = began.elapsed() + PAUSE;
             let is_failover_over = took >= store.config().call_timeout.get();
@@ -261,23 +280,23 @@ impl Session {
             }
             // A restart or a slow disk is waited for. Stores that run without quorum may never get it back.
             if tie == Tie::Tied && is_failover_over && store.has_lost_some_stores() {
-                let outcome = timeout(LAST_QUESTION, self.outcome_of(id)).await;
-                let outcome = outcome.unwrap_or_else(|_| Err(unknown_outcome(id, &error)));
+                let outcome = timeout(LAST_QUESTION, self.outcome_of(id, &error)).await;
+                let outcome = outcome.unwrap_or_else(|_| Err(self.unknown_outcome(id, &error)));
                 break (id, event, outcome?);
             }
             if is_over {
                 match tie {
-                    Tie::Tied => break (id, event, self.outcome_of(id).await?),
-                    Tie::Loose => return Err(refusal(&error)),
+                    Tie::Tied => break (id, event, self.outcome_of(id, &error).await?),
+                    Tie::Loose => return Err(self.fail_upload(&error)),
                 }
             }
             let next = match retry {
                 Retry::AnyShard if self.delegation.is_none() => {
                     // Without a preference, a burst of messages would stay on the shard that failed.
-                    let shards = store.mail_shards().await.map_err(|_| unavailable())?;
+                    let shards = store.mail_shards().await.map_err(|it| self.fail(it))?;
                     let other = postino_types::ShardId::new(id.shard().get() % shards.max(1) + 1);
                     let next = store.mint_queue_id(Some(other)).await;
-                    next.map_err(|_| unavailable())?
+                    next.map_err(|it| self.fail(it))?
                 }
                 Retry::AnyShard | Retry::SameShard | Retry::Never => {
                     tokio::time::sleep(PAUSE).await;
@@ -290,8 +309,8 @@ impl Session {
                 Tie::Tied => store.accept(next, size),
             };
         };
-        self.track_accepted(id, event, &finish, &response);
-        Ok(id)
+        self.track_accepted(id, event, &finish, &response, submitted.elapsed());
+        Ok(())
     }
 
     fn is_for_application(&self) -> bool {
@@ -310,22 +329,33 @@ impl Session {
     }
 
     /// Asks what became of a letter that may lie on its shard. If it does not, it never will: the
-    /// client may send it again.
-    async fn outcome_of(&self, id: QueueId) -> Result<AcceptResponse, Reply> {
+    /// client may send it again. `cause` is the failure of the latest attempt.
+    async fn outcome_of(&self, id: QueueId, cause: &UploadError) -> Result<AcceptResponse, Reply> {
         let request = ResolveAcceptRequest {
             queue_id: id.to_string(),
         };
         match self.server.clients.store.resolve_accept(request).await {
-            Ok(resolved) => resolved.accepted.ok_or_else(unavailable),
-            Err(error) => Err(unknown_outcome(id, &error)),
+            Ok(resolved) => resolved.accepted.ok_or_else(|| self.fail(GIVEN_UP)),
+            Err(error) => {
+                tracing::debug!(%error, "the store does not say whether it has a message");
+                Err(self.unknown_outcome(id, cause))
+            }
         }
     }
 }
 
-/// Logs that a message may yet be delivered, and gives the reply.
-fn unknown_outcome(id: QueueId, error: &dyn std::fmt::Display) -> Reply {
-    tracing::warn!(%error, mail.queue_id = %id, "it is unknown whether the store accepted a message");
-    unavailable()
+/// Counts the attempt that has just failed as `failover`, and so the time until the next one.
+fn begin_failover(stopwatch: &Stopwatch) {
+    stopwatch.count_as(DelayStep::Failover, "", u64::MAX);
+    stopwatch.enter(DelayStep::Failover);
+}
+
+/// Gives an upload the chunks of a message that was kept in memory.
+async fn push(upload: &mut AcceptUpload, chunks: &[Bytes]) -> Result<(), UploadError> {
+    for chunk in chunks {
+        upload.chunk(chunk.clone()).await?;
+    }
+    Ok(())
 }
 
 /// Sends the end of a letter, and waits until the store has it.
@@ -416,32 +446,6 @@ impl Tie {
     }
 }
 
-/// What a client is told of a letter that the store did not take.
-pub(super) fn refusal(error: &UploadError) -> Reply {
-    let UploadError::NotAccepted(error) = error else {
-        return unavailable();
-    };
-    match error.fault() {
-        None if error.code() == Some(Code::OutOfRange) => {
-            let text = "The release time is too far ahead";
-            Reply::new(501, EnhancedStatus::permanent(5, 4), text)
-        }
-        Some(FaultKind::TooBig) => {
-            let text = "The message exceeds the store's size limit";
-            Reply::new(552, EnhancedStatus::permanent(3, 4), text)
-        }
-        Some(FaultKind::OverQuota) => {
-            Reply::new(452, EnhancedStatus::temporary(2, 2), "The mailbox is full")
-        }
-        Some(FaultKind::Overloaded) => Reply::new(
-            452,
-            EnhancedStatus::temporary(3, 1),
-            "Server busy, try again later",
-        ),
-        _ => unavailable(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -494,22 +498,6 @@ mod tests {
             (unknown(), false),
         ] {
             assert_eq!(needs_new_id(&error), expected, "{error:?}");
-        }
-    }
-
-    #[test]
-    fn what_may_work_later_is_refused_for_now() {
-        for (error, code) in [
-            (unavailable(), 451),
-            (unknown(), 451),
-            (fault(FaultKind::UploadLost), 451),
-            (fault(FaultKind::OverQuota), 452),
-            (fault(FaultKind::Overloaded), 452),
-            (fault(FaultKind::TooBig), 552),
-            (refused(Code::OutOfRange, "too late"), 501),
-            (refused(Code::Internal, "no release time"), 451),
-        ] {
-            assert_eq!(refusal(&error).code(), code, "{error:?}");
         }
     }
 }

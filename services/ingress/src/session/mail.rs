@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::{Duration, Instant};
 
-use postino_proto::mail::v1::{LocalTarget, Recipient as Target};
+use postino_client::Stopwatch;
+use postino_proto::mail::v1::{DelayStep, LocalTarget, Recipient as Target};
 use postino_proto::routing::v1::CheckSenderRequest;
 use postino_proto::store::v1::AccountState;
 use postino_proto::store::v1::lookup_response::Entry;
@@ -14,11 +15,11 @@ use postino_types::{AccountId, EmailAddress, EnhancedStatus, Reply, ReversePath}
 use tokio::time::timeout;
 use tracing::{Instrument, Span};
 
+use super::Session;
 use super::options::Options;
 use super::rcpt::Named;
 use super::rules::Ruling;
 use super::sender_spf::SenderSpf;
-use super::{Session, unavailable};
 use crate::checks::{Client, Mail};
 use crate::copies::{Originals, Place};
 use crate::server::Port;
@@ -29,6 +30,7 @@ const DIRECTORY_WAIT: Duration = Duration::from_millis(200);
 /// A letter's envelope as it comes to be, and the span that is the root of its trace.
 pub(super) struct Transaction {
     pub(super) span: Span,
+    pub(super) stopwatch: Stopwatch,
     pub(super) reverse_path: ReversePath,
     /// The reverse-path is not the user's own, and a grant covers it.
     pub(super) is_sender_granted: bool,
@@ -69,6 +71,8 @@ impl Transaction {
 
     /// Ends without a letter.
     pub(super) fn end(self) {
+        // Shows the last step, if it is a long one.
+        self.span.in_scope(|| self.stopwatch.read());
         match &self.refusal {
             Some(reply) => refused(&self.span, reply),
             None => {
@@ -94,9 +98,12 @@ fn too_many_letters(user_limit: Option<u32>) -> Reply {
 
 impl Session {
     pub(super) async fn check_sender(&mut self, mail: MailCommand) {
-        if let Err(reply) = self.check_login().await {
-            return self.machine.handle(Event::Sender(Verdict::Refuse(reply)));
-        }
+        let stopwatch = Stopwatch::start(DelayStep::Checks);
+        let beginning = self.begin_transaction(mail, stopwatch.clone());
+        stopwatch.timing(beginning).await;
+    }
+
+    async fn begin_transaction(&mut self, mail: MailCommand, stopwatch: Stopwatch) {
         let span = tracing::info_span!(
             parent: None,
             "smtp.transaction",
@@ -121,6 +128,10 @@ impl Session {
         self.count_client();
         self.spf = SenderSpf::new(&mail.reverse_path);
         self.track_transaction(&span, &mail.reverse_path);
+        if let Err(reply) = self.check_login().instrument(span.clone()).await {
+            refused(&span, &reply);
+            return self.machine.handle(Event::Sender(Verdict::Refuse(reply)));
+        }
         let began = Instant::now();
         let account = self.user.as_ref().map(|user| user.account);
         let mut is_sender_granted = false;
@@ -159,6 +170,7 @@ impl Session {
                 let handover = self.handover(&mail.reverse_path);
                 self.transaction = Some(Transaction {
                     span,
+                    stopwatch,
                     is_sender_granted,
                     body: mail.body,
                     announced: mail.size.unwrap_or(0),
@@ -242,7 +254,7 @@ impl Session {
         let answer = self.server.clients.routing.check_sender(request).await;
         answer.map(|answer| answer.allowed).map_err(|error| {
             tracing::warn!(%error, "a sender cannot be checked");
-            unavailable()
+            self.fail("routing cannot check the sender")
         })
     }
 

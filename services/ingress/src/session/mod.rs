@@ -9,6 +9,7 @@ mod auth;
 mod client_trace;
 mod data;
 mod delegated;
+mod failure;
 mod fates;
 mod finish;
 mod from;
@@ -33,6 +34,7 @@ mod rules;
 mod sender_spf;
 mod separator;
 mod split;
+mod timing;
 mod tracking;
 
 use std::io;
@@ -276,13 +278,17 @@ impl Session {
             Action::Send(_) | Action::StartTls | Action::Close => return Some(action),
             Action::Authenticate(credentials) => Box::pin(self.authenticate(credentials)).await,
             Action::CheckSender(mail) => Box::pin(self.check_sender(mail)).await,
-            Action::CheckRecipient(ticket, rcpt) => self.check_recipient(ticket, &rcpt).await,
+            Action::CheckRecipient(ticket, rcpt) => {
+                let timer = self.timer();
+                Box::pin(timer.checks(self.check_recipient(ticket, &rcpt))).await;
+            }
             Action::Reset => self.forget_transaction(),
             Action::OpenBody => Box::pin(self.open_body(tls)).await,
             Action::BodyChunk(chunk) => Box::pin(self.body_chunk(chunk)).await,
             Action::BodyRefused(fault) => self.body_refused(fault),
             Action::BodyEnd(summary) => Box::pin(self.body_end(summary)).await,
         }
+        self.time_the_wait();
         None
     }
 

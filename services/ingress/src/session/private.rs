@@ -6,7 +6,7 @@ use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply, ReversePath};
 
 use super::from::{from_addresses, is_cut};
-use super::{Session, in_time, unavailable};
+use super::{Session, in_time};
 use crate::checks::is_from_outsider;
 use crate::server::{Port, Server};
 
@@ -134,12 +134,11 @@ impl Session {
         let address = format!("@{domain}");
         let store = &self.server.clients.store;
         match store.cached_lookup(address).await {
-            Ok(found) if found.stale && !found.domain_is_local => Err(unavailable()),
-            Ok(found) => Ok(found.domain_is_local),
-            Err(error) => {
-                tracing::warn!(%error, "a sender cannot be checked");
-                Err(unavailable())
+            Ok(found) if found.stale && !found.domain_is_local => {
+                Err(self.fail("the directory cannot be read"))
             }
+            Ok(found) => Ok(found.domain_is_local),
+            Err(error) => Err(self.sender_unchecked(error)),
         }
     }
 }

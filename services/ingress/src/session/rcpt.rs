@@ -10,8 +10,8 @@ use postino_smtp::server::{Event, Ticket, Verdict};
 use postino_smtp::{RcptCommand, RecipientOptions};
 use postino_telemetry::in_current_role;
 use postino_types::{EmailAddress, EnhancedStatus, Reply};
-use tracing::Instrument;
 
+use super::failure::Failure;
 use super::mail::Transaction;
 use super::private::not_hosted;
 use super::reports::{self, Full};
@@ -103,7 +103,6 @@ impl Session {
         let sender = self.transaction.as_ref().map(|it| &it.reverse_path);
         let may_be_report = self.user.is_none() && sender.is_some_and(may_report);
         let again = may_be_report.then(|| (self.server.clone(), request.clone()));
-        let span = self.span();
         let resolving = async move {
             let began = Instant::now();
             let answer = routing.resolve(request).await;
@@ -121,11 +120,16 @@ impl Session {
                 full,
             }
         };
-        self.resolving
-            .spawn(in_current_role(resolving.instrument(span)));
+        let resolving = self.timer().run(resolving);
+        self.resolving.spawn(in_current_role(resolving));
     }
 
     pub(super) async fn on_resolved(&mut self, resolved: Resolved) {
+        self.timer().checks(self.judge_recipient(resolved)).await;
+        self.time_the_wait();
+    }
+
+    async fn judge_recipient(&mut self, resolved: Resolved) {
         let Resolved {
             ticket,
             recipient,
@@ -141,8 +145,10 @@ impl Session {
             Some(full) => (Ok(full.answer), Some(full.deferral)),
             None => (answer, None),
         };
-        if let Ok(answer) = &answer {
-            self.track_dead_targets(&recipient, &answer.dead_targets);
+        match &answer {
+            Ok(answer) => self.track_dead_targets(&recipient, &answer.dead_targets),
+            // Routing's own text may concern a domain that the sender's administrator must not see.
+            Err(_) => self.track_failure(Failure::new("routing cannot resolve the recipient")),
         }
         let alias = answer.as_ref().ok();
         let alias = alias.and_then(|answer| alias_of(&recipient, answer));
@@ -166,8 +172,7 @@ impl Session {
                 Err(not_hosted())
             }
             Ok(targets) => {
-                let checked = checks.rcpt(&recipient).instrument(transaction.span.clone());
-                let checked = checked.await;
+                let checked = checks.rcpt(&recipient).await;
                 checked.and_then(|()| transaction.add(named, targets, limit))
             }
             Err(reply) => Err(reply),
@@ -291,6 +296,7 @@ mod tests {
     fn transaction() -> Transaction {
         Transaction {
             span: tracing::Span::none(),
+            stopwatch: postino_client::Stopwatch::start(Default::default()),
             reverse_path: ReversePath::Null,
             body: postino_smtp::BodyKind::SevenBit,
             announced: 0,

@@ -3,10 +3,9 @@
 use postino_message::{Limits, Scanner, Structure, WinmailFiles};
 use postino_types::Reply;
 
+use super::Session;
 use super::data::Letter;
-use super::hand_over::refusal;
 use super::mail::Transaction;
-use super::{Session, unavailable};
 
 impl Session {
     /// Gives the message another body, and returns its structure under the edited `header`.
@@ -26,7 +25,7 @@ impl Session {
             let shard = letter.upload.queue_id().shard();
             let id = store.mint_queue_id(Some(shard)).await.map_err(|error| {
                 tracing::warn!(%error, "a replaced body cannot be stored");
-                unavailable()
+                self.fail(error)
             })?;
             (letter.upload, letter.sent) = (self.begin_upload(id, size, transaction), 0);
         }
@@ -46,7 +45,7 @@ impl Session {
                 true if is_streamed => letter.flush(chunk, 1).await,
                 true => Ok(()),
             };
-            flushed.map_err(|error| refusal(&error))?;
+            flushed.map_err(|error| self.fail_upload(&error))?;
         }
         let winmail = scanner.take_winmail();
         Ok((scanner.finish(), winmail))

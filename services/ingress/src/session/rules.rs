@@ -11,8 +11,8 @@ use postino_proto::probe;
 use postino_rules::{Message, Stage};
 use postino_types::Reply;
 
+use super::Session;
 use super::mail::Transaction;
-use super::{Session, unavailable};
 
 /// What the rules have decided.
 #[derive(Debug, Default)]
@@ -41,12 +41,12 @@ pub(super) struct Arrival<'a> {
     pub(super) whole: Option<[&'a [u8]; 2]>,
 }
 
-fn unreadable(error: postino_client::CallError) -> Reply {
-    tracing::warn!(%error, "the mail flow rules cannot be read");
-    unavailable()
-}
-
 impl Session {
+    fn rules_unreadable(&self, error: postino_client::CallError) -> Reply {
+        tracing::warn!(%error, "the mail flow rules cannot be read");
+        self.fail(format_args!("the mail flow rules cannot be read: {error}"))
+    }
+
     /// Gives the targets their treatments, and appends the archives. Fails if all targets are rejected.
     pub(super) async fn apply_rules(
         &self,
@@ -54,7 +54,7 @@ impl Session {
         arrival: Arrival<'_>,
     ) -> Result<(), Reply> {
         let rules = self.server.clients.store.cached_global_rules().await;
-        let has_rules = rules.map_err(unreadable)?.is_some();
+        let has_rules = rules.map_err(|it| self.rules_unreadable(it))?.is_some();
         let is_exempt = self.is_probe() && probe::is_only_recipient(&transaction.targets);
         let quarantines = arrival.quarantine.is_some() || !arrival.unforwarded.is_empty();
         if !is_exempt && (has_rules || quarantines) {
@@ -82,7 +82,7 @@ impl Session {
         };
         let store = &self.server.clients.store;
         let prepared = postino_rules::prepare(store, &mut envelope, Stage::Arrival).await;
-        if let Some(prepared) = prepared.map_err(unreadable)? {
+        if let Some(prepared) = prepared.map_err(|it| self.rules_unreadable(it))? {
             let content = match arrival.whole {
                 Some(whole) if postino_rules::has_encoded_messages(arrival.structure) => {
                     whole.concat()

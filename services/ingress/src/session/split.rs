@@ -5,9 +5,9 @@ use postino_proto::mail::v1::Handover;
 use postino_proto::split::FIELD;
 use postino_types::{EmailAddress, Reply, ReversePath};
 
+use super::Session;
 use super::fates::Message;
 use super::mail::Transaction;
-use super::{Session, unavailable};
 use crate::inbound::Peer;
 
 /// The newest marks that are read, and the bytes of each.
@@ -64,7 +64,7 @@ impl Session {
         let found = self.server.clients.store.cached_lookup(domain).await;
         found
             .map(|it| it.split.is_some())
-            .map_err(|_| unavailable())
+            .map_err(|it| self.fail(it))
     }
 }
 

@@ -2,7 +2,8 @@
 //! what is known of the client and the message.
 
 use std::net::SocketAddr;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use postino_client::{Tracker, outcome_spans};
 use postino_message::{AddressItem, addresses, first_field, message_ids};
@@ -15,14 +16,18 @@ use postino_smtp::server::{Action, Subject};
 use postino_types::{QueueId, Reply, ReversePath};
 use tracing::Span;
 
+use super::Session;
+use super::failure::Failure;
 use super::finish::Finish;
-use super::{Session, unavailable};
 use crate::checks::Findings;
+use crate::waiting::Waiting;
 
 /// Bytes of a From field that are parsed.
 const FROM_BYTES: usize = 4096;
 /// Refused aliases that wait for the event of their reply.
 const REFUSED_ALIASES: usize = 100;
+/// A commit stores its deliveries with the delay before it. If it takes longer than this, an event corrects that.
+const PROMPT_COMMIT: Duration = Duration::from_millis(40);
 
 /// What is known of a transaction. It lasts until the last reply, which the transaction does not.
 pub(super) struct Tracked {
@@ -38,6 +43,8 @@ pub(super) struct Tracked {
     message_id: String,
     findings: Findings,
     rules: OnceLock<Vec<RuleMatch>>,
+    /// Waits for the event of its reply.
+    failure: Mutex<Option<Failure>>,
 }
 
 /// The first address in the From field. It need not be valid: an operator searches for what the user saw.
@@ -114,6 +121,7 @@ impl Session {
             message_id: String::new(),
             findings: Findings::default(),
             rules: OnceLock::new(),
+            failure: Mutex::default(),
         }));
     }
 
@@ -149,6 +157,14 @@ impl Session {
         }
     }
 
+    /// Notes the cause of the temporary error that the client gets next.
+    pub(super) fn track_failure(&self, failure: Failure) {
+        if let Some(tracked) = &self.tracked {
+            let noted = tracked.failure.lock();
+            *noted.unwrap_or_else(PoisonError::into_inner) = Some(failure);
+        }
+    }
+
     /// The event of an acceptance under this id, for the commit to record.
     pub(super) fn acceptance(&self, id: QueueId, finish: &Finish<'_>) -> TrackingEvent {
         let mut event = TrackingEvent {
@@ -163,13 +179,15 @@ impl Session {
         event
     }
 
-    /// Logs an acceptance and its deliveries, and stores them unless the commit has.
+    /// Logs an acceptance and its deliveries, and stores them unless the commit has. `took` is the time since
+    /// the first attempt, which may be the one that was committed.
     pub(super) fn track_accepted(
         &self,
         id: QueueId,
         event: TrackingEvent,
         finish: &Finish<'_>,
         response: &AcceptResponse,
+        took: Duration,
     ) {
         let mailbox = if finish.spam { "Junk" } else { "INBOX" };
         let (tracker, targets) = (&self.server.tracker, &finish.transaction.targets);
@@ -182,10 +200,16 @@ impl Session {
         } else {
             &targets[..]
         };
+        let (filtered, stopwatch) = (&response.filtered, Some(&finish.transaction.stopwatch));
         let events =
-            Tracker::report_accepted(event, id.shard(), targets, mailbox, &response.filtered);
+            Tracker::report_accepted(event, id.shard(), targets, mailbox, filtered, stopwatch);
         if !response.tracked {
             events.into_iter().for_each(|event| tracker.store(event));
+        } else if took > PROMPT_COMMIT
+            && let Some((accepted, deliveries)) = events.split_first()
+            && let Some(event) = accepted.slow_commit(deliveries)
+        {
+            tracker.store_slow_commit(event);
         }
     }
 
@@ -212,10 +236,11 @@ impl Session {
             ..self.event(TrackingKind::Discarded)
         };
         let (tracker, store) = (&self.server.tracker, &self.server.clients.store);
+        let _waiting = Waiting::for_store();
         let recorded = tracker.record_durably(store, id.shard(), event).await;
         recorded.map_err(|error| {
             tracing::warn!(%error, mail.queue_id = %id, "a discard could not be recorded");
-            unavailable()
+            self.fail(error)
         })
     }
 
@@ -267,6 +292,7 @@ impl Session {
 
     fn refusal(&mut self, subject: Subject, reply: &Reply) -> TrackingEvent {
         let mut event = self.event(TrackingKind::Refused);
+        let is_of_recipient = matches!(subject, Subject::Rcpt(_));
         let stage = match subject {
             Subject::Hello(name) => {
                 event.helo = name;
@@ -290,11 +316,18 @@ impl Session {
             Subject::Data => "data",
             _ => "session",
         };
-        TrackingEvent {
-            stage: stage.to_owned(),
-            reason: reply.to_string(),
-            ..event
+        (event.stage, event.reason) = (stage.to_owned(), reply.to_string());
+        if let Some(tracked) = &mut self.tracked
+            && reply.code() < 500
+            && let Ok(failure) = tracked.failure.get_mut()
+            && let Some(failure) = failure.take()
+        {
+            failure.describe(&mut event);
+            if !is_of_recipient {
+                failure.mark(&tracked.span);
+            }
         }
+        event
     }
 
     /// An event with all that is known of the client and the transaction.

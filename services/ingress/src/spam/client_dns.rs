@@ -9,6 +9,7 @@ use postino_proto::routing::v1::{
 use postino_types::Domain;
 
 use crate::checks::Client;
+use crate::waiting::Waiting;
 
 /// The time that the call may take beyond its lookups.
 const MARGIN: Duration = Duration::from_secs(1);
@@ -58,6 +59,7 @@ impl ClientDns {
         &self,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
+        let _waiting = Waiting::for_authentication();
         let answer = tokio::time::timeout(self.timeout + MARGIN, call).await;
         answer.unwrap_or_else(|_| Err(CallError::Unavailable("timed out".to_owned())))
     }

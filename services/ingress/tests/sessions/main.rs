@@ -2,6 +2,7 @@
 
 mod acceptance;
 mod checks;
+mod history;
 mod memory;
 mod rates;
 mod submission;

@@ -35,6 +35,7 @@ use crate::config::{AuthenticationConfig, DmarcMode, FromCheck};
 use crate::hidden_clients::may_hide_clients;
 use crate::inbound::{Inbound, Peer};
 use crate::spam::reasons::{Reason, Reasons};
+use crate::waiting::Waiting;
 use crate::{Clients, IngressConfig, Surroundings};
 pub(crate) use authors::is_within;
 use body_hashes::BodyHashes;
@@ -349,6 +350,7 @@ impl Shared {
             // Without an identity, SPF has no result.
             (request.helo, request.mail_from) = (String::new(), String::new());
         }
+        let _waiting = Waiting::for_authentication();
         let answer = tokio::time::timeout(timeout + CALL_MARGIN, self.routing.verify(request));
         let late = |_| Err(CallError::Unavailable("timeout".to_owned()));
         answer.await.unwrap_or_else(late)

@@ -22,6 +22,7 @@ use postino_proto::mail::v1::{LocalTarget, Recipient};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     AcceptFinish, AccountEntry, AccountState, Credential, LookupResponse, ShardLeader, Topology,
+    TrackingEvent, TrackingKind,
 };
 use postino_telemetry::Registry;
 use postino_types::Secret;
@@ -36,6 +37,8 @@ pub(crate) enum Act {
     Refuse(Status),
     /// With this status, after it has read (and maybe kept) the letter.
     ReadThenRefuse(Status),
+    /// After this time, by a commit that has recorded the message's events.
+    Commit(Duration),
 }
 
 /// A letter that the store was given.
@@ -59,6 +62,8 @@ impl Accepted {
 struct State {
     accepts: VecDeque<Act>,
     letters: Vec<Accepted>,
+    fails_resolve: bool,
+    events: Vec<TrackingEvent>,
     endpoint: String,
     credential: Option<Credential>,
     recipients: HashMap<String, Recipient>,
@@ -79,6 +84,29 @@ impl Node {
     /// How the next letters are answered; later ones are taken.
     pub(crate) fn accepts(&self, acts: impl IntoIterator<Item = Act>) {
         self.state().accepts.extend(acts);
+    }
+
+    /// Makes the next `ResolveAccept` fail.
+    pub(crate) fn fail_next_resolve(&self) {
+        self.state().fails_resolve = true;
+    }
+
+    /// The first event of this kind that ingress appends to the history.
+    pub(crate) async fn event(&self, kind: TrackingKind) -> TrackingEvent {
+        let find = || {
+            let state = self.state();
+            state.events.iter().find(|it| it.kind() == kind).cloned()
+        };
+        let appended = async {
+            loop {
+                match find() {
+                    Some(event) => return event,
+                    None => tokio::time::sleep(Duration::from_millis(10)).await,
+                }
+            }
+        };
+        let appended = tokio::time::timeout(Duration::from_secs(20), appended);
+        appended.await.expect("an event in time")
     }
 
     /// Every letter that came whole, taken or not.

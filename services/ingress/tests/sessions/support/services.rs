@@ -15,6 +15,7 @@ use postino_proto::store::v1::directory_reads_server::{DirectoryReads, Directory
 use postino_proto::store::v1::directory_server::{Directory, DirectoryServer};
 use postino_proto::store::v1::mail_store_server::{MailStore, MailStoreServer};
 use postino_proto::store::v1::records_server::{Records, RecordsServer};
+use postino_proto::store::v1::shard_events_server::{ShardEvents, ShardEventsServer};
 use postino_proto::store::v1::spool_server::{Spool, SpoolServer};
 use postino_proto::store::v1::*;
 use tonic::service::Routes;
@@ -32,6 +33,7 @@ pub(super) fn routes(node: &Node) -> Routes {
         .add_service(DirectoryServer::new(node.clone()))
         .add_service(DirectoryReadsServer::new(node.clone()))
         .add_service(RecordsServer::new(node.clone()))
+        .add_service(ShardEventsServer::new(node.clone()))
         .add_service(RoutingServer::new(node.clone()))
 }
 
@@ -156,13 +158,36 @@ impl DirectoryReads for Node {
 
 #[tonic::async_trait]
 impl Records for Node {
-    async fn get_record(&self, _: Request<GetRecordRequest>) -> Answer<GetRecordResponse> {
-        Ok(Response::new(GetRecordResponse::default()))
+    async fn get_record(&self, request: Request<GetRecordRequest>) -> Answer<GetRecordResponse> {
+        let mut response = GetRecordResponse::default();
+        if request.into_inner().key == postino_proto::FEATURE_LEVEL {
+            let level = postino_proto::acceptance::SLOW_COMMIT_LEVEL.to_string();
+            response.record.get_or_insert_default().value = level.into_bytes().into();
+        }
+        Ok(Response::new(response))
     }
 
     missing! {
         list_records(ListStoredRecordsRequest) -> ListStoredRecordsResponse;
         put_record(PutRecordRequest) -> PutRecordResponse;
+    }
+}
+
+#[tonic::async_trait]
+impl ShardEvents for Node {
+    async fn append_shard_events(
+        &self,
+        request: Request<AppendShardEventsRequest>,
+    ) -> Answer<AppendEventsResponse> {
+        let batch = request.into_inner().batch.unwrap_or_default();
+        self.state().events.extend(batch.events);
+        Ok(Response::new(AppendEventsResponse {}))
+    }
+
+    missing! {
+        get_last_cursor(GetLastCursorRequest) -> GetLastCursorResponse;
+        read_shard_events(ReadShardEventsRequest) -> EventPage;
+        read_timelines(ReadTimelinesRequest) -> ReadTimelinesResponse;
     }
 }
 
@@ -196,6 +221,13 @@ impl Spool for Node {
                     self.state().letters.push(letter.clone());
                     return match act {
                         Some(Act::ReadThenRefuse(status)) => Err(status),
+                        Some(Act::Commit(time)) => {
+                            tokio::time::sleep(time).await;
+                            Ok(Response::new(AcceptResponse {
+                                tracked: true,
+                                ..AcceptResponse::default()
+                            }))
+                        }
                         _ => Ok(Response::new(AcceptResponse::default())),
                     };
                 }
@@ -209,6 +241,9 @@ impl Spool for Node {
         &self,
         request: Request<ResolveAcceptRequest>,
     ) -> Answer<ResolveAcceptResponse> {
+        if std::mem::take(&mut self.state().fails_resolve) {
+            return Err(Status::failed_precondition("no quorum"));
+        }
         let id = request.into_inner().queue_id;
         let is_here = self.letters().iter().any(|letter| letter.queue_id == id);
         let accepted = is_here.then(AcceptResponse::default);
