@@ -9,6 +9,7 @@ mod search;
 mod stopped;
 mod top;
 mod treatment;
+mod unknown;
 
 use std::collections::{HashSet, VecDeque};
 
@@ -33,8 +34,12 @@ use search::{SearchArgs, search};
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub struct TraceArgs {
     /// The queue id, as shown in the SMTP reply, the Received field and the logs.
-    #[arg(required_unless_present = "search", conflicts_with = "search")]
+    #[arg(required_unless_present_any = ["search", "outcome"], conflicts_with = "search")]
     queue_id: Option<String>,
+    /// In a search, 'unknown' finds likely duplicates: the client got a temporary error, but the store may have
+    /// accepted the message.
+    #[arg(long, value_parser = [unknown::OUTCOME], conflicts_with = "top")]
+    outcome: Option<String>,
     #[command(flatten)]
     search: SearchArgs,
     #[command(flatten)]
@@ -79,7 +84,7 @@ struct ApiKey {
 pub async fn run(arguments: TraceArgs) -> Result<(), AdminError> {
     match arguments.queue_id {
         Some(queue_id) => show_history(&queue_id, arguments.target).await,
-        None => search(arguments.search, arguments.target).await,
+        None => search(arguments.search, arguments.outcome, arguments.target).await,
     }
 }
 
@@ -96,7 +101,11 @@ async fn show_history(queue_id: &str, target: Target) -> Result<(), AdminError> 
     let request = TraceLetterRequest {
         queue_id: id.to_string(),
     };
-    let known = target.admin()?.trace_letter(request).await?;
+    let mut known = target.admin()?.trace_letter(request).await?;
+    if known.fate() == LetterFate::NeverSeen && unknown::is_recorded(id, &target).await? {
+        // Ingress has given it up, but could not tell the store.
+        known.set_fate(LetterFate::GivenUp);
+    }
     let is_held = known.letter.as_ref().is_some_and(|one| one.remote_held);
     let mut story = story(id, &known).ok_or_else(|| {
         AdminError::Input(format!(

@@ -1,4 +1,4 @@
-//! Late bounces and complaints, as lines of a delivery history. Only the tracking history has them.
+//! Late bounces, complaints and unknown outcomes, as lines of a delivery history. Only the tracking history has them.
 
 use std::collections::HashSet;
 
@@ -19,6 +19,7 @@ pub(super) fn of(timeline: &Timeline) -> Vec<Event> {
             }
             TrackingKind::Bounced if is_late => "bounced after delivery",
             TrackingKind::Complained => "complained",
+            TrackingKind::Refused if event.is_outcome_unknown() => "outcome unknown to the client",
             _ => continue,
         };
         lines.push(Event {

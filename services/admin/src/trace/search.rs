@@ -18,6 +18,7 @@ use super::addresses;
 use super::outcomes::{self, RecipientOutcome};
 use super::stopped::{self, Present, Stopped};
 use super::top::{self, Source};
+use super::unknown;
 use crate::events::summary;
 use crate::target::Target;
 use crate::time::{since, unix_ms};
@@ -70,6 +71,8 @@ struct Found<'a> {
     trace_id: &'a str,
     /// The trace in Jaeger. Null without `web.jaeger_url`.
     trace_url: Option<String>,
+    /// The client got a temporary error. Unless `state` is "unknown", the message was stored anyway.
+    outcome_unknown: bool,
     truncated: bool,
     events: Vec<EventJson<'a>>,
     /// The recipients that are held, suspended or removed now.
@@ -78,7 +81,11 @@ struct Found<'a> {
 }
 
 /// Runs a search.
-pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminError> {
+pub(super) async fn search(
+    arguments: SearchArgs,
+    outcome: Option<String>,
+    target: Target,
+) -> Result<(), AdminError> {
     let client = arguments.client.map(|ip| ip.to_canonical().to_string());
     let request = SearchHistoryRequest {
         to: addresses::bare(arguments.to),
@@ -86,6 +93,7 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
         message_id: arguments.message_id.unwrap_or_default(),
         client: client.unwrap_or_default(),
         user: addresses::bare(arguments.user),
+        outcome_unknown: unknown::is_searched(outcome.as_deref())?,
         queue_id: arguments.id.map(|id| id.to_string()).unwrap_or_default(),
         since_ms: arguments.since.map_or(0, unix_ms),
         until_ms: arguments.until.map_or(0, |until| unix_ms(until).max(1)),
@@ -127,6 +135,7 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
                 state,
                 trace_id: &first.trace_id,
                 trace_url,
+                outcome_unknown: timeline.is_outcome_unknown(),
                 truncated: timeline.truncated,
                 events: timeline.events.iter().map(EventJson::from).collect(),
                 stopped,
@@ -179,6 +188,9 @@ fn is_unfinished(events: &[TrackingEvent]) -> bool {
 /// One word for a timeline: the worst of its recipients' latest outcomes.
 fn state(events: &[TrackingEvent]) -> &'static str {
     use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered, Discarded};
+    if unknown::is_all(events) {
+        return unknown::OUTCOME;
+    }
     if let [only] = events
         && (only.queue_id.is_empty() || only.kind() == Discarded)
     {
@@ -243,6 +255,9 @@ fn print(
         if !value.is_empty() {
             line(format!("  {name:<15} {value}"));
         }
+    }
+    if let Some(verdict) = unknown::verdict(timeline) {
+        line(format!("  outcome unknown: {verdict}"));
     }
     if timeline.truncated {
         line("  (some events are left out)".to_owned());

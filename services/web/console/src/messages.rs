@@ -36,6 +36,7 @@ pub(crate) struct SearchQuery {
     user: String,
     queue_id: String,
     /// A recipient got this state in the period: refused, deferred, delivered, bounced, discarded or cancelled.
+    /// `unknown` finds the messages with `outcomeUnknown`.
     /// A page then covers at most about 100,000 events.
     state: String,
     since: u64,
@@ -61,6 +62,9 @@ pub(crate) struct Timeline {
     message_id: String,
     size: u64,
     state: MessageState,
+    /// The client got a temporary error while the store may have accepted the message. Unless `state` is `unknown`,
+    /// the store has, and the client's retry is a duplicate.
+    outcome_unknown: bool,
     /// Unlike `state`, they also show the quarantine, cancellations and Junk.
     outcomes: Vec<RecipientOutcome>,
     trace_id: String,
@@ -91,6 +95,7 @@ enum MessageState {
     Bounced,
     Delivered,
     TlsFailed,
+    Unknown,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -146,7 +151,7 @@ impl From<TrackingEvent> for Event {
                 TrackingKind::Accepted => EventKind::Accepted,
                 TrackingKind::Refused | TrackingKind::Unspecified => EventKind::Refused,
                 TrackingKind::Deferred => EventKind::Deferred,
-                TrackingKind::Delivered => EventKind::Delivered,
+                TrackingKind::Delivered | TrackingKind::SlowCommit => EventKind::Delivered,
                 TrackingKind::Bounced => EventKind::Bounced,
                 TrackingKind::TlsFailed => EventKind::TlsFailed,
                 TrackingKind::Discarded => EventKind::Discarded,
@@ -176,10 +181,14 @@ impl From<TrackingEvent> for Event {
 
 /// The state after `events`, which start with the acceptance.
 fn state(events: &[TrackingEvent]) -> MessageState {
+    if !events.is_empty() && events.iter().all(TrackingEvent::is_outcome_unknown) {
+        return MessageState::Unknown;
+    }
     let mut states = HashMap::new();
     let has_delivery = events.iter().any(|it| it.kind() == TrackingKind::Delivered);
     for event in events {
         let kind = match event.kind() {
+            TrackingKind::Refused if event.is_outcome_unknown() => continue,
             TrackingKind::Refused => return MessageState::Refused,
             TrackingKind::Discarded if event.recipients.is_empty() => {
                 return MessageState::Discarded;
@@ -239,6 +248,7 @@ fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
         message_id: first(|event| &event.message_id),
         size: events.iter().map(|event| event.size).max().unwrap_or(0),
         state: state(events),
+        outcome_unknown: found.is_outcome_unknown(),
         outcomes: outcomes.collect(),
         trace_url: TraceContext::url(jaeger_url, &trace_id),
         trace_id,
@@ -272,6 +282,7 @@ async fn find(
             client: query.client,
             user: query.user,
             queue_id: query.queue_id,
+            outcome_unknown: query.state == "unknown",
             since_ms: query.since,
             until_ms: query.until,
             limit: query.limit,
@@ -335,8 +346,25 @@ pub(crate) async fn get_message(
 #[cfg(test)]
 mod tests {
     use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered, Discarded, TlsFailed};
+    use postino_proto::store::v1::OutcomeCause;
 
     use super::*;
+
+    #[test]
+    fn an_unknown_outcome_does_not_hide_a_delivery() {
+        let event = |kind: TrackingKind| TrackingEvent {
+            kind: kind.into(),
+            recipients: vec!["a".to_owned()],
+            ..TrackingEvent::default()
+        };
+        let unknown = || TrackingEvent {
+            record: Some(OutcomeCause::Unknown.into()),
+            ..event(TrackingKind::Refused)
+        };
+        assert_eq!(state(&[unknown()]), MessageState::Unknown);
+        let all = [event(Accepted), event(Delivered), unknown()];
+        assert_eq!(state(&all), MessageState::Delivered);
+    }
 
     #[test]
     fn a_message_has_the_least_final_state_of_its_recipients() {

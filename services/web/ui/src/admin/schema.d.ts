@@ -950,7 +950,7 @@ export interface components {
          * @description A message has the first of these that applies to one of its recipients, but `discarded` ranks after `bounced`.
          * @enum {string}
          */
-        MessageState: "refused" | "discarded" | "deferred" | "queued" | "bounced" | "delivered" | "tlsFailed";
+        MessageState: "refused" | "discarded" | "deferred" | "queued" | "bounced" | "delivered" | "tlsFailed" | "unknown";
         Move: {
             /** Format: int64 */
             from?: number | null;
@@ -2115,6 +2115,11 @@ export interface components {
             /** @description The address in the From field, which anyone can forge. Empty if it is the same as `sender`. */
             headerFrom: string;
             messageId: string;
+            /**
+             * @description The client got a temporary error while the store may have accepted the message. Unless `state` is `unknown`,
+             *     the store has, and the client's retry is a duplicate.
+             */
+            outcomeUnknown: boolean;
             /** @description Unlike `state`, they also show the quarantine, cancellations and Junk. */
             outcomes: components["schemas"]["RecipientOutcome"][];
             /** @description Empty for a refusal. */

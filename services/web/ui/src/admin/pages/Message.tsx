@@ -31,6 +31,9 @@ export const own = messages("messagePage", {
   replyClass: "Reply class",
   related: "Show its redirects and group members",
   truncated: "This message has more events than are shown.",
+  unknownStored:
+    "Outcome unknown: the client got a temporary error, but the message was stored. A retry is a duplicate.",
+  unknownNotStored: "Outcome unknown: the client got a temporary error. The store has not accepted the message.",
 });
 
 function Step({ event }: { event: TrackingEvent }): JSX.Element {
@@ -105,6 +108,9 @@ export function Message({ id }: { id: string }): JSX.Element {
                 ]}
               />
             </div>
+            {timeline.outcomeUnknown && (
+              <Notice tone="warning">{timeline.state === "unknown" ? own.unknownNotStored : own.unknownStored}</Notice>
+            )}
             <Outcomes timeline={timeline} />
             <h2>{own.timeline}</h2>
             {timeline.truncated && <Notice tone="warning">{own.truncated}</Notice>}

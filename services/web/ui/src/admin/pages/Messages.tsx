@@ -30,7 +30,7 @@ export const own = messages("messagesPage", {
 });
 
 const DAYS = [30, 7, 1] as const;
-const STATES = ["bounced", "deferred", "refused", "delivered", "discarded", "cancelled"] as const;
+const STATES = ["bounced", "deferred", "refused", "delivered", "discarded", "cancelled", "unknown"] as const;
 
 export function exactTime(at: number): string {
   return formatTime(at, { dateStyle: "medium", timeStyle: "medium" });
@@ -48,11 +48,13 @@ export function MessageState({ timeline }: { timeline: Timeline }): JSX.Element 
 }
 
 /** The states that the last event's reply explains. */
-const EXPLAINED: string[] = ["refused", "tlsFailed", "deferred", "queued", "bounced", "discarded"];
+const EXPLAINED: string[] = ["refused", "tlsFailed", "deferred", "queued", "bounced", "discarded", "unknown"];
 
 /** The reply of the last event with the state that was searched for, or else the one that explains the message's state. */
 function reply(timeline: Timeline, searched: Query[string]): string | undefined {
-  const found = searched === "delivered" ? undefined : timeline.events.findLast(({ kind }) => kind === searched);
+  // A message's only refusal is the one with an unknown outcome.
+  const wanted = searched === "unknown" ? "refused" : searched;
+  const found = wanted === "delivered" ? undefined : timeline.events.findLast(({ kind }) => kind === wanted);
   return (found ?? (EXPLAINED.includes(messageState(timeline)) ? timeline.events.at(-1) : undefined))?.reason;
 }
 

@@ -17,6 +17,10 @@ export const messagePage: ConsoleTexts["messagePage"] = {
   replyClass: "Classe della risposta",
   related: "Mostra i suoi inoltri e i membri dei gruppi",
   truncated: "Questo messaggio ha più eventi di quelli mostrati.",
+  unknownStored:
+    "Esito sconosciuto: il client ha ricevuto un errore temporaneo, ma il messaggio è stato salvato. Un nuovo invio è un duplicato.",
+  unknownNotStored:
+    "Esito sconosciuto: il client ha ricevuto un errore temporaneo. Lo store non ha accettato il messaggio.",
 };
 
 export const messagesPage: ConsoleTexts["messagesPage"] = {
