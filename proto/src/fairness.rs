@@ -24,6 +24,25 @@ fn domain_of(address: &str) -> String {
 }
 
 impl Envelope {
+    /// The domain of the account that has submitted or redirected the message. A probe has none.
+    pub fn account_domain(&self) -> Option<&str> {
+        let address = match &self.script {
+            Some(script) => &script.address,
+            None => &self.origin.as_ref()?.authenticated_address,
+        };
+        let (_, domain) = address.rsplit_once('@')?;
+        (domain != crate::probe::DOMAIN).then_some(domain)
+    }
+
+    /// The organisation, or else the hosted domain, that has sent the message; `None` for mail from outside.
+    /// If the envelope records none, an account's mail belongs to the account's domain.
+    pub fn customer(&self) -> Option<&str> {
+        match self.customer.as_str() {
+            "" => self.account_domain(),
+            customer => Some(customer),
+        }
+    }
+
     /// The message's flow. A redirect or an automatic reply belongs to the account that made it.
     pub fn flow(&self) -> Flow {
         let script = self.script.as_ref().map(|it| it.account);
@@ -32,7 +51,9 @@ impl Envelope {
             Some(account) => stable_hash(&[b"account", &account.to_be_bytes()]),
             None => stable_hash(&[b"domain", domain_of(&self.reverse_path).as_bytes()]),
         };
+        let customer = self.customer();
         Flow {
+            customer: customer.map_or(0, |it| stable_hash(&[b"customer", it.as_bytes()])),
             sender,
             bulk: self.bulk,
         }
@@ -127,6 +148,40 @@ mod tests {
         assert_eq!(flow("a@a.test", 0, 0), flow("b@A.test", 0, 0));
         assert_ne!(flow("a@a.test", 0, 0), flow("a@b.test", 0, 0));
         assert_ne!(flow("", 0, 0), Flow::default());
+    }
+
+    fn submitted(login: &str, customer: &str) -> Envelope {
+        Envelope {
+            reverse_path: "news@shop.test".into(),
+            origin: Some(Origin {
+                authenticated_account: login.len() as u64,
+                authenticated_address: login.into(),
+                ..Origin::default()
+            }),
+            customer: customer.into(),
+            ..Envelope::default()
+        }
+    }
+
+    #[test]
+    fn accounts_share_the_customer_of_their_organisation_or_domain() {
+        let flow = |login, customer| submitted(login, customer).flow();
+        let (one, other) = (flow("a@a.test", "acme"), flow("bob@b.test", "acme"));
+        assert_eq!(one.of_customer(), other.of_customer());
+        assert_ne!(one, other);
+        assert_eq!(flow("a@a.test", ""), flow("a@a.test", "a.test"));
+        assert_ne!(flow("a@a.test", "").of_customer(), one.of_customer());
+        assert_eq!(submitted(crate::probe::ADDRESS, "").customer(), None);
+    }
+
+    #[test]
+    fn a_forged_sender_has_no_customer_and_a_redirect_has_that_of_its_account() {
+        let forged = submitted("", "");
+        assert_eq!((forged.customer(), forged.flow().customer), (None, 0));
+        let mut envelope = submitted("a@a.test", "");
+        assert_eq!(envelope.customer(), Some("a.test"));
+        envelope.script.get_or_insert_default().address = "b@b.test".into();
+        assert_eq!(envelope.customer(), Some("b.test"));
     }
 
     type Change = fn(&mut Envelope, &mut Vec<RecipientState>);

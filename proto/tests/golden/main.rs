@@ -101,14 +101,27 @@ fn envelopes_are_golden() {
         handover: None,
         first_queue_id: String::new(),
         bulk: false,
-        passage: None,
-        awaits_room: false,
+        ..Envelope::default()
     };
     check(
         envelope,
         "0a0361406212130a0363406412036540661a040801100222016f180120012a0169300238\
          0742130a01781201681a017020042a0367406832016e4a033c6d3e",
     );
+}
+
+#[test]
+fn the_customer_is_golden() {
+    let envelope = Envelope {
+        customer: "c".into(),
+        ..Envelope::default()
+    };
+    check(envelope, "d2010163");
+    let event = postino_proto::store::v1::TrackingEvent {
+        customer: "c".into(),
+        ..Default::default()
+    };
+    check(event, "f2010163");
 }
 
 #[test]

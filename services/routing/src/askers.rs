@@ -15,6 +15,8 @@ use tokio::sync::watch;
 
 /// The most flows whose turns one lookup waits for.
 const MAX_FLOWS: usize = 16;
+/// How many of them may belong to one customer.
+const CUSTOMER_FLOWS: usize = 8;
 
 tokio::task_local! {
     /// Not an argument, because lookups are made behind the [`crate::dns::Dns`] trait.
@@ -43,7 +45,13 @@ impl Askers {
             },
             Entry::Occupied(entry) => {
                 entry.get().send_if_modified(|flows| {
-                    let is_new = flows.len() < MAX_FLOWS && !flows.contains(&flow);
+                    let customer = flow.of_customer();
+                    let own = flows
+                        .iter()
+                        .filter(|it| it.of_customer() == customer)
+                        .count();
+                    let is_new =
+                        flows.len() < MAX_FLOWS && own < CUSTOMER_FLOWS && !flows.contains(&flow);
                     flows.extend(is_new.then_some(flow));
                     is_new
                 });

@@ -109,7 +109,16 @@ mod tests {
     #[tokio::test]
     async fn another_flow_waits_for_no_backlog_even_for_a_shared_lookup() {
         let (stages, askers, bulk) = (Stages::new(4), Askers::default(), false);
-        let asker = |domain, sender| askers.join(domain, Flow { sender, bulk });
+        let asker = |domain, sender| {
+            askers.join(
+                domain,
+                Flow {
+                    customer: 0,
+                    sender,
+                    bulk,
+                },
+            )
+        };
         let mut backlog = join_all((0..10).map(|_| asker("dead", 1).run(silent(&stages))));
         assert_eq!((&mut backlog).now_or_never(), None);
         let mut shared = Box::pin(asker("shared", 1).run(quick(&stages)));

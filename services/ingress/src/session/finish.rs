@@ -26,6 +26,8 @@ pub(super) struct Finish<'a> {
     pub(super) structure: &'a Structure,
     pub(super) summary: DataSummary,
     pub(super) origin: &'a Origin,
+    /// See `Envelope.customer`.
+    pub(super) customer: &'a str,
     pub(super) trace: &'a Trace,
     /// The fields that checks add above the trace field.
     pub(super) top: &'a [u8],
@@ -116,6 +118,7 @@ impl Finish<'_> {
             assessment: Some(self.assessment.clone()),
             screening: Some(self.screening),
             origin: Some(self.origin.clone()),
+            customer: self.customer.to_owned(),
             flow: self.transaction.ruling.flow.clone(),
             ..Envelope::default()
         }

@@ -198,12 +198,16 @@ impl Session {
             pieces.collect::<Vec<_>>()
         });
         drop((letter.header, letter.pending));
+        let customer = self
+            .customer(&letter.origin, &transaction.reverse_path)
+            .await;
         let finish = Finish {
             session: self,
             transaction,
             structure: &structure,
             summary,
             origin: &letter.origin,
+            customer: &customer,
             trace: &letter.trace,
             top: &edited.top,
             header: &header,

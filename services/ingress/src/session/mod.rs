@@ -7,6 +7,7 @@ mod alignment;
 mod assessment;
 mod auth;
 mod client_trace;
+mod customer;
 mod data;
 mod delegated;
 mod fates;

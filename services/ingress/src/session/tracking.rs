@@ -155,6 +155,7 @@ impl Session {
             queue_id: id.to_string(),
             message_id: finish.message_id(id).unwrap_or_default(),
             size: finish.summary.size,
+            customer: finish.customer.to_owned(),
             release_ms: self.release_ms(),
             reason: "250 2.0.0 queued".to_owned(),
             ..self.event(TrackingKind::Accepted)

@@ -1,4 +1,4 @@
-//! A semaphore that is fair between flows.
+//! A semaphore that is fair between customers, and between their flows.
 //!
 //! [`Shares`] decides whether a flow may hold another permit, and [`Turns`] orders the flows that wait. A free
 //! permit goes to a waiter as soon as its flow may hold it, so a new request never overtakes one.
@@ -98,9 +98,7 @@ impl Permits {
 impl State {
     fn release(&mut self, flow: Flow) {
         self.shares.release(flow);
-        while self.shares.free() > 0
-            && let Some((next, waiter)) = self.waiters.pop_where(|it| self.shares.admits(it))
-        {
+        while let Some((next, waiter)) = self.shares.next_of(&mut self.waiters) {
             match waiter.send(()) {
                 Ok(()) => self.shares.take(next),
                 Err(()) => self.cancelled -= 1,
@@ -144,7 +142,11 @@ mod tests {
     type Waiting<'a> = Pin<Box<dyn Future<Output = Permit> + Send + 'a>>;
 
     fn flow(sender: u64, bulk: bool) -> Flow {
-        Flow { sender, bulk }
+        Flow {
+            customer: 0,
+            sender,
+            bulk,
+        }
     }
 
     fn take_all(permits: &Arc<Permits>, flow: Flow) -> Vec<Permit> {

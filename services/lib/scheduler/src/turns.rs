@@ -1,7 +1,8 @@
 //! The fair order of waiting messages.
 //!
-//! Senders take turns within a class, and each flow is first in, first out. While both classes wait, bulk mail
-//! gets one turn in five. A flow that starts to wait joins at the back, so it gains nothing by leaving.
+//! Within a class, customers take turns, and a customer's turns go to its senders in turn. Each flow is first in,
+//! first out. While both classes wait, bulk mail gets one turn in five. A customer or a flow that starts to wait
+//! joins at the back, so it gains nothing by leaving.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,8 +16,12 @@ const TURNS_PER_BULK: u8 = 4;
 pub struct Turns<T> {
     /// Only flows that have items.
     flows: BTreeMap<Flow, Line<T>>,
-    /// The flows by ticket, for other mail and for bulk mail. The lowest ticket is next.
+    /// Only customers that have items, by [`Flow::of_customer`].
+    customers: BTreeMap<Flow, Customer>,
+    /// The customers by ticket, for other mail and for bulk mail. The lowest ticket is next.
     rounds: [BTreeMap<u64, Flow>; 2],
+    /// The flows by customer and ticket. A map for each customer would mostly be empty space.
+    senders: BTreeMap<(Flow, u64), Flow>,
     last_ticket: u64,
     /// The turns that bulk mail has waited through since its last one.
     yielded: u8,
@@ -29,11 +34,19 @@ struct Line<T> {
     items: VecDeque<T>,
 }
 
+#[derive(Debug)]
+struct Customer {
+    ticket: u64,
+    len: usize,
+}
+
 impl<T> Default for Turns<T> {
     fn default() -> Self {
         Self {
             flows: BTreeMap::new(),
+            customers: BTreeMap::new(),
             rounds: Default::default(),
+            senders: BTreeMap::new(),
             last_ticket: 0,
             yielded: 0,
             len: 0,
@@ -66,8 +79,14 @@ impl<T> Turns<T> {
     }
 
     /// The same, where `is_ready` also sees each flow's first item.
-    pub(crate) fn pop_if(
+    pub(crate) fn pop_if(&mut self, is_ready: impl FnMut(Flow, &T) -> bool) -> Option<(Flow, T)> {
+        self.pop_among(|_| true, is_ready)
+    }
+
+    /// The same, without a look at the flows of the customers that `is_open` refuses.
+    pub(crate) fn pop_among(
         &mut self,
+        mut is_open: impl FnMut(Flow) -> bool,
         mut is_ready: impl FnMut(Flow, &T) -> bool,
     ) -> Option<(Flow, T)> {
         let [other, bulk] = &self.rounds;
@@ -75,7 +94,11 @@ impl<T> Turns<T> {
             true => (other, bulk),
             false => (bulk, other),
         };
-        let mut flows = first.values().chain(second.values()).copied();
+        let customers = first.values().chain(second.values()).copied();
+        let mut flows = customers
+            .filter(|customer| is_open(*customer))
+            .flat_map(|customer| self.senders.range((customer, 0)..=(customer, u64::MAX)))
+            .map(|(_, flow)| *flow);
         let head = |flow: &Flow| self.flows.get(flow)?.items.front();
         let flow = flows.find(|flow| head(flow).is_some_and(|item| is_ready(*flow, item)))?;
         if flow.bulk {
@@ -84,14 +107,25 @@ impl<T> Turns<T> {
             self.yielded = self.yielded.saturating_add(1);
         }
         let item = self.edit(flow, VecDeque::pop_front)?;
-        if let Some(line) = self.flows.get_mut(&flow) {
-            let round = &mut self.rounds[usize::from(flow.bulk)];
-            round.remove(&line.ticket);
-            self.last_ticket += 1;
-            line.ticket = self.last_ticket;
-            round.insert(line.ticket, flow);
-        }
+        self.move_back(flow);
         Some((flow, item))
+    }
+
+    /// Puts a flow behind the others of its customer, and the customer behind the other customers.
+    fn move_back(&mut self, flow: Flow) {
+        self.last_ticket += 1;
+        let (key, ticket) = (flow.of_customer(), self.last_ticket);
+        if let Some(line) = self.flows.get_mut(&flow) {
+            self.senders.remove(&(key, line.ticket));
+            self.senders.insert((key, ticket), flow);
+            line.ticket = ticket;
+        }
+        if let Some(customer) = self.customers.get_mut(&key) {
+            let round = &mut self.rounds[usize::from(flow.bulk)];
+            round.remove(&customer.ticket);
+            round.insert(ticket, key);
+            customer.ticket = ticket;
+        }
     }
 
     /// Keeps the items that `keep` accepts, in their order. Visits every item.
@@ -123,28 +157,39 @@ impl<T> Turns<T> {
         self.flows.get(&flow).map_or(0, |line| line.items.len())
     }
 
+    /// Whether a flow's customer has fewer items than each waiting customer would have of `total`.
+    pub(crate) fn is_below_equal_part(&self, flow: Flow, total: usize) -> bool {
+        let own = self.customers.get(&flow.of_customer());
+        own.is_none_or(|it| it.len < total / self.customers.len())
+    }
+
     /// Changes the items of a flow, updates the indexes, and frees unused memory.
     fn edit<R>(&mut self, flow: Flow, change: impl FnOnce(&mut VecDeque<T>) -> R) -> R {
+        self.last_ticket += 1;
+        let (key, ticket) = (flow.of_customer(), self.last_ticket);
         let round = &mut self.rounds[usize::from(flow.bulk)];
-        let last_ticket = &mut self.last_ticket;
+        let customer = self.customers.entry(key).or_insert_with(|| {
+            round.insert(ticket, key);
+            Customer { ticket, len: 0 }
+        });
         let line = self.flows.entry(flow).or_insert_with(|| {
-            *last_ticket += 1;
-            round.insert(*last_ticket, flow);
-            Line {
-                ticket: *last_ticket,
-                items: VecDeque::with_capacity(1),
-            }
+            self.senders.insert((key, ticket), flow);
+            let items = VecDeque::with_capacity(1);
+            Line { ticket, items }
         });
         let before = line.items.len();
         let result = change(&mut line.items);
         let after = line.items.len();
         self.len = self.len - before + after;
-        if after == 0 {
-            round.remove(&line.ticket);
-            self.flows.remove(&flow);
-            return result;
+        customer.len = customer.len - before + after;
+        if customer.len == 0 {
+            round.remove(&customer.ticket);
+            self.customers.remove(&key);
         }
-        if after < line.items.capacity() / 4 {
+        if after == 0 {
+            self.senders.remove(&(key, line.ticket));
+            self.flows.remove(&flow);
+        } else if after < line.items.capacity() / 4 {
             line.items.shrink_to(2 * after);
         }
         result
@@ -156,7 +201,18 @@ mod tests {
     use super::*;
 
     const fn flow(sender: u64, bulk: bool) -> Flow {
-        Flow { sender, bulk }
+        Flow {
+            customer: 0,
+            sender,
+            bulk,
+        }
+    }
+
+    const fn account(customer: u64, sender: u64) -> Flow {
+        Flow {
+            customer,
+            ..flow(sender, false)
+        }
     }
 
     const ALICE: Flow = flow(1, false);
@@ -179,6 +235,76 @@ mod tests {
     fn senders_alternate_and_bulk_mail_gets_one_turn_in_five() {
         let turns = waiting(&[(NEWS, "WXYZ"), (BOB, "1234567"), (ALICE, "abc")]);
         assert_eq!(drained(turns), "1a2bW3c45X67YZ");
+    }
+
+    #[test]
+    fn customers_alternate_and_so_do_their_accounts() {
+        let turns = waiting(&[
+            (account(1, 1), "ab"),
+            (account(1, 2), "m"),
+            (account(1, 3), "xy"),
+            (account(2, 4), "123"),
+        ]);
+        assert_eq!(drained(turns), "a1m2x3by");
+    }
+
+    /// Whether the counts differ by at most one.
+    fn is_even<'a>(counts: impl Iterator<Item = &'a u32> + Clone) -> bool {
+        counts.clone().max().copied() <= counts.min().map(|least| least + 1)
+    }
+
+    #[test]
+    fn a_customer_gains_no_turn_by_more_accounts_or_more_mail() {
+        for seed in 0..50 {
+            let (mut random, mut turns) = (fastrand::Rng::with_seed(seed), Turns::default());
+            let mut flows = Vec::new();
+            for customer in 1..=random.u64(2..6) {
+                flows.extend((0..random.u64(1..12)).map(|sender| account(customer, sender)));
+            }
+            random.shuffle(&mut flows);
+            let mut customers: BTreeMap<u64, u32> = BTreeMap::new();
+            let mut accounts: BTreeMap<u64, BTreeMap<u64, u32>> = BTreeMap::new();
+            for flow in flows {
+                (0..random.u8(1..20)).for_each(|_| turns.push(flow, ()));
+                customers.insert(flow.customer, 0);
+                accounts
+                    .entry(flow.customer)
+                    .or_default()
+                    .insert(flow.sender, 0);
+            }
+            for _ in 0..300 {
+                let (flow, ()) = turns.pop().expect("each flow sends again");
+                for _ in 0..random.u8(1..3) {
+                    match random.bool() {
+                        true => turns.push(flow, ()),
+                        false => turns.push_front(flow, ()),
+                    }
+                }
+                *customers.entry(flow.customer).or_default() += 1;
+                let own = accounts.entry(flow.customer).or_default();
+                *own.entry(flow.sender).or_default() += 1;
+                assert!(is_even(own.values()), "seed {seed}: {own:?}");
+                assert!(is_even(customers.values()), "seed {seed}: {customers:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_turn_looks_at_one_flow_among_50_000_customers() {
+        let mut turns = Turns::default();
+        (0..1_000).for_each(|sender| turns.push(account(1, sender), ()));
+        (2..=50_000).for_each(|customer| turns.push(account(customer, 1), ()));
+        let mut looks = 0;
+        let mut is_ready = |_: Flow, (): &()| {
+            looks += 1;
+            true
+        };
+        while turns
+            .pop_among(|it| it.customer != 1, &mut is_ready)
+            .is_some()
+        {}
+        assert_eq!((looks, turns.len()), (49_999, 1_000));
+        assert_eq!((turns.customers.len(), turns.senders.len()), (1, 1_000));
     }
 
     #[test]
@@ -213,7 +339,10 @@ mod tests {
         let mut turns = Turns::default();
         let mut model: BTreeMap<Flow, VecDeque<u32>> = BTreeMap::new();
         for item in 0..5_000 {
-            let chosen = flow(random.u64(..4), random.bool());
+            let chosen = Flow {
+                customer: random.u64(..3),
+                ..flow(random.u64(..3), random.bool())
+            };
             match random.u8(..100) {
                 0..45 => {
                     turns.push(chosen, item);
@@ -244,7 +373,17 @@ mod tests {
                 turns.len(),
                 model.values().map(VecDeque::len).sum::<usize>()
             );
-            assert_eq!(turns.rounds[0].len() + turns.rounds[1].len(), model.len());
+            let mut customers: BTreeMap<Flow, usize> = BTreeMap::new();
+            for (flow, items) in &model {
+                *customers.entry(flow.of_customer()).or_default() += items.len();
+            }
+            let counted = turns.customers.iter().map(|(key, it)| (key, &it.len));
+            assert!(counted.eq(&customers));
+            assert_eq!(
+                turns.rounds[0].len() + turns.rounds[1].len(),
+                customers.len()
+            );
+            assert_eq!(turns.senders.len(), model.len());
         }
     }
 

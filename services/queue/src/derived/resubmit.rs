@@ -177,6 +177,10 @@ pub(crate) async fn resubmit(
     envelope.first_queue_id = envelope.first_id(&id.to_string());
     let mut envelope = resolved(envelope, recipients);
     evaluator.annotate(&mut envelope, Stage::Resolved).await?;
+    if let (Some(directory), Some(domain)) = (store.directory(), envelope.account_domain()) {
+        let customer = directory.customer_of(domain).await;
+        envelope.customer = customer;
+    }
     new.queue_id = child_id(parent, "resolved", indexes, &envelope.recipients)?.to_string();
     new.envelope = Some(envelope);
     Ok((results(indexes, &replies, Some(&new.queue_id)), Some(new)))

@@ -232,6 +232,7 @@ impl Routing for RoutingClient {
             domain: domain.to_string(),
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
             next_hop: next_hop.to_owned(),
+            flow_customer: flow.customer,
             flow_sender: flow.sender,
             flow_bulk: flow.bulk,
         };

@@ -43,12 +43,16 @@ fn parsed(letters: &[DueLetter]) -> impl Iterator<Item = Due> {
                 return None;
             }
         };
-        let (sender, bulk, route_key) = (letter.sender, letter.bulk, letter.route_key);
-        let is_described = sender != 0 || route_key != 0;
+        let flow = Flow {
+            customer: letter.customer,
+            sender: letter.sender,
+            bulk: letter.bulk,
+        };
+        let is_described = flow.sender != 0 || letter.route_key != 0;
         Some(Due {
             id,
             due_ms: letter.due_ms,
-            hints: is_described.then_some((Flow { sender, bulk }, route_key)),
+            hints: is_described.then_some((flow, letter.route_key)),
         })
     })
 }

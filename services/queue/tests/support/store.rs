@@ -418,6 +418,7 @@ impl Store for MemoryStore {
                 DueLetter {
                     queue_id: id.to_string(),
                     due_ms: *due_ms,
+                    customer: flow.customer,
                     sender: flow.sender,
                     bulk: flow.bulk,
                     route_key: letter.map_or(0, Letter::route_key),

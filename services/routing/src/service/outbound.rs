@@ -188,6 +188,7 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
     ) -> Result<Response<FindRouteResponse>, Status> {
         let request = request.into_inner();
         let flow = Flow {
+            customer: request.flow_customer,
             sender: request.flow_sender,
             bulk: request.flow_bulk,
         };

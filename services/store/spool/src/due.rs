@@ -52,7 +52,7 @@ pub(crate) fn page(
             && let Some(envelope) = &letter.envelope
         {
             let flow = envelope.flow();
-            (due.sender, due.bulk) = (flow.sender, flow.bulk);
+            (due.customer, due.sender, due.bulk) = (flow.customer, flow.sender, flow.bulk);
             due.route_key = letter.route_key();
             bytes_read += letter.encoded_len();
         }
@@ -89,6 +89,7 @@ mod tests {
         let envelope = Envelope {
             envelope_id: "x".repeat(DESCRIBED_BYTES / 2),
             bulk: true,
+            customer: "acme".into(),
             ..Envelope::default()
         };
         let mut batch = db.batch();
@@ -117,6 +118,7 @@ mod tests {
         let known = (envelope.flow().sender, true);
         let first = page(&db, space, &request).unwrap();
         assert_eq!(hints(&first), [known, (0, false), known]);
+        assert_eq!(first.letters[0].customer, envelope.flow().customer);
         request.cursor = first.next_cursor;
         let last = page(&db, space, &request).unwrap();
         assert_eq!(hints(&last), [known]);

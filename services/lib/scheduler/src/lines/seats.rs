@@ -41,10 +41,7 @@ impl Seats {
 
     /// Removes the next request whose flow may take a seat.
     pub(super) fn next_request(&mut self) -> Option<(Flow, Key)> {
-        if self.shares.free() == 0 {
-            return None;
-        }
-        let request = self.turns.pop_where(|flow| self.shares.admits(flow))?;
+        let request = self.shares.next_of(&mut self.turns)?;
         self.waiting.remove(&request);
         Some(request)
     }

@@ -5,10 +5,12 @@ use super::*;
 
 const SHARD: ShardId = ShardId::new(1);
 const NEWS: Flow = Flow {
+    customer: 0,
     sender: 1,
     bulk: true,
 };
 const RESETS: Flow = Flow {
+    customer: 0,
     sender: 2,
     bulk: false,
 };

@@ -61,7 +61,11 @@ type Shared = RefCell<World>;
 fn flow(id: QueueId) -> Flow {
     let sender = id.unix_millis() % 3;
     let bulk = sender == 0;
-    Flow { sender, bulk }
+    Flow {
+        customer: 0,
+        sender,
+        bulk,
+    }
 }
 
 /// A message's time in the index.
@@ -351,6 +355,7 @@ fn world(
 
 fn free_seats(lines: &Arc<Lines>) -> usize {
     let flows = (0..).map(|sender| Flow {
+        customer: 0,
         sender,
         bulk: false,
     });

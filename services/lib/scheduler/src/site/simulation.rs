@@ -15,7 +15,11 @@ const BOB: Flow = flow(2, true);
 const CAROL: Flow = flow(3, true);
 
 const fn flow(sender: u64, bulk: bool) -> Flow {
-    Flow { sender, bulk }
+    Flow {
+        customer: 0,
+        sender,
+        bulk,
+    }
 }
 
 /// The defaults of the queue.

@@ -140,7 +140,10 @@ impl<W> Source<W> {
             waiter,
         };
         let own = self.waiting.len_of(flow);
-        let is_full = self.waiting.len() >= room.saturating_mul(LONG_FLOWS);
+        let capacity = room.saturating_mul(LONG_FLOWS);
+        // One customer's accounts may have filled the room.
+        let is_full =
+            self.waiting.len() >= capacity && !self.waiting.is_below_equal_part(flow, capacity);
         match due {
             Some(due) => self.repeats.push((due, waiting)),
             None if own >= room.max(1) || (is_full && own >= FEW) => {

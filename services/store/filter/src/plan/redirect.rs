@@ -197,6 +197,8 @@ impl Planner<'_, '_> {
             local_members_only: false,
             script: Some(script),
             child_of: String::new(),
+            // The queue records the customer of the account when it resolves the targets.
+            customer: String::new(),
             first_queue_id: old.first_id(&self.delivery.id.to_string()),
             ..old.clone()
         };

@@ -1,8 +1,39 @@
 //! Cached answers about organisations.
 
+use std::time::Duration;
+
+use postino_proto::store::v1::directory_question::About;
+use tokio::time::timeout;
+
 use crate::{CallError, StoreClient};
 
+/// How long a message waits for the customer of a domain that is not cached.
+const CUSTOMER_READ: Duration = Duration::from_millis(500);
+
 impl StoreClient {
+    /// The organisation of a folded domain, or else the hosted domain that it is or is an alias of. Empty if the domain
+    /// is not hosted, or the directory does not answer. The answer is cached until this process learns of a change.
+    #[postino_boxed::boxed]
+    pub async fn customer_of(&self, domain: &str) -> String {
+        // The queue may not look addresses up, but it may read a domain's rules, which name its organisation.
+        let question = About::RulesOf(domain.to_owned());
+        let answer = match self.0.directory.known.last_unchanged(&question) {
+            Some(answer) => Some(answer),
+            None => {
+                let read = timeout(CUSTOMER_READ, self.ask(question)).await;
+                read.ok().and_then(Result::ok)
+            }
+        };
+        let Some(rules) = answer.and_then(|it| it.rules) else {
+            return String::new();
+        };
+        let scope = rules.scope();
+        match scope.organisation.is_empty() {
+            true => scope.domain.clone(),
+            false => scope.organisation.clone(),
+        }
+    }
+
     /// The organisation of a domain, or of an address's domain, as of at most 1 s ago. Empty if it has none.
     #[postino_boxed::boxed]
     pub async fn organisation_of(&self, name: &str) -> Result<String, CallError> {

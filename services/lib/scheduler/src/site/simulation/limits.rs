@@ -157,6 +157,33 @@ fn who_finds_no_room_comes_back_as_places_become_free() {
 }
 
 #[test]
+fn the_accounts_of_one_customer_leave_half_of_the_waiting_room_to_another() {
+    let mut run = Run::new(Limit::Nothing, 100, 1);
+    let mut admitted = |customer: u64, sender: u64| {
+        let flow = Flow {
+            customer,
+            sender,
+            bulk: false,
+        };
+        let mut count = 0;
+        for _ in 0..20 {
+            let message = Message {
+                flow,
+                ..Message::default()
+            };
+            count += u32::from(
+                run.site
+                    .enter(message.mail(), message, 10, run.zero)
+                    .is_ok(),
+            );
+        }
+        count
+    };
+    assert_eq!([1, 2, 3].map(|sender| admitted(1, sender)), [10, 10, 2]);
+    assert_eq!(admitted(2, 4), 10);
+}
+
+#[test]
 fn a_rate_at_the_final_dot_is_learnt_from_few_refusals() {
     for seed in 0..6 {
         let mut run = Run::new(Limit::Bucket(5), 300, seed);
