@@ -4,7 +4,8 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use postino_client::{AdminClient, CallError, NAMED_LETTERS};
 use postino_proto::admin::v1::{
-    ControlMessagesRequest, ControlMessagesResponse, QueueFilter, SuspensionRequest,
+    ControlMessagesRequest, ControlMessagesResponse, ListOrganisationsRequest, QueueFilter,
+    SuspensionRequest,
 };
 use postino_types::shell;
 use serde::Serialize;
@@ -58,8 +59,8 @@ impl Selection {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub struct Scope {
-    /// The envelope sender or authenticated user; '<>' for bounces.
-    #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
+    /// The envelope sender or authenticated user, or a domain or an organisation; '<>' for bounces.
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     sender: Option<String>,
     /// The recipient domain.
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
@@ -206,7 +207,27 @@ pub(super) async fn suspend(
         "suspended; matching mail for other servers waits for: postino queue resume{flags}"
     );
     output::done(json, &sentence, &result);
+    if let Some(sender) = &scope.sender {
+        warn_of_unknown_organisation(admin, sender).await;
+    }
     Ok(())
+}
+
+/// A mistyped name, or an address without its domain, would suspend nothing.
+async fn warn_of_unknown_organisation(admin: &AdminClient, sender: &str) {
+    if sender.contains(['@', '.', '<']) {
+        return;
+    }
+    if let Ok(listed) = admin.list_organisations(ListOrganisationsRequest {}).await
+        && !listed
+            .organisations
+            .iter()
+            .any(|it| it.name.eq_ignore_ascii_case(sender))
+    {
+        output::aside(&format_args!(
+            "no organisation is named {sender}; see postino organisation list"
+        ));
+    }
 }
 
 pub(super) async fn resume(

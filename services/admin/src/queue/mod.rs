@@ -39,7 +39,8 @@ const NAMED: usize = 3;
 pub enum Action {
     /// List the queued messages.
     List(Conditions),
-    /// Count the waiting recipients by domain and by age in minutes, and list the suspensions.
+    /// Count the waiting recipients by domain, by age in minutes and by sending customer, and list
+    /// the suspensions.
     Stats(Conditions),
     /// Show each site's limits, the replies from which the queue has learnt them, and how many messages
     /// wait.
@@ -104,8 +105,9 @@ pub enum Action {
 /// Selects messages by sender and recipient.
 #[derive(Debug, Args)]
 pub struct LetterFilter {
-    /// Only messages from this envelope sender or authenticated user; '<>' for bounces.
-    #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
+    /// Only messages from this envelope sender or authenticated user, or from this domain or
+    /// organisation; '<>' for bounces.
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     sender: Option<String>,
     /// Only waiting recipients at this domain.
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]

@@ -10,7 +10,7 @@ use postino_client::{AdminClient, CallError};
 use postino_config::Duration;
 use postino_proto::QUEUE_AGE_MINUTES;
 use postino_proto::admin::v1::{
-    DestinationCount, QueueFilter, SurveyQueueRequest, SurveyQueueResponse,
+    CustomerCount, DestinationCount, QueueFilter, SurveyQueueRequest, SurveyQueueResponse,
 };
 use postino_proto::store::v1::Suspension;
 use serde::Serialize;
@@ -18,11 +18,15 @@ use serde_json::{Value, json};
 
 use crate::{AdminError, output};
 
+/// The customers that the table of `queue stats` names. JSON has all.
+const BUSIEST: usize = 10;
+
 /// Selects the waiting recipients that match every condition.
 #[derive(Debug, Args)]
 pub struct Conditions {
-    /// Only messages from this envelope sender or authenticated user; '<>' for bounces.
-    #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
+    /// Only messages from this envelope sender or authenticated user, or from this domain or
+    /// organisation; '<>' for bounces.
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     sender: Option<String>,
     /// Only recipients at this domain.
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
@@ -124,6 +128,28 @@ impl Destination {
     }
 }
 
+/// The waiting messages and recipients of each sending customer.
+#[derive(Default)]
+struct Customers(BTreeMap<String, (u64, u64)>);
+
+impl Customers {
+    fn add(&mut self, count: CustomerCount) {
+        let (messages, recipients) = self.0.entry(count.customer).or_default();
+        *messages += count.messages;
+        *recipients += count.recipients;
+    }
+
+    /// One row for each, those with the most recipients first.
+    fn ranked(self) -> Vec<Value> {
+        let mut all = Vec::from_iter(self.0);
+        all.sort_by_key(|(_, (_, recipients))| std::cmp::Reverse(*recipients));
+        let rows = all.into_iter().map(|(customer, (messages, recipients))| {
+            json!({ "customer": customer, "messages": messages, "recipients": recipients })
+        });
+        rows.collect()
+    }
+}
+
 /// Runs `postino queue stats`.
 pub(super) async fn stats(
     admin: &AdminClient,
@@ -133,11 +159,15 @@ pub(super) async fn stats(
     let mut survey = Survey::start(admin, conditions.filter(), true).await?;
     let mut total = Destination::default();
     let mut domains: BTreeMap<String, Destination> = BTreeMap::new();
+    let mut customers = Customers::default();
     let mut suspensions = BTreeMap::new();
     while let Some(part) = survey.next().await? {
         for count in part.destinations {
             total.add(&count);
             domains.entry(count.domain.clone()).or_default().add(&count);
+        }
+        for count in part.customers {
+            customers.add(count);
         }
         for one in part.suspensions {
             let key = (one.domain.clone(), one.sender.clone(), one.resuming);
@@ -148,11 +178,13 @@ pub(super) async fn stats(
     let mut destinations: Vec<Destination> = domains.into_iter().map(named).collect();
     destinations.sort_by_key(|one| std::cmp::Reverse(one.total));
     let suspensions: Vec<Value> = suspensions.into_values().collect();
+    let mut customers = customers.ranked();
     if json {
         let result = json!({
             "total": total.total,
             "age_minutes": QUEUE_AGE_MINUTES,
             "destinations": destinations,
+            "customers": customers,
             "suspensions": suspensions,
             "missing_shards": survey.failed.keys().collect::<Vec<_>>(),
         });
@@ -160,6 +192,11 @@ pub(super) async fn stats(
     } else {
         destinations.insert(0, named(("TOTAL".to_owned(), total)));
         print_table(&destinations);
+        customers.truncate(BUSIEST);
+        if !customers.is_empty() {
+            output::line(&"");
+            output::rows(false, &["customer", "messages", "recipients"], &customers);
+        }
         if !suspensions.is_empty() {
             output::line(&"");
             output::rows(

@@ -216,6 +216,8 @@ pub const CHANGE_GROUPS: u32 = 14;
 pub const SEEN_RUNS: u32 = 14;
 /// The level at which a tombstone can have several runs of UIDs.
 pub const PACKED_TOMBSTONES: u32 = 14;
+/// The level at which a suspension can name a sending domain or organisation, and rankings can count them.
+pub const CUSTOMERS: u32 = 14;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -529,7 +531,11 @@ fn own_level(kind: &Kind) -> u32 {
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::EndSchedule(_) => SCHEDULES,
         Kind::WriteBlob(it) => highest(DOCUMENTS, &[(it.discard != 0, ABORTED_UPLOADS)]),
-        Kind::SetSuspension(_) => QUEUE_CONTROL,
+        Kind::SetSuspension(it) => {
+            // An older leader would ignore the rule, and the mail would leave.
+            let is_name = !matches!(it.sender.as_str(), "" | "<>") && !it.sender.contains('@');
+            highest(QUEUE_CONTROL, &[(is_name, CUSTOMERS)])
+        }
         Kind::RemoveGroup(_) | Kind::RestoreGroup(_) => SOURCE_GROUPS,
         Kind::RenameGroup(_) => GROUP_RENAMES,
         Kind::ForgetSamples(_) => SPAM,
@@ -787,6 +793,18 @@ mod tests {
                 (11, 12)
             );
         }
+    }
+
+    #[test]
+    fn only_the_suspension_of_a_domain_or_an_organisation_needs_level_14() {
+        let level = |sender: &str| {
+            needed(&Kind::SetSuspension(proto::SetSuspensionCommand {
+                sender: sender.into(),
+                ..Default::default()
+            }))
+        };
+        let senders = ["", "<>", "a@a.test", "a.test", "acme"];
+        assert_eq!(senders.map(level), [8, 8, 8, 14, 14]);
     }
 
     #[test]

@@ -7,6 +7,8 @@ use super::convert;
 
 /// The most characters of a display name, as in Active Directory.
 const NAME_LIMIT: usize = 256;
+/// The most characters of an organisation's name.
+const ORGANISATION_LIMIT: usize = 63;
 
 /// A display name without the space around it. It may be empty.
 pub fn display_name(text: &str) -> Result<String, Status> {
@@ -27,6 +29,19 @@ pub fn domain(text: &str) -> Result<String, Status> {
         )),
         false => Ok(domain.as_str().to_owned()),
     }
+}
+
+/// An organisation's name in its stored form.
+pub fn organisation(text: &str) -> Result<String, Status> {
+    let is_allowed = |it: char| it.is_ascii_alphanumeric() || ".-_".contains(it);
+    let starts_well = text.starts_with(|it: char| it.is_ascii_alphanumeric());
+    if !starts_well || text.len() > ORGANISATION_LIMIT || !text.chars().all(is_allowed) {
+        return Err(Status::invalid_argument(format!(
+            "an organisation's name has 1 to {ORGANISATION_LIMIT} letters, digits, dots, hyphens and \
+             underscores, and starts with a letter or a digit"
+        )));
+    }
+    Ok(text.to_ascii_lowercase())
 }
 
 /// An address, folded into domain and local part.

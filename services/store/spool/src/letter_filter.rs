@@ -3,14 +3,64 @@
 use postino_proto::admin::v1::QueueFilter;
 use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::Letter;
-use postino_store_request::convert;
+use postino_store_request::{convert, names};
 use postino_types::{Domain, EmailAddress, ReversePath};
 use tonic::Status;
+
+/// The value of `--sender`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Sender {
+    /// An address, or the null sender.
+    Path(ReversePath),
+    /// A folded domain, or an organisation's name. The two can have the same spelling.
+    Name(String),
+}
+
+impl Sender {
+    fn parse(text: &str) -> Result<Self, Status> {
+        if text == "<>" {
+            return Ok(Self::Path(ReversePath::Null));
+        }
+        if text.contains('@') {
+            return Ok(Self::Path(ReversePath::Address(convert::parsed(text)?)));
+        }
+        let domain = text.parse::<Domain>().map(|it| it.to_string());
+        let name = domain.or_else(|_| names::organisation(text));
+        name.map(Self::Name).map_err(|_| {
+            let why = "a sender is an address, a domain, an organisation or <>";
+            Status::invalid_argument(format!("{text:?}: {why}"))
+        })
+    }
+
+    fn canonical(&self) -> String {
+        match self {
+            Self::Path(ReversePath::Null) => "<>".to_owned(),
+            Self::Path(path) => path.to_string().to_ascii_lowercase(),
+            Self::Name(name) => name.clone(),
+        }
+    }
+
+    /// The login counts too, since an account can send from any address that leads to it.
+    fn has_sent(&self, envelope: &Envelope) -> bool {
+        let path = envelope.parsed_reverse_path().ok();
+        let origin = envelope.origin.as_ref();
+        let user = origin.and_then(|it| it.authenticated_address.parse::<EmailAddress>().ok());
+        let mut paths = path.into_iter().chain(user.map(ReversePath::Address));
+        match self {
+            Self::Path(wanted) => paths.any(|path| path == *wanted),
+            Self::Name(name) => {
+                let name = Some(name.as_str());
+                [envelope.customer(), envelope.account_domain()].contains(&name)
+                    || paths.any(|path| path.address().map(|it| it.domain().as_str()) == name)
+            }
+        }
+    }
+}
 
 /// Letters, by who sent them and by who still waits for them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LetterFilter {
-    sender: Option<ReversePath>,
+    sender: Option<Sender>,
     domain: Option<Domain>,
     /// Unix milliseconds.
     accepted_by_ms: Option<u64>,
@@ -23,8 +73,7 @@ impl LetterFilter {
     pub fn new(sender: &str, domain: &str) -> Result<Self, Status> {
         let sender = match sender {
             "" => None,
-            "<>" => Some(ReversePath::Null),
-            text => Some(ReversePath::Address(convert::parsed(text)?)),
+            text => Some(Sender::parse(text)?),
         };
         let domain = match domain {
             "" => None,
@@ -50,10 +99,7 @@ impl LetterFilter {
 
     /// Sender and domain in one spelling, as a suspension stores them.
     pub fn canonical(&self) -> (String, String) {
-        let sender = self.sender.as_ref().map(|path| match path.address() {
-            Some(address) => address.to_string().to_ascii_lowercase(),
-            None => "<>".to_owned(),
-        });
+        let sender = self.sender.as_ref().map(Sender::canonical);
         let domain = self.domain.as_ref().map(Domain::to_string);
         (sender.unwrap_or_default(), domain.unwrap_or_default())
     }
@@ -89,17 +135,8 @@ impl LetterFilter {
         waiting.filter(|one| self.is_to(envelope, *one)).collect()
     }
 
-    /// The address that logged in counts, too: whoever has a user's password can send from any address that
-    /// leads to him.
     fn is_from(&self, envelope: &Envelope) -> bool {
-        let Some(sender) = &self.sender else {
-            return true;
-        };
-        let path = envelope.parsed_reverse_path();
-        let origin = envelope.origin.as_ref();
-        let user = origin.map(|origin| origin.authenticated_address.parse::<EmailAddress>());
-        path.is_ok_and(|path| path == *sender)
-            || matches!(&user, Some(Ok(user)) if sender.address() == Some(user))
+        self.sender.as_ref().is_none_or(|it| it.has_sent(envelope))
     }
 
     fn has_reply(&self, reply: &str) -> bool {
@@ -201,8 +238,36 @@ mod tests {
             assert_eq!(filter.recipients(&bounce), of_bounce, "{sender} {domain}");
             assert_eq!(filter.passes(&spam), !of_spam.is_empty());
         }
-        for (sender, domain) in [("alice", ""), ("", "b test"), ("", "x@b.test")] {
+        for (sender, domain) in [
+            ("a b", ""),
+            ("alice@", ""),
+            ("", "b test"),
+            ("", "x@b.test"),
+        ] {
             assert!(LetterFilter::new(sender, domain).is_err());
+        }
+    }
+
+    #[test]
+    fn a_sender_may_be_a_domain_or_an_organisation() {
+        let to = [("x@far.test", RecipientStatus::Pending)];
+        let mut submitted = letter("news@Brand.test", "ann@shop.test", &to);
+        submitted.envelope.as_mut().unwrap().customer = "acme-".into();
+        let mut redirected = letter("x@far.test", "", &to);
+        let envelope = redirected.envelope.as_mut().unwrap();
+        envelope.script.get_or_insert_default().address = "bob@shop.test".into();
+        for (sender, stored, expected) in [
+            ("Shop.test.", "shop.test", [true, true]),
+            ("brand.test", "brand.test", [true, false]),
+            ("ACME-", "acme-", [true, false]),
+            ("far.test", "far.test", [false, true]),
+            ("test", "test", [false, false]),
+            ("bücher.test", "xn--bcher-kva.test", [false, false]),
+        ] {
+            let filter = LetterFilter::new(sender, "").unwrap();
+            assert_eq!(filter.canonical().0, stored);
+            let passed = [&submitted, &redirected].map(|it| filter.passes(it));
+            assert_eq!(passed, expected, "{sender}");
         }
     }
 }

@@ -45,7 +45,7 @@ struct Destination {
 pub(crate) struct QueueQuery {
     /// The recipient's domain.
     domain: String,
-    /// The envelope sender or the authenticated user; `<>` is the null sender.
+    /// The envelope sender or the authenticated user, or a domain or an organisation; `<>` is the null sender.
     sender: String,
     /// A text in the last reply.
     reply: String,

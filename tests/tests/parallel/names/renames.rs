@@ -142,6 +142,7 @@ async fn rename_domain(cluster: &Cluster) -> Result<()> {
             "retention set example.org junk 30d",
             "sieve put --domain example.org --before ~/domain.sieve",
             "queue suspend --sender u1@example.org",
+            "queue suspend --sender example.org --domain far.test",
             "domain add other.test",
             "alias add far@other.test anna@example.org",
             "domain alias add other.test example.org",
@@ -202,5 +203,6 @@ async fn rename_domain(cluster: &Cluster) -> Result<()> {
     );
     // This fails for a sender that is not suspended.
     result(cluster, "queue resume --sender u1@new.test").await?;
+    result(cluster, "queue resume --sender new.test --domain far.test").await?;
     Ok(())
 }

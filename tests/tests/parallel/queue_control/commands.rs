@@ -205,6 +205,35 @@ async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
     assert_eq!(queue(&postino, "stats").await?["suspensions"], json!([]));
     let audit = postino.done(&["audit", "list", "--json"]).await?;
     assert!(audit.contains("SuspendDelivery") && audit.contains("ResumeDelivery"));
+    suspend_a_customer(&postino, &hop).await
+}
+
+/// An organisation and its domain select the mail of all their accounts.
+async fn suspend_a_customer(postino: &Postino, hop: &NextHop) -> Result<()> {
+    postino
+        .done(&["organisation", "add", "acme", "example.org"])
+        .await?;
+    queue(postino, "suspend --sender Acme").await?;
+    let before = hop.accepted();
+    for from in [ALICE, BOB] {
+        let id = submit_as(postino, from, &["x@a.test", "y@a.test"]).await?;
+        assert_eq!(
+            tried(postino, &id, "x@a.test", 0).await?["status"],
+            "suspended"
+        );
+    }
+    let acme = json!([{ "customer": "acme", "messages": 2, "recipients": 4 }]);
+    for (sender, expected) in [
+        ("acme", &acme),
+        ("example.org", &acme),
+        ("a.test", &json!([])),
+    ] {
+        let stats = queue(postino, &format!("stats --sender {sender}")).await?;
+        assert_eq!(&stats["customers"], expected, "{sender}");
+    }
+    assert_eq!(queue(postino, "resume --sender acme").await?["messages"], 2);
+    postino.until_queue_is_empty(seconds(30)).await?;
+    assert_eq!(hop.accepted(), before + 2);
     Ok(())
 }
 

@@ -185,7 +185,10 @@ impl Names for PeopleAdmin {
             limit: 0,
         });
         let suffix = format!("@{from}");
-        let renamed = |sender: &str| Some(format!("{}@{to}", sender.strip_suffix(&suffix)?));
+        let renamed = |sender: &str| match sender.strip_suffix(&suffix) {
+            Some(local) => Some(format!("{local}@{to}")),
+            None => (sender == from.as_str()).then(|| to.clone()),
+        };
         self.propose_rename(&group, begin, &renamed).await?;
         self.continue_rename(&group, from, to).await
     }

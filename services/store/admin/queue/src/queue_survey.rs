@@ -6,7 +6,9 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use postino_clock::now_ms;
 use postino_proto::QUEUE_AGE_MINUTES;
-use postino_proto::admin::v1::{DestinationCount, SurveyQueueRequest, SurveyQueueResponse};
+use postino_proto::admin::v1::{
+    CustomerCount, DestinationCount, SurveyQueueRequest, SurveyQueueResponse,
+};
 use postino_proto::store::v1::Letter;
 use postino_store_admin_base::admin_queue::{self, QueueAdmin};
 use postino_store_admin_base::suspensions;
@@ -85,7 +87,10 @@ impl Survey {
             let page = retried(|| admin_queue::page(context, group, after.clone())).await?;
             let last = page.letters.last().map(|last| last.queue_id.clone());
             match self.count {
-                true => next.destinations = count(&page.letters, &self.filter, self.now_ms),
+                true => {
+                    next.destinations = count(&page.letters, &self.filter, self.now_ms);
+                    next.customers = count_customers(&page.letters, &self.filter);
+                }
                 false => next.letters = admin_queue::listed(page.letters, &self.filter).letters,
             }
             pages.send(next).await?;
@@ -163,6 +168,24 @@ pub fn count(letters: &[Letter], filter: &LetterFilter, now_ms: u64) -> Vec<Dest
     let named = counts.into_iter();
     let named = named.map(|(domain, count)| DestinationCount { domain, ..count });
     named.collect()
+}
+
+/// The selected messages and recipients by sending customer.
+fn count_customers(letters: &[Letter], filter: &LetterFilter) -> Vec<CustomerCount> {
+    let mut counts: BTreeMap<&str, CustomerCount> = BTreeMap::new();
+    for letter in letters {
+        let recipients = filter.recipients(letter).len() as u64;
+        let customer = letter.envelope.as_ref().and_then(|it| it.customer());
+        if let Some(customer) = customer.filter(|_| recipients > 0) {
+            let count = counts.entry(customer).or_insert_with(|| CustomerCount {
+                customer: customer.to_owned(),
+                ..CustomerCount::default()
+            });
+            count.messages += 1;
+            count.recipients += recipients;
+        }
+    }
+    counts.into_values().collect()
 }
 
 #[cfg(test)]

@@ -25,22 +25,8 @@ use tonic::{Request, Response, Status};
 
 use crate::SharingAdmin;
 
-const MAX_NAME: usize = 63;
 /// The most domains of one call.
 const MAX_DOMAINS: usize = 1000;
-
-/// An organisation's name in its stored form.
-fn folded_name(text: &str) -> Result<String, Status> {
-    let is_allowed = |it: char| it.is_ascii_alphanumeric() || ".-_".contains(it);
-    let starts_well = text.starts_with(|it: char| it.is_ascii_alphanumeric());
-    if !starts_well || text.len() > MAX_NAME || !text.chars().all(is_allowed) {
-        return Err(Status::invalid_argument(format!(
-            "an organisation's name has 1 to {MAX_NAME} letters, digits, dots, hyphens and \
-             underscores, and starts with a letter or a digit"
-        )));
-    }
-    Ok(text.to_ascii_lowercase())
-}
 
 fn command(name: &str, domains: &[String]) -> Result<SetOrganisationCommand, Status> {
     if domains.len() > MAX_DOMAINS {
@@ -49,7 +35,7 @@ fn command(name: &str, domains: &[String]) -> Result<SetOrganisationCommand, Sta
     }
     let domains = domains.iter().map(|text| names::domain(text));
     Ok(SetOrganisationCommand {
-        name: folded_name(name)?,
+        name: names::organisation(name)?,
         domains: domains.collect::<Result<_, _>>()?,
         leave: false,
     })
@@ -151,7 +137,7 @@ impl Organisations for SharingAdmin {
         let (group, request) = control_or_forward!(self, request, organisations_at.list_crossings);
         let only = match request.organisation.as_str() {
             "" => None,
-            name => Some(folded_name(name)?),
+            name => Some(names::organisation(name)?),
         };
         let page = self.shards.read(&group, move |rows, space| {
             if let Some(name) = &only {

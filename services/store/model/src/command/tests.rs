@@ -193,6 +193,14 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01ba09080a01731201641802",
         ),
         (
+            Kind::SetSuspension(proto::SetSuspensionCommand {
+                sender: "a.b".into(),
+                domain: String::new(),
+                step: proto::SuspensionStep::Suspend.into(),
+            }),
+            "01ba09070a03612e621801",
+        ),
+        (
             Kind::AcquireLease(proto::AcquireLeaseCommand {
                 holder: "q".into(),
                 ttl_ms: 2,

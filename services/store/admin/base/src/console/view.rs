@@ -251,6 +251,7 @@ impl View {
             event.client.clear();
             event.helo.clear();
         }
+        event.customer.clear();
         // Global rules have no domain, so they are hidden too.
         event.rules.retain(|rule| self.owns_domain(&rule.domain));
         // The trace has all recipients.
@@ -268,6 +269,14 @@ impl View {
             if sender == Side::Other {
                 // A filter must not find the message by its user.
                 envelope.origin = None;
+            }
+            // Nor by another customer that has sent or redirected it.
+            let script = envelope.script.as_ref();
+            if !script.map_or(sender == Side::Own, |it| view.owns(&it.address)) {
+                envelope.customer.clear();
+                if let Some(script) = &mut envelope.script {
+                    script.address.clear();
+                }
             }
             letter.recipients.retain(|state| {
                 let to = envelope.recipient(state.recipient);
@@ -421,6 +430,32 @@ mod tests {
             });
             assert_eq!(queued.letter.recipients.is_empty(), !is_shown, "{case}");
             assert_eq!(queued.is_shared, !is_shown, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_queued_message_does_not_name_another_customer() {
+        for (sender, redirected_by, expected) in [
+            ("a@own.test", "", Some("acme")),
+            ("x@far.test", "a@own.test", Some("acme")),
+            ("b@other.test", "", None),
+            ("x@far.test", "b@other.test", None),
+            ("a@own.test", "b@other.test", None),
+        ] {
+            let mut envelope = Envelope {
+                reverse_path: sender.into(),
+                customer: "acme".into(),
+                ..Envelope::default()
+            };
+            if !redirected_by.is_empty() {
+                envelope.script.get_or_insert_default().address = redirected_by.into();
+            }
+            let queued = view().queued(Letter {
+                envelope: Some(envelope),
+                ..Letter::default()
+            });
+            let envelope = queued.letter.envelope.unwrap();
+            assert_eq!(envelope.customer(), expected, "{sender} {redirected_by}");
         }
     }
 
