@@ -16,6 +16,10 @@ pub(super) enum Source {
     Sender,
     /// The client's IP address.
     Client,
+    /// The domain of the account or the application. Mail from outside is not counted.
+    Domain,
+    /// The same, with the domains of an organisation added up.
+    Customer,
 }
 
 pub(super) async fn show(
@@ -28,6 +32,8 @@ pub(super) async fn show(
         Source::User => (SourceKind::User, "user"),
         Source::Sender => (SourceKind::Sender, "sender"),
         Source::Client => (SourceKind::Client, "client"),
+        Source::Domain => (SourceKind::Domain, "domain"),
+        Source::Customer => (SourceKind::Customer, "customer"),
     };
     let request = CountSourcesRequest {
         search: Some(search),

@@ -89,6 +89,8 @@ pub(super) async fn find_by_any_address(postino: &Postino) -> Result<()> {
             "client --to remote.test",
             json!([count("client", "127.0.0.1", 2, 4)]),
         ),
+        ("domain", json!([count("domain", "example.org", 2, 4)])),
+        ("customer", json!([count("customer", "example.org", 2, 4)])),
         ("user --until 1d", json!([])),
     ] {
         let top = json(postino, &format!("trace --top {options}")).await?;

@@ -24,6 +24,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_spool::lead_or_forward;
 use postino_store_spool::tracking::gather::{SEARCH_TIMEOUT, gather};
 use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
+use postino_store_state::levels::CUSTOMERS;
 use postino_types::{EmailAddress, ShardId};
 use prost::Message as _;
 use tokio::time::timeout;
@@ -61,6 +62,13 @@ impl TrackingAdmin {
     ) -> Result<SourceCounts, Status> {
         if count.kind() == SourceKind::Unspecified {
             return Err(Status::invalid_argument("the kind of source is missing"));
+        }
+        // An older store would answer that it has no such mail.
+        let is_new = matches!(count.kind(), SourceKind::Domain | SourceKind::Customer);
+        if is_new && self.shards.level(ShardId::CONTROL) < CUSTOMERS {
+            return Err(Status::failed_precondition(format!(
+                "a ranking by domain or customer needs feature level {CUSTOMERS} (postino cluster status)"
+            )));
         }
         let shards = self.history.parts()?;
         let limit = sources::share(shards.len());

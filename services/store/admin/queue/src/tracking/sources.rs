@@ -1,9 +1,10 @@
-//! Counts of accepted messages by user, sender or client, in bounded memory.
+//! Counts of accepted messages by their source, in bounded memory.
 
 use std::collections::HashMap;
 
 use postino_proto::admin::v1::{CountSourcesRequest, SourceCount, SourceCounts, SourceKind};
 use postino_proto::store::v1::TrackingEvent;
+use postino_store_admin_base::console::view::domain_of;
 use postino_store_db::{DbError, Space};
 use postino_store_spool::tracking::segments::Segments;
 use postino_store_spool::tracking::{events_of, terms};
@@ -81,11 +82,16 @@ impl Counter {
         if !event.is_acceptance() || !event.first_queue_id.is_empty() {
             return;
         }
+        let is_application = event.user.is_empty() && !event.customer.is_empty();
         let source = match (self.kind, event.sender.as_deref()) {
             (SourceKind::User, _) => event.user.as_str(),
             (SourceKind::Client, _) => event.client.as_str(),
             (SourceKind::Sender, Some("")) => "<>",
             (SourceKind::Sender, Some(sender)) => sender,
+            (SourceKind::Customer, _) if !event.customer.is_empty() => event.customer.as_str(),
+            (SourceKind::Domain, Some(sender)) if is_application => domain_of(sender),
+            // An event of 0.6.0 has no customer.
+            (SourceKind::Domain | SourceKind::Customer, _) => domain_of(&event.user),
             _ => "",
         };
         if source.is_empty() {
@@ -199,6 +205,34 @@ mod tests {
         let counts = Vec::from_iter(counts.map(|it| (&*it.source, it.messages, it.recipients)));
         assert_eq!(counts, [("a@a.test", 4, 6), ("<>", 2, 2)]);
         assert_eq!(all.uncertainty, 0);
+    }
+
+    #[test]
+    fn domains_and_customers_are_not_charged_with_forged_mail() {
+        let events = [
+            ("news@brand.test", "ann@shop.test", "acme"),
+            ("", "bob@shop.test", "acme"),
+            ("app@labs.test", "", "acme"),
+            ("eve@old.test", "eve@old.test", ""),
+            ("forged@shop.test", "", ""),
+        ];
+        let top = |kind| {
+            let mut counter = Counter::new(kind, 10);
+            for (id, (sender, user, customer)) in events.into_iter().enumerate() {
+                counter.add(TrackingEvent {
+                    user: user.to_owned(),
+                    customer: customer.to_owned(),
+                    ..accepted(id, sender)
+                });
+            }
+            let sources = counter.finish().sources.into_iter();
+            Vec::from_iter(sources.map(|it| format!("{} {}", it.source, it.messages)))
+        };
+        assert_eq!(
+            top(SourceKind::Domain),
+            ["shop.test 2", "labs.test 1", "old.test 1"]
+        );
+        assert_eq!(top(SourceKind::Customer), ["acme 3", "old.test 1"]);
     }
 
     #[test]
