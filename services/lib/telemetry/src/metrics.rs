@@ -3,13 +3,14 @@
 //! Names follow Prometheus' conventions: `postino_<role>_<thing>_<unit>`, or `postino_<thing>_<unit>`
 //! for what all roles share; base units (seconds, bytes); counters end in `_total`, times of day in
 //! `_timestamp_seconds`. Labels have values from a list that is known beforehand, or from a bounded
-//! one: no addresses, no accounts, no ids.
+//! one ([`Busiest`]): no addresses, no accounts, no ids.
 //!
 //! Counters and gauges are those of `prometheus_client`; whoever counts in a hot path keeps the one
 //! that it counts with, instead of looking it up by its labels. [`Durations`] are our own: they take
 //! no lock, and carry exemplars. What is computed when it is asked for writes itself into the
 //! [`Exposition`].
 
+mod busiest;
 mod durations;
 mod exposition;
 mod format;
@@ -22,6 +23,7 @@ use prometheus_client::registry::Metric;
 
 use crate::Role;
 
+pub use busiest::Busiest;
 pub use durations::{Buckets, Durations, DurationsBy};
 pub use exposition::{Exposition, Samples};
 pub use format::MetricsFormat;
@@ -32,7 +34,10 @@ pub mod metric {
     /// Names and values of a metric's labels.
     pub type Labels<const N: usize> = [(&'static str, &'static str); N];
 
-    pub use super::{Buckets, Durations, DurationsBy, Exposition, Outcomes, Samples};
+    /// How many customers a process's metrics name.
+    pub const NAMED_CUSTOMERS: usize = 20;
+
+    pub use super::{Buckets, Busiest, Durations, DurationsBy, Exposition, Outcomes, Samples};
     pub use prometheus_client::metrics::counter::Counter;
     pub use prometheus_client::metrics::family::Family;
     pub use prometheus_client::metrics::gauge::Gauge;

@@ -62,14 +62,20 @@ impl Buckets {
         ms(250),
         s(1),
         s(5),
+        s(10),
         s(30),
+        s(60),
         s(120),
+        s(300),
+        s(600),
         s(900),
         s(3600),
         s(4 * 3600),
         s(24 * 3600),
         s(4 * 24 * 3600),
     ]);
+    /// Of deliveries to one site: 1 s to 4 hours. There are few, since each named site has all of them.
+    pub const SITES: Self = Self(&[s(1), s(5), s(30), s(120), s(600), s(3600), s(4 * 3600)]);
 }
 
 /// How long something took, each time; clones share the counts.
