@@ -23,7 +23,7 @@ mod spam;
 use std::sync::Arc;
 
 use postino_client::credential::Authenticator;
-use postino_client::{RoutingClient, StoreClient};
+use postino_client::{DeliveryMetrics, RoutingClient, StoreClient};
 use postino_config::PlaintextPolicy;
 use postino_config::reports::ReportsConfig;
 use postino_net::{Listeners, NetConfig, Shutdown, TlsAcceptor};
@@ -102,6 +102,8 @@ pub struct Surroundings {
     pub tls: Option<TlsAcceptor>,
     /// Where metrics are kept.
     pub registry: Registry,
+    /// Counts the deliveries of the accepting commit.
+    pub deliveries: DeliveryMetrics,
 }
 
 /// The ingress role of a process, with all its listeners and its gRPC service.

@@ -3,7 +3,9 @@
 use std::time::Instant;
 
 use postino_net::ListenersMetrics;
-use postino_telemetry::metric::{Buckets, Counter, Durations, Family, Labels, Outcomes};
+use postino_telemetry::metric::{
+    Buckets, Busiest, Counter, Durations, Family, Labels, NAMED_CUSTOMERS, Outcomes,
+};
 use postino_telemetry::{Registry, Role};
 use postino_types::Reply;
 
@@ -20,6 +22,8 @@ pub(crate) struct Metrics {
     pub(crate) acceptance: Durations,
     pub(crate) rules: postino_rules::Metrics,
     accepted_bytes: Counter,
+    /// Recipients of accepted messages.
+    customers: Busiest<u64>,
     letters: Outcomes,
     letters_limited: Family<Labels<1>, Counter>,
     recipients: Outcomes,
@@ -68,6 +72,7 @@ impl Metrics {
                 "Bytes of accepted messages",
                 Counter::default(),
             ),
+            customers: customers(registry),
             letters: outcomes("letters", "Incoming messages by outcome"),
             letters_limited: registry.register(
                 role,
@@ -91,6 +96,12 @@ impl Metrics {
     pub(crate) fn letter_accepted(&self, octets: u64) {
         self.accepted_bytes.inc_by(octets);
         self.letters.count(None);
+    }
+
+    /// Counts the recipients of a customer's accepted message.
+    pub(crate) fn accepted_from(&self, customer: &str, recipients: u64) {
+        self.customers
+            .count(customer, recipients, |sum| *sum += recipients);
     }
 
     /// A letter was refused after its sender was accepted, or put off since nobody could check that one.
@@ -133,6 +144,24 @@ impl Metrics {
             self.replies[usize::from(digit - b'2')].inc();
         }
     }
+}
+
+/// Adds the counter of recipients by customer to a registry.
+fn customers(registry: &Registry) -> Busiest<u64> {
+    let table = Busiest::new(NAMED_CUSTOMERS, u64::default);
+    let written = table.clone();
+    registry.source(move |exposition| {
+        let mut samples = exposition.counter(
+            "postino_ingress_customer_recipients",
+            "Recipients of accepted messages, by sending customer; less frequent customers are counted as others",
+        );
+        written.read(|all| {
+            for &(customer, recipients) in all {
+                samples.put(&[("customer", customer)], recipients);
+            }
+        });
+    });
+    table
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ use postino_client::{
 };
 use postino_command::output;
 use postino_command::target::DEFAULT_DATA;
+use postino_config::objective::ObjectiveConfig;
 use postino_config::outbound::OutboundConfig;
 use postino_config::reports::ReportsConfig;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
@@ -84,6 +85,7 @@ pub(crate) struct Config {
     pub(crate) queue: QueueConfig,
     pub(crate) outbound: OutboundConfig,
     pub(crate) reports: ReportsConfig,
+    pub(crate) objective: ObjectiveConfig,
     pub(crate) ingress: IngressConfig,
     pub(crate) inbound: InboundConfig,
     pub(crate) ingress_client: IngressClientConfig,
@@ -193,6 +195,7 @@ impl Config {
         self.outbound.check()?;
         postino_queue::check_token_urls(&self.outbound)?;
         self.reports.check()?;
+        self.objective.check()?;
         self.ingress.check()?;
         self.inbound.check()?;
         if let Some(Listen::At(_)) = self.listen.relay {

@@ -352,7 +352,14 @@ async fn send(
     if let Some(envelope) = &step.envelope {
         span.record("email.message_id", envelope.message_id.as_str());
     }
-    upload.finish(step).instrument(span).await
+    let customer = step.envelope.as_ref().and_then(|it| it.customer());
+    let customer = customer.map(str::to_owned);
+    let response = upload.finish(step).instrument(span).await?;
+    if let Some(customer) = customer {
+        let (metrics, targets) = (&session.server.metrics, &finish.transaction.targets);
+        metrics.accepted_from(&customer, targets.len() as u64);
+    }
+    Ok(response)
 }
 
 /// The reply if the only recipient's script rejects the message (RFC 5429 section 2.1.1).

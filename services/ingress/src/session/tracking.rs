@@ -184,6 +184,9 @@ impl Session {
         };
         let events =
             Tracker::report_accepted(event, id.shard(), targets, mailbox, &response.filtered);
+        for event in &events {
+            self.server.surroundings.deliveries.observe(event);
+        }
         if !response.tracked {
             events.into_iter().for_each(|event| tracker.store(event));
         }

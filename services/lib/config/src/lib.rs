@@ -9,6 +9,7 @@ mod duration;
 mod grpc;
 mod layers;
 pub mod name_server;
+pub mod objective;
 pub mod outbound;
 mod reader;
 pub mod reports;

@@ -35,6 +35,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),
+    include_str!("../../../lib/config/src/objective.rs"),
     include_str!("../../../lib/config/src/outbound.rs"),
     include_str!("../../../lib/config/src/reports.rs"),
     include_str!("../../../lib/net/src/config.rs"),

@@ -80,6 +80,11 @@ views! {
         handshake_timeout: postino_config::Duration = net.handshake_timeout,
     }
 
+    /// For the roles that deliver.
+    deliveries: DeliverySettings for Queue, Ingress {
+        objective: postino_config::objective::ObjectiveConfig = objective,
+    }
+
     /// Loading has copied these into `public`.
     _web_hosts: WebHosts for Routing, Ingress {
         _web: Option<String> = web.hostname,

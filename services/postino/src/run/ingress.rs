@@ -33,6 +33,7 @@ pub(crate) fn start(
         plaintext: config.plaintext,
         tls: Some(process.tls()?),
         registry: process.registry.clone(),
+        deliveries: process.deliveries()?,
     };
     let shutdown = process.tiers.shutdown(Place::Front);
     let ingress = Ingress::new(

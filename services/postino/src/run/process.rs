@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use postino_client::credential::{Authenticator, ExternalLogins};
-use postino_client::{Channels, DirectoryCache, ProcessReporter, RoutingClient, StoreClient};
+use postino_client::{
+    Channels, DeliveryMetrics, DirectoryCache, ProcessReporter, RoutingClient, StoreClient,
+};
 use postino_command::ports::{Ports, PortsFile};
 use postino_net::{
     HttpService, LetterMemory, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http,
@@ -69,6 +71,7 @@ pub(crate) struct Process {
     /// From ingress to the reports of this process.
     pub(super) clients_hidden: Option<Box<dyn Fn() -> bool + Send + Sync>>,
     authenticator: OnceLock<Authenticator>,
+    deliveries: OnceLock<DeliveryMetrics>,
     logins: ExternalLogins,
     tls: OnceLock<TlsAcceptor>,
     telemetry: Guard,
@@ -196,6 +199,7 @@ impl Process {
             routing,
             clients_hidden: None,
             authenticator: OnceLock::new(),
+            deliveries: OnceLock::new(),
             tls: OnceLock::new(),
             telemetry,
         })
@@ -325,6 +329,14 @@ impl Process {
             made
         });
         Ok(shared.clone())
+    }
+
+    /// The metrics of deliveries, which ingress and the queue share.
+    pub(super) fn deliveries(&self) -> Result<DeliveryMetrics> {
+        let config = self.views.deliveries.as_ref();
+        let config = config.context("no role of this process reads [objective]")?;
+        let new = || DeliveryMetrics::new(&self.registry, &config.objective);
+        Ok(self.deliveries.get_or_init(new).clone())
     }
 
     /// Ready is who has reached the store once. From then on the process keeps up with the nodes

@@ -21,6 +21,7 @@ pub(crate) fn start(process: &mut Process, config: &QueueSettings, grpc: &mut Gr
     options.outbound = config.outbound.clone();
     options.recipients_limit = config.recipients_limit as usize;
     options.endpoint = process.endpoint.clone().unwrap_or_default();
+    options.deliveries = process.deliveries()?;
     options.spam_store = Some(process.store.clone());
     let queue = DeliveryQueue::build(options, clients, &process.registry)?;
     grpc.add(queue.service().server(process.channels.max_message()));

@@ -109,8 +109,8 @@ pub struct RemoteConfig {
     /// Source address pools, by name. Each is a table with the keys sources, recipients and senders. A
     /// source is a local address or a SOCKS5 proxy; see queue.md.
     pub source_pools: BTreeMap<String, SourcePoolConfig>,
-    /// The number of sites whose results /metrics reports by name. All other sites are counted
-    /// together.
+    /// The number of busiest sites whose results and delays /metrics reports by name. All other sites are
+    /// counted together.
     pub counted_sites: usize,
     /// Maximum recipients per transaction. RFC 5321 section 4.5.3.1.8 requires servers to accept
     /// 100.

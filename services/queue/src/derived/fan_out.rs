@@ -163,6 +163,7 @@ impl Desk {
         let settled = tracking::settle(settler, &self.remote.tracker, id, outcome, Vec::new());
         settled
             .await
+            .map(drop)
             .map_err(|error| CallError::Unavailable(error.to_string()))
     }
 

@@ -1,7 +1,9 @@
 //! What a queue is built from.
 
-use postino_client::StoreClient;
+use postino_client::{DeliveryMetrics, StoreClient};
+use postino_config::objective::ObjectiveConfig;
 use postino_config::outbound::OutboundConfig;
+use postino_telemetry::Registry;
 use postino_types::Domain;
 
 use crate::config::QueueConfig;
@@ -25,6 +27,8 @@ pub struct QueueOptions {
     /// The store with the spam filter's samples. If it is set, this process trains the filter while it holds
     /// the lease of their shard.
     pub spam_store: Option<StoreClient>,
+    /// The process's metrics of deliveries. Default: metrics that are not exported.
+    pub deliveries: DeliveryMetrics,
 }
 
 impl QueueOptions {
@@ -38,6 +42,7 @@ impl QueueOptions {
             helo: None,
             endpoint: String::new(),
             spam_store: None,
+            deliveries: DeliveryMetrics::new(&Registry::new(), &ObjectiveConfig::default()),
         }
     }
 }

@@ -99,6 +99,7 @@ impl DeliveryQueue {
             helo,
             endpoint,
             spam_store,
+            deliveries,
         } = options;
         config.check()?;
         let tls =
@@ -110,7 +111,7 @@ impl DeliveryQueue {
             endpoint,
         };
         let view = watch::Sender::new(Peers::alone(&identity));
-        let metrics = Metrics::new(registry, config.remote.counted_sites);
+        let metrics = Metrics::new(registry, config.remote.counted_sites, deliveries);
         let (store, routing) = (Arc::clone(&clients.store), Arc::clone(&clients.routing));
         let retry = config.internal_retry.get();
         let keyring = Keyring::new(Arc::clone(&store));

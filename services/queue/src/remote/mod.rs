@@ -286,14 +286,14 @@ impl Remote {
         let mut attempt = pin!(attempt);
         let late = tokio::select! {
             biased;
-            end = &mut attempt => return Delivery::Ended(end),
+            end = &mut attempt => return Delivery::Ended(end.at_site(&route.site)),
             late = self.withdraw_when_late(&parcel, domain, deadlines, tenure) => late,
         };
         // The attempt may have started meanwhile, and may still deliver.
         let end = attempt.await;
         match end.is_postponed() {
             true => late,
-            false => Delivery::Ended(end),
+            false => Delivery::Ended(end.at_site(&route.site)),
         }
     }
 

@@ -1,136 +1,115 @@
-//! Outcomes by site, of a bounded number of sites: who sends mail may choose where it goes, and so
-//! would choose how many time series there are.
+//! The metrics of the busiest sites and customers.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use postino_telemetry::Registry;
+use postino_telemetry::metric::{Buckets, Busiest, Durations};
 
-use crate::outcome::Outcome;
 use crate::telemetry::metrics::OUTCOMES;
+use crate::work::result::RecipientResult;
 
-/// A site that was not tried for so long gives its place to another one.
-const IDLE: Duration = Duration::from_secs(3600);
-/// The name of all sites that have no place.
-const OTHERS: &str = "others";
-
-/// Counts recipients by site and outcome; clones share the counts.
+/// Attempted recipients by site or customer, and by outcome. Clones share the counts.
 #[derive(Debug, Clone)]
-pub(crate) struct SiteOutcomes(Arc<Mutex<Table>>);
+pub(super) struct NamedOutcomes(Busiest<[u64; OUTCOMES.len()]>);
 
-#[derive(Debug)]
-struct Table {
-    places: usize,
-    sites: Vec<Site>,
-    others: [u64; OUTCOMES.len()],
-}
-
-#[derive(Debug)]
-struct Site {
-    name: String,
-    recipients: [u64; OUTCOMES.len()],
-    tried: Instant,
-}
-
-impl SiteOutcomes {
-    /// Counts that `/metrics` shows, of up to `places` sites by name.
-    pub(crate) fn new(registry: &Registry, places: usize) -> Self {
-        let outcomes = Self(Arc::new(Mutex::new(Table {
-            places,
-            sites: Vec::new(),
-            others: Default::default(),
-        })));
-        let written = outcomes.clone();
+impl NamedOutcomes {
+    /// Adds the counter `metric` to a registry, with at most `limit` names in `label`.
+    pub(super) fn new(
+        registry: &Registry,
+        metric: &'static str,
+        help: &'static str,
+        label: &'static str,
+        limit: usize,
+    ) -> Self {
+        let table = Busiest::new(limit, || [0_u64; OUTCOMES.len()]);
+        let written = table.clone();
         registry.source(move |exposition| {
-            let table = written.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut samples = exposition.counter(
-                "postino_queue_site_recipients",
-                "Delivery attempts per recipient, by site; less frequent sites are counted as others",
-            );
-            let named = table.sites.iter();
-            let named = named.map(|site| (site.name.as_str(), &site.recipients));
-            for (site, recipients) in named.chain([(OTHERS, &table.others)]) {
-                for (outcome, count) in OUTCOMES.into_iter().zip(recipients) {
-                    samples.put(&[("site", site), ("outcome", outcome)], count);
+            let mut samples = exposition.counter(metric, help);
+            written.read(|all| {
+                for &(name, recipients) in all {
+                    for (outcome, count) in OUTCOMES.into_iter().zip(recipients) {
+                        samples.put(&[(label, name), ("outcome", outcome)], count);
+                    }
                 }
-            }
+            });
         });
-        outcomes
+        Self(table)
     }
 
-    /// Counts what came of an attempt.
-    pub(crate) fn count(&self, site: &str, outcomes: &[Outcome], now: Instant) {
-        if outcomes.is_empty() {
-            // A site that only lets letters wait takes no place, and keeps none.
+    /// Counts the results of an attempt.
+    pub(super) fn count(&self, name: &str, results: &[RecipientResult]) {
+        if results.is_empty() {
+            // A paused site does not keep its place.
             return;
         }
-        let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let recipients = table.place(site, now);
-        for outcome in outcomes {
-            recipients[*outcome as usize] += 1;
-        }
+        self.0.count(name, results.len() as u64, |recipients| {
+            for result in results {
+                recipients[result.outcome as usize] += 1;
+            }
+        });
     }
 }
 
-impl Table {
-    fn place(&mut self, name: &str, now: Instant) -> &mut [u64; OUTCOMES.len()] {
-        let known = self.sites.iter().position(|site| site.name == name);
-        let place = known.or_else(|| {
-            let new = Site {
-                name: name.to_owned(),
-                recipients: Default::default(),
-                tried: now,
-            };
-            if self.sites.len() < self.places {
-                self.sites.push(new);
-                return Some(self.sites.len() - 1);
-            }
-            let idle = |site: &Site| now.saturating_duration_since(site.tried) >= IDLE;
-            let free = self.sites.iter().position(idle)?;
-            self.sites[free] = new;
-            Some(free)
+/// The total delay of deliveries, by site. Clones share the counts.
+#[derive(Debug, Clone)]
+pub(super) struct SiteDelays(Busiest<Durations>);
+
+impl SiteDelays {
+    /// Adds the histogram to a registry, with at most `limit` sites by name.
+    pub(super) fn new(registry: &Registry, limit: usize) -> Self {
+        let table = Busiest::new(limit, || Durations::new(Buckets::SITES));
+        let written = table.clone();
+        registry.source(move |exposition| {
+            written.read(|all| {
+                let labels = Vec::from_iter(all.iter().map(|it| [("site", it.0)]));
+                let series = labels.iter().zip(all);
+                exposition.durations(
+                    "postino_queue_site_delay_seconds",
+                    "Time from MAIL to a recipient's delivery, by site; less frequent sites are counted as others",
+                    series.map(|(labels, it)| (labels.as_slice(), it.1)),
+                );
+            });
         });
-        match place {
-            Some(place) => {
-                let site = &mut self.sites[place];
-                site.tried = now;
-                &mut site.recipients
-            }
-            None => &mut self.others,
-        }
+        Self(table)
+    }
+
+    /// Counts one recipient's delivery.
+    pub(super) fn observe(&self, site: &str, delay: Duration) {
+        self.0.count(site, 1, |delays| delays.observe(delay));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use postino_telemetry::MetricsFormat;
+    use postino_types::Reply;
 
     use super::*;
 
     #[test]
-    fn there_are_only_so_many_sites() {
-        use Outcome::{Delivered, Permanent, Temporary};
+    fn fifty_thousand_sites_have_as_many_series_as_two() {
         let registry = Registry::new();
-        let outcomes = SiteOutcomes::new(&registry, 2);
-        let now = Instant::now();
-        outcomes.count("waits", &[], now);
-        outcomes.count("a", &[Delivered, Permanent], now);
-        outcomes.count("b", &[Temporary], now + IDLE / 2);
-        outcomes.count("c", &[Temporary, Temporary], now + IDLE / 2);
-        let shows = |site: &str, outcome: &str, count: u64| {
-            let text = registry.encode(MetricsFormat::Text);
-            let sample = format!("{{site=\"{site}\",outcome=\"{outcome}\"}} {count}\n");
-            assert!(text.contains(&sample), "{sample}{text}");
-            text
+        let outcomes = NamedOutcomes::new(&registry, "tried", "Tried", "site", 2);
+        let delays = SiteDelays::new(&registry, 2);
+        let results = [250, 451].map(|code| RecipientResult::ours(0, &Reply::plain(code, "x")));
+        let text_after = |sites: std::ops::Range<u32>| {
+            for site in sites.map(|number| format!("{number}.test")) {
+                outcomes.count(&site, &results);
+                delays.observe(&site, Duration::from_secs(2));
+            }
+            registry.encode(MetricsFormat::Text)
         };
-        shows("a", "delivered", 1);
-        shows("a", "permanent", 1);
-        shows("b", "temporary", 1);
-        shows("others", "temporary", 2);
-        // By then nobody has written to a for long.
-        outcomes.count("c", &[Delivered], now + IDLE);
-        shows("c", "delivered", 1);
-        let text = shows("b", "temporary", 1);
-        assert!(!text.contains("site=\"a\""), "{text}");
+        outcomes.count("paused.test", &[]);
+        let (few, many) = (text_after(0..2), text_after(2..50_000));
+        assert_eq!(few.lines().count(), many.lines().count());
+        for line in [
+            r#"tried_total{site="1.test",outcome="delivered"} 1"#,
+            r#"tried_total{site="1.test",outcome="permanent"} 0"#,
+            r#"tried_total{site="others",outcome="temporary"} 49998"#,
+            r#"postino_queue_site_delay_seconds_bucket{site="0.test",le="5.0"} 1"#,
+            r#"postino_queue_site_delay_seconds_count{site="others"} 49998"#,
+        ] {
+            assert!(many.lines().any(|it| it == line), "{line}\n{many}");
+        }
     }
 }

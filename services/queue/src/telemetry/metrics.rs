@@ -1,16 +1,19 @@
 //! What the queue counts.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use postino_client::DeliveryMetrics;
 use postino_clock::now_ms;
-use postino_telemetry::metric::{Buckets, Counter, Durations, Family, Gauge, Labels};
+use postino_proto::store::v1::{Letter, TrackingEvent};
+use postino_telemetry::metric::{
+    Buckets, Counter, Durations, Family, Gauge, Labels, NAMED_CUSTOMERS,
+};
 use postino_telemetry::{Registry, Role};
 
-use crate::outcome::Outcome;
 use crate::remote::sites::Sites;
+use crate::telemetry::busiest::{NamedOutcomes, SiteDelays};
 use crate::telemetry::overdue::NextTimes;
-use crate::telemetry::site_outcomes::SiteOutcomes;
 use crate::work::result::RecipientResult;
 
 /// Where an attempt goes.
@@ -38,7 +41,7 @@ pub(crate) enum Notified {
 /// What is counted of the attempts that go one way.
 #[derive(Debug, Clone)]
 struct Attempts {
-    /// Recipients, by [`Outcome`].
+    /// Recipients, by [`Outcome`](crate::outcome::Outcome).
     recipients: [Counter; 3],
     durations: Durations,
 }
@@ -50,7 +53,8 @@ pub(crate) struct Metrics {
     attempts: [Attempts; 2],
     /// By [`Notified`].
     notifications: [Counter; 4],
-    sites: SiteOutcomes,
+    sites: NamedOutcomes,
+    customers: NamedOutcomes,
     commits: Counter,
     settled: Counter,
     /// Shards held.
@@ -64,7 +68,8 @@ pub(crate) struct Metrics {
     connections: Counter,
     connections_failed: Counter,
     secured: Family<Labels<2>, Counter>,
-    delay: Durations,
+    deliveries: DeliveryMetrics,
+    site_delays: SiteDelays,
     /// Journal reports that were made.
     pub(crate) reports_queued: Counter,
     /// Journal reports that could not be delivered.
@@ -78,7 +83,7 @@ pub(crate) const OUTCOMES: [&str; 3] = ["delivered", "temporary", "permanent"];
 
 impl Metrics {
     /// Adds the metrics to a registry. Of the sites that letters go to, so many are counted by name.
-    pub(crate) fn new(registry: &Registry, sites: usize) -> Self {
+    pub(crate) fn new(registry: &Registry, sites: usize, deliveries: DeliveryMetrics) -> Self {
         let role = Role::Queue;
         let counter = |name, help| registry.register(role, name, help, Counter::default());
         let gauge = |name, help| registry.register(role, name, help, Gauge::default());
@@ -109,12 +114,6 @@ impl Metrics {
             Family::default(),
         );
         let notified = |outcome| notifications.get_or_create_owned(&[("outcome", outcome)]);
-        let delay = registry.durations(
-            role,
-            "delivery_delay_seconds",
-            "Time from acceptance to delivery",
-            Buckets::DELIVERIES,
-        );
         let connections: Family<Labels<1>, Counter> = registry.register(
             role,
             "connections",
@@ -141,7 +140,20 @@ impl Metrics {
         Self {
             attempts: ["local", "remote"].map(to),
             notifications: ["sent", "null_reverse_path", "undeliverable", "withheld"].map(notified),
-            sites: SiteOutcomes::new(registry, sites),
+            sites: NamedOutcomes::new(
+                registry,
+                "postino_queue_site_recipients",
+                "Delivery attempts per recipient, by site; less frequent sites are counted as others",
+                "site",
+                sites,
+            ),
+            customers: NamedOutcomes::new(
+                registry,
+                "postino_queue_customer_recipients",
+                "Delivery attempts per recipient, by sending customer; less frequent customers are counted as others",
+                "customer",
+                NAMED_CUSTOMERS,
+            ),
             commits: counter("settle_commits", "Commits of delivery results"),
             settled: counter("settled_letters", "Delivery results recorded"),
             shards: gauge("shards", "Shards whose queue this process handles"),
@@ -156,7 +168,8 @@ impl Metrics {
                 "SMTP connections to smart hosts and under a TLS policy",
                 Family::default(),
             ),
-            delay: delay.with(&[]),
+            deliveries,
+            site_delays: SiteDelays::new(registry, sites),
             reports_queued: report("queued"),
             reports_quarantined: report("quarantined"),
             rules: postino_rules::Metrics::register(registry, role),
@@ -209,7 +222,13 @@ impl Metrics {
     }
 
     /// Recipients were tried together, and that began then.
-    pub(crate) fn attempted(&self, to: To, results: &[RecipientResult], began: Instant) {
+    pub(crate) fn attempted(
+        &self,
+        to: To,
+        letter: &Letter,
+        results: &[RecipientResult],
+        began: Instant,
+    ) {
         if results.is_empty() {
             // They only wait for a site that is left alone.
             return;
@@ -219,16 +238,23 @@ impl Metrics {
         for result in results {
             attempts.recipients[result.outcome as usize].inc();
         }
+        if let Some(customer) = letter.envelope.as_ref().and_then(|it| it.customer()) {
+            self.customers.count(customer, results);
+        }
     }
 
     /// The same of a site, whoever asked for it.
     pub(crate) fn attempted_at(&self, site: &str, results: &[RecipientResult]) {
-        let outcomes: Vec<Outcome> = results.iter().map(|result| result.outcome).collect();
-        self.sites.count(site, &outcomes, Instant::now());
+        self.sites.count(site, results);
     }
 
-    pub(crate) fn delivered_after(&self, delay: Duration) {
-        self.delay.observe(delay);
+    /// Counts the deliveries among the committed events of an attempt. `site` is that of a remote one.
+    pub(crate) fn delivered(&self, site: Option<&str>, events: &[(u32, TrackingEvent)]) {
+        for (_, event) in events {
+            if let (Some(delay), Some(site)) = (self.deliveries.observe(event), site) {
+                self.site_delays.observe(site, delay);
+            }
+        }
     }
 
     pub(crate) fn notified(&self, what: Notified) {

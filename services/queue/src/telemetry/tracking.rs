@@ -91,14 +91,14 @@ pub(crate) fn attempted(
 }
 
 /// Logs the `events` of an outcome, and commits it with them and with those of the messages that it spools.
-/// If the commit records none, the tracker stores them.
+/// If the commit records none, the tracker stores them. Returns the `events` once they are committed.
 pub(crate) async fn settle(
     settler: &Settler,
     tracker: &Tracker,
     id: QueueId,
     mut outcome: LetterOutcome,
     mut events: Vec<(u32, TrackingEvent)>,
-) -> Result<(), NotSettled> {
+) -> Result<Vec<(u32, TrackingEvent)>, NotSettled> {
     for (recipient, event) in &mut events {
         Tracker::report(event);
         outcome.events.push(RecipientEvent {
@@ -122,14 +122,14 @@ pub(crate) async fn settle(
     let settled = settler.settle(outcome).instrument(span).await?;
     let spooled: Vec<_> = notices.into_iter().flat_map(Notice::report).collect();
     if !settled.tracked || is_too_large {
-        for (_, event) in events {
-            tracker.store(event);
+        for (_, event) in &events {
+            tracker.store(event.clone());
         }
     }
     if !settled.tracked {
         spooled.into_iter().for_each(|event| tracker.store(event));
     }
-    Ok(())
+    Ok(events)
 }
 
 /// Records a failed TLS handshake with a remote host.

@@ -13,7 +13,7 @@ use tracing::Span;
 use super::{Desk, Job, Next};
 use crate::derived::journal;
 use crate::derived::notify::{NotNow, Reported};
-use crate::derived::treatment::{is_handed_on, is_reportable};
+use crate::derived::treatment::is_reportable;
 use crate::outcome::{Decision, decide};
 use crate::ports::CallError;
 use crate::shard::settle::NotSettled;
@@ -41,6 +41,7 @@ impl Desk {
             mut results,
             filtered,
             causes,
+            site,
             ..
         } = end;
         let now = now_ms();
@@ -108,13 +109,11 @@ impl Desk {
             events.clear();
         }
         match tracking::settle(job.settler, &self.remote.tracker, job.id, outcome, events).await {
-            Ok(()) => {
+            Ok(events) => {
                 reports
                     .iter()
                     .for_each(|it| self.count_report(job.letter, it));
-                if !results.iter().any(is_handed_on) {
-                    self.observe(job.letter, &decisions, now);
-                }
+                self.metrics.delivered(site.as_deref(), &events);
                 next_of(&decisions)
             }
             Err(NotSettled::LeaseLost | NotSettled::Refused) => {
@@ -214,17 +213,6 @@ impl Desk {
             Decision::Deferred { notice, .. } => *notice = Notice::NotDue,
             Decision::Delivered => {}
         }
-    }
-
-    fn observe(&self, letter: &Letter, decisions: &[Decision], now: u64) {
-        let accepted_ms = letter.envelope.as_ref().map_or(now, |envelope| {
-            envelope.accepted_ms.max(envelope.release_ms)
-        });
-        let delay = Duration::from_millis(now.saturating_sub(accepted_ms));
-        let delivered = decisions
-            .iter()
-            .filter(|decision| **decision == Decision::Delivered);
-        delivered.for_each(|_| self.metrics.delivered_after(delay));
     }
 }
 

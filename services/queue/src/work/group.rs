@@ -77,6 +77,8 @@ pub(crate) struct GroupEnd {
     pub(crate) filtered: Vec<FilterReport>,
     /// By local recipient, the log entry that has its delivery.
     pub(crate) causes: BTreeMap<u32, Cause>,
+    /// The site of a remote attempt.
+    pub(crate) site: Option<Box<str>>,
 }
 
 impl GroupEnd {
@@ -87,6 +89,7 @@ impl GroupEnd {
             postponed: None,
             filtered: Vec::new(),
             causes: BTreeMap::new(),
+            site: None,
         }
     }
 
@@ -97,7 +100,14 @@ impl GroupEnd {
             postponed: Some(postponed),
             filtered: Vec::new(),
             causes: BTreeMap::new(),
+            site: None,
         }
+    }
+
+    /// Names the site of the attempt.
+    pub(crate) fn at_site(mut self, site: &str) -> Self {
+        self.site = Some(site.into());
+        self
     }
 
     /// Whether none was tried.

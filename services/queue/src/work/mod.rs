@@ -312,7 +312,7 @@ impl Desk {
                 return postponed;
             }
             if let Some(to) = group.to().filter(|_| !is_unresolved) {
-                self.metrics.attempted(to, &end.results, began);
+                self.metrics.attempted(to, job.letter, &end.results, began);
             }
             let ended = self.conclude(job, end, decided, resubmitted).await;
             ended.earlier(postponed)

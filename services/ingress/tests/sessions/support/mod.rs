@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use postino_client::credential::{Authenticator, Params, make};
 use postino_client::{
-    Channels, DirectoryCache, RoutingClient, RoutingClientConfig, StoreClient, StoreClientConfig,
+    Channels, DeliveryMetrics, DirectoryCache, RoutingClient, RoutingClientConfig, StoreClient,
+    StoreClientConfig,
 };
 use postino_config::{Argon2Params, AuthConfig, ByteSize, GrpcConfig, PlaintextPolicy, TlsConfig};
 use postino_ingress::{Clients, IngressConfig, IngressListeners, Surroundings};
@@ -198,6 +199,7 @@ impl Ingress {
             plaintext,
             tls: Some(tls.expect("made")),
             registry: registry.clone(),
+            deliveries: DeliveryMetrics::new(&registry, &Default::default()),
         };
         let clients = clients(&node, endpoint);
         let shutdown = Shutdown::new(Duration::from_secs(10));
