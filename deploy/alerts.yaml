@@ -404,6 +404,41 @@ groups:
       summary: messages are over 15 minutes overdue for a delivery attempt
       description: The queue is overloaded or not running, or remote mail is held after a restore.
       runbook_url: file:///usr/share/doc/postino/runbooks/PostinoQueueOverdue.md
+  - alert: PostinoMailLate
+    expr: |
+      sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[1h])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[1h]))
+          > 14.4 * (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[5m])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[5m]))
+          > 14.4 * (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (increase(postino_delivery_late_messages_total{job="postino"}[1h])) >= 10
+      or max by (job) (min_over_time(postino_queue_overdue_seconds{job="postino"}[5m]))
+          > max by (job) (postino_delivery_objective_seconds{job="postino"})
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: the cluster delays mail far beyond its delivery objective
+      description: Remote sites are not the cause. The panel Own delay by step on the queue dashboard names it.
+      runbook_url: file:///usr/share/doc/postino/runbooks/PostinoMailLate.md
+  - alert: PostinoObjectiveAtRisk
+    expr: |
+      sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[6h])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[6h]))
+          > 6 * (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[30m])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[30m]))
+          > 6 * (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (increase(postino_delivery_late_messages_total{job="postino"}[6h])) >= 10
+      or sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[3d])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[3d]))
+          > (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (rate(postino_deliveries_total{result="late", job="postino"}[6h])) / sum by (job) (rate(postino_deliveries_total{job="postino"}[6h]))
+          > (1 - max by (job) (postino_delivery_objective_ratio{job="postino"}))
+        and sum by (job) (increase(postino_delivery_late_messages_total{job="postino"}[3d])) >= 10
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: more deliveries are late than the delivery objective allows
+      description: Remote sites are not the cause. The panel Own delay by step on the queue dashboard names it.
+      runbook_url: file:///usr/share/doc/postino/runbooks/PostinoObjectiveAtRisk.md
   - alert: PostinoErasurePaused
     expr: max by (job) (max_over_time(postino_store_erasure_paused{job="postino"}[10m])) > 0
     for: 1d

@@ -798,6 +798,7 @@ podMonitor:
   enabled: false
   interval: 30s
   labels: {}
+# The alerts for late mail follow config.objective, such as {own_delay: 30s, target: 0.99}.
 prometheusRule:
   enabled: false
   labels: {}

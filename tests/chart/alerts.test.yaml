@@ -375,6 +375,135 @@ tests:
         alertname: PostinoDnsFails
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: the cluster delays every delivery for half an hour, and recovers
+    interval: 1m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x140"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x140"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+100x60 6000x29 6100+100x49"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x60 100+100x29 3000x49"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x60 50+50x29 1500x49"}
+    alert_rule_test:
+      - {eval_time: 68m, alertname: PostinoMailLate}
+      - eval_time: 72m
+        alertname: PostinoMailLate
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - eval_time: 90m
+        alertname: PostinoMailLate
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - {eval_time: 96m, alertname: PostinoMailLate}
+      - eval_time: 96m
+        alertname: PostinoObjectiveAtRisk
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: only the deliveries at acceptance are late
+    interval: 1m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-ingress-a"}', values: "0.99x20"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-ingress-a"}', values: "30x20"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-ingress-a",to="local",result="on_time"}', values: "0x20"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-ingress-a",to="local",result="late"}', values: "0+30x20"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-ingress-a"}', values: "0+30x20"}
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x20"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x20"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+100x20"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x20"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x20"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: PostinoMailLate
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+
+  - name: a site is slow and defers, so its mail takes hours
+    interval: 1m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x60"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x60"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+10x60"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x60"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x60"}
+      - {series: 'postino_queue_delivery_delay_seconds_bucket{namespace="post",pod="mail-postino-queue-a",to="remote",le="3600.0"}', values: "0x60"}
+      - {series: 'postino_queue_delivery_delay_seconds_bucket{namespace="post",pod="mail-postino-queue-a",to="remote",le="+Inf"}', values: "0+10x60"}
+      - {series: 'postino_queue_attempts_total{namespace="post",pod="mail-postino-queue-a",to="remote",outcome="temporary"}', values: "0+500x60"}
+      - {series: 'postino_queue_overdue_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "0x60"}
+      - {series: 'postino_store_queue_overdue_seconds{namespace="post",pod="mail-postino-store-0"}', values: "0+60x60"}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: PostinoMailLate}
+      - {eval_time: 60m, alertname: PostinoObjectiveAtRisk}
+
+  - name: one message to 500 recipients is late on a quiet server
+    interval: 1m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x40"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x40"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0x40"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x10 500x29"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x10 1x29"}
+      - {series: 'postino_queue_overdue_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "0x9 50 0x29"}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: PostinoMailLate}
+      - {eval_time: 14m, alertname: PostinoMailLate}
+      - {eval_time: 30m, alertname: PostinoObjectiveAtRisk}
+
+  - name: the queue hangs and delivers nothing, and recovers
+    interval: 1m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x30"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x30"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "7x30"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x30"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x30"}
+      - {series: 'postino_queue_overdue_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "0x10 60+60x9 0x9"}
+    alert_rule_test:
+      - {eval_time: 16m, alertname: PostinoMailLate}
+      - eval_time: 18m
+        alertname: PostinoMailLate
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - {eval_time: 21m, alertname: PostinoMailLate}
+
+  - name: 2 % of deliveries are late for a day, and then none
+    interval: 10m
+    evaluation_interval: 10m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x192"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x192"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+980x144 142100+1000x47"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0+20x144 2880x47"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0+20x144 2880x47"}
+    alert_rule_test:
+      - {eval_time: 24h, alertname: PostinoMailLate}
+      - eval_time: 24h
+        alertname: PostinoObjectiveAtRisk
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 28h, alertname: PostinoObjectiveAtRisk}
+
+  - name: a target of 95 % allows those 2 %
+    interval: 10m
+    evaluation_interval: 10m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.95x192"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x192"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+980x144 142100+1000x47"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0+20x144 2880x47"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0+20x144 2880x47"}
+    alert_rule_test:
+      - {eval_time: 24h, alertname: PostinoObjectiveAtRisk}
+
+  - name: 10 % of deliveries are late after three good days
+    interval: 5m
+    evaluation_interval: 5m
+    input_series:
+      - {series: 'postino_delivery_objective_ratio{namespace="post",pod="mail-postino-queue-a"}', values: "0.99x936"}
+      - {series: 'postino_delivery_objective_seconds{namespace="post",pod="mail-postino-queue-a"}', values: "30x936"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="on_time"}', values: "0+1000x864 864900+900x71"}
+      - {series: 'postino_deliveries_total{namespace="post",pod="mail-postino-queue-a",to="remote",result="late"}', values: "0x864 100+100x71"}
+      - {series: 'postino_delivery_late_messages_total{namespace="post",pod="mail-postino-queue-a"}', values: "0x864 100+100x71"}
+    alert_rule_test:
+      - {eval_time: 75h, alertname: PostinoObjectiveAtRisk}
+      - eval_time: 77h
+        alertname: PostinoObjectiveAtRisk
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
   - name: no queue process runs
     interval: 1m
     input_series:

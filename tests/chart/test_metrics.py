@@ -159,6 +159,16 @@ class Metrics(unittest.TestCase):
                 with self.subTest(alert=name, selector=selector):
                     processes.until(selector, lambda: self.postino.query(f"count({selector})"))
 
+    def test_each_delivery_counts_once_and_the_sending_customer_is_named(self) -> None:
+        for expression in (
+            'sum(postino_deliveries_total{to="local"}) == 2',
+            'sum(postino_queue_delivery_delay_seconds_count{to="local"}) == 2',
+            'postino_ingress_customer_recipients_total{customer="example.org"} >= 4',
+            'postino_queue_customer_recipients_total{customer="example.org", outcome="temporary"} > 0',
+        ):
+            with self.subTest(expression=expression):
+                processes.until(expression, lambda: self.postino.query(expression))
+
     def test_a_slow_letter_can_be_looked_up_by_its_trace(self):
         def traces():
             metric = "postino_ingress_acceptance_duration_seconds_bucket"

@@ -96,6 +96,7 @@ class Readers(unittest.TestCase):
             ("quota.warn_at = [90]", "store"),
             ("inbound.internal_servers = ['10.0.0.9/32']", "routing ingress"),
             ("store.recipients_limit = 2000", "store queue"),
+            ("objective.target = 0.999", "queue ingress"),
             ("ingress.max_size = '10Mi'", "ingress access"),
             ("ingress.rates.user_recipients_per_day = 9", "store ingress"),
         ):

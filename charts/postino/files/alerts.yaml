@@ -378,6 +378,49 @@ groups:
           summary: 'messages are over 15 minutes overdue for a delivery attempt'
           description: 'The queue is overloaded or not running, or remote mail is held after a restore.'
           runbook_url: '{{ $runbooks }}/PostinoQueueOverdue.md'
+      {{- /* The processes export the objective. A burn rate of 1 spends its budget exactly. */}}
+      {{- $budget := printf "(1 - max by (namespace) (postino_delivery_objective_ratio{%s}))" $pods }}
+      {{- $late := printf "postino_deliveries_total{result=\"late\", %s}" $pods }}
+      {{- $all := printf "postino_deliveries_total{%s}" $pods }}
+      {{- $share := dict }}
+      {{- range list "5m" "30m" "1h" "6h" "3d" }}
+      {{- $_ := set $share . (printf "sum by (namespace) (rate(%s[%s])) / sum by (namespace) (rate(%s[%s]))" $late . $all .) }}
+      {{- end }}
+      - alert: PostinoMailLate
+        # The short window ends the alert soon after recovery. The count of messages keeps a quiet server from alerting.
+        # A queue that delivers nothing has no late deliveries, so overdue messages count too.
+        expr: |
+          {{ get $share "1h" }}
+              > 14.4 * {{ $budget }}
+            and {{ get $share "5m" }}
+              > 14.4 * {{ $budget }}
+            and sum by (namespace) (increase(postino_delivery_late_messages_total{ {{- $pods -}} }[1h])) >= 10
+          or max by (namespace) (min_over_time(postino_queue_overdue_seconds{ {{- $pods -}} }[5m]))
+              > max by (namespace) (postino_delivery_objective_seconds{ {{- $pods -}} })
+        for: 2m
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'the cluster delays mail far beyond its delivery objective'
+          description: 'Remote sites are not the cause. The panel Own delay by step on the queue dashboard names it.'
+          runbook_url: '{{ $runbooks }}/PostinoMailLate.md'
+      - alert: PostinoObjectiveAtRisk
+        expr: |
+          {{ get $share "6h" }}
+              > 6 * {{ $budget }}
+            and {{ get $share "30m" }}
+              > 6 * {{ $budget }}
+            and sum by (namespace) (increase(postino_delivery_late_messages_total{ {{- $pods -}} }[6h])) >= 10
+          or {{ get $share "3d" }}
+              > {{ $budget }}
+            and {{ get $share "6h" }}
+              > {{ $budget }}
+            and sum by (namespace) (increase(postino_delivery_late_messages_total{ {{- $pods -}} }[3d])) >= 10
+        for: 15m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'more deliveries are late than the delivery objective allows'
+          description: 'Remote sites are not the cause. The panel Own delay by step on the queue dashboard names it.'
+          runbook_url: '{{ $runbooks }}/PostinoObjectiveAtRisk.md'
       - alert: PostinoErasurePaused
         # Only the leader of shard 0 reports it. The range bridges elections.
         expr: max by (namespace) (max_over_time(postino_store_erasure_paused{ {{- $pods -}} }[10m])) > 0

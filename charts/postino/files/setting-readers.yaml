@@ -49,6 +49,7 @@ ingress:
 - listen.submission
 - listen.submissions
 - net
+- objective
 - public
 - reports
 - routing_client
@@ -67,6 +68,7 @@ queue:
 - listen.admin
 - listen.http
 - net.drain
+- objective
 - outbound
 - public.helo
 - queue
