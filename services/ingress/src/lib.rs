@@ -24,7 +24,7 @@ mod waiting;
 use std::sync::Arc;
 
 use postino_client::credential::Authenticator;
-use postino_client::{RoutingClient, StoreClient};
+use postino_client::{DeliveryMetrics, RoutingClient, StoreClient};
 use postino_config::PlaintextPolicy;
 use postino_config::reports::ReportsConfig;
 use postino_net::{Listeners, NetConfig, Shutdown, TlsAcceptor};
@@ -103,6 +103,8 @@ pub struct Surroundings {
     pub tls: Option<TlsAcceptor>,
     /// Where metrics are kept.
     pub registry: Registry,
+    /// Counts the deliveries of the accepting commit.
+    pub deliveries: DeliveryMetrics,
 }
 
 /// The ingress role of a process, with all its listeners and its gRPC service.

@@ -204,6 +204,9 @@ impl Session {
         let (filtered, stopwatch) = (&response.filtered, Some(&finish.transaction.stopwatch));
         let events =
             Tracker::report_accepted(event, id.shard(), targets, mailbox, filtered, stopwatch);
+        for event in &events {
+            self.server.surroundings.deliveries.observe(event);
+        }
         if !response.tracked {
             events.into_iter().for_each(|event| tracker.store(event));
         } else if took > PROMPT_COMMIT
