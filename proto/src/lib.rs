@@ -143,6 +143,9 @@ pub const WEB_SITE: &str = "site";
 /// The key of the `RecordKind::Web` record that exists while a process serves the admin console.
 pub const WEB_CONSOLE: &str = "console";
 
+/// The key of the `RecordKind::Web` record that has `web.jaeger_url`.
+pub const JAEGER_URL: &str = "jaeger-url";
+
 /// The key of the `RecordKind::Web` record that lists the smart hosts.
 pub const SMART_HOSTS: &str = "smart-hosts";
 

@@ -46,7 +46,7 @@ pub struct WebConfig {
     /// Unset: on with `listen.console` and in `postino dev`, otherwise off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<bool>,
-    /// The URL of Jaeger's web interface, to which the console links traces; empty: no links.
+    /// The URL of Jaeger's web interface, to which the console and `postino trace` link traces; empty: no links.
     pub jaeger_url: String,
     /// The default of `public.web`.
     #[serde(skip_serializing_if = "Option::is_none")]

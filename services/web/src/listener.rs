@@ -181,12 +181,6 @@ pub async fn serve(
         )
     };
     let has_public_console = config.console == Some(true) && ports.console.is_none();
-    let address = |port: &Option<Port>| port.as_ref()?.listener.local_addr().ok();
-    let (web_at, console_at) = (address(&ports.web), address(&ports.console));
-    let site = around
-        .site
-        .clone()
-        .listening_at(&config, web_at, console_at);
     let web = ports.web.map(|port| {
         let files = routes::router(Files {
             site: around.site.clone(),
@@ -207,11 +201,6 @@ pub async fn serve(
             web.await;
         }
     };
-    let publish = async {
-        if web_at.or(console_at).is_some() {
-            shutdown.until_begun(site.keep_published(store)).await;
-        }
-    };
     let console = async {
         if let Some(console) = console {
             console.await;
@@ -228,7 +217,7 @@ pub async fn serve(
             shutdown.until_begun(follow).await;
         }
     };
-    tokio::join!(web, console, publish, push, webhooks);
+    tokio::join!(web, console, push, webhooks);
 }
 
 impl Server {

@@ -1,4 +1,4 @@
-//! What the listener serves, and the shared record from which `postino domain dns` learns it.
+//! What the listener serves, and the shared records from which `postino domain dns` and `postino trace` learn it.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use postino_client::{CallError, StoreClient};
 use postino_proto::admin::v1::WebSite;
 use postino_proto::routing::v1::PublicListener;
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
-use postino_proto::{WEB_CONSOLE, WEB_SITE};
+use postino_proto::{JAEGER_URL, WEB_CONSOLE, WEB_SITE};
 use postino_types::{Backoff, Domain};
 use prost::Message as _;
 
@@ -62,10 +62,9 @@ pub struct Site {
     pub(crate) submission: Option<(String, u16)>,
     pub(crate) dav: Option<(String, u16)>,
     web: Option<String>,
-    /// Unset if the listener's address is not known.
+    /// Unset without `listen.web`.
     mail: Option<MailAccess>,
     has_console: bool,
-    is_console_only: bool,
     jaeger_url: String,
 }
 
@@ -86,7 +85,6 @@ impl Site {
             web: lower(&config.hostname),
             mail: None,
             has_console: false,
-            is_console_only: false,
             jaeger_url: config.jaeger_url.clone(),
         }
     }
@@ -121,9 +119,8 @@ impl Site {
         web: Option<SocketAddr>,
         console: Option<SocketAddr>,
     ) -> Self {
-        self.has_console = console.is_some() || config.console == Some(true);
+        self.has_console = console.is_some() || (web.is_some() && config.console == Some(true));
         self.mail = web.map(|address| MailAccess::of(config, address));
-        self.is_console_only = web.is_none();
         self
     }
 
@@ -134,36 +131,38 @@ impl Site {
         if self.has_console {
             refresh(store, WEB_CONSOLE, b"on".to_vec()).await?;
         }
-        if self.is_console_only {
-            return Ok(());
+        if !self.jaeger_url.is_empty() {
+            refresh(store, JAEGER_URL, self.jaeger_url.clone().into_bytes()).await?;
         }
+        let Some(mail) = &self.mail else {
+            return Ok(());
+        };
         let site = WebSite {
             hostname: self.web.clone().unwrap_or_default(),
             policy_id: self.policy.id(),
             mx: self.policy.mx.clone(),
-            mail_port: self.mail.as_ref().map(|mail| match mail {
+            mail_port: Some(match mail {
                 MailAccess::Https(port) => u32::from(*port),
                 MailAccess::Off | MailAccess::Local(_) => 0,
             }),
-            local_mail_url: match &self.mail {
-                Some(MailAccess::Local(url)) => url.clone(),
-                _ => String::new(),
+            local_mail_url: match mail {
+                MailAccess::Local(url) => url.clone(),
+                MailAccess::Off | MailAccess::Https(_) => String::new(),
             },
-            jaeger_url: self.jaeger_url.clone(),
         };
         refresh(store, WEB_SITE, site.encode_to_vec()).await
     }
 
     /// Never returns. While processes with different settings run, they overwrite each other; once
     /// the rollout ends or is undone, the record describes those that remain.
-    pub(crate) async fn keep_published(&self, store: &StoreClient) {
+    pub async fn keep_published(self, store: StoreClient) {
         let mut retry = RETRY;
         loop {
-            let delay = match self.publish(store).await {
+            let delay = match self.publish(&store).await {
                 Ok(()) => REFRESH,
                 // Expected before `cluster init` and during an upgrade.
                 Err(error) => {
-                    tracing::debug!(%error, "the MTA-STS policy id was not stored");
+                    tracing::debug!(%error, "the web records were not stored");
                     retry.advance()
                 }
             };

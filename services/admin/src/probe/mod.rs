@@ -165,8 +165,7 @@ impl Route {
 }
 
 async fn jaeger_url(admin: &AdminClient) -> String {
-    let site = admin.web_site().await.ok().flatten();
-    let url = site.map(|it| it.jaeger_url).filter(|url| !url.is_empty());
+    let url = Some(admin.jaeger_url().await).filter(|url| !url.is_empty());
     url.unwrap_or_else(|| LOCAL_JAEGER.to_owned())
 }
 

@@ -130,8 +130,8 @@ async fn show_history(queue_id: &str, target: Target) -> Result<(), AdminError> 
     output::line(&format_args!("{id}: {}", story.state));
     if !story.trace_id.is_empty() {
         output::line(&format_args!("trace {}", story.trace_id));
-        let site = target.admin()?.web_site().await.ok().flatten();
-        if let Some(url) = site.and_then(|it| TraceContext::url(&it.jaeger_url, &story.trace_id)) {
+        let jaeger = target.admin()?.jaeger_url().await;
+        if let Some(url) = TraceContext::url(&jaeger, &story.trace_id) {
             output::line(&output::harmless(&url));
         }
     }

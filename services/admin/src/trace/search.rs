@@ -107,8 +107,7 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
     let unfinished = timelines.filter(|timeline| is_unfinished(&timeline.events));
     let ids = unfinished.filter_map(|timeline| Some(timeline.events.first()?.queue_id.clone()));
     let present = stopped::look_up(&admin, ids.collect()).await;
-    let site = admin.web_site().await.ok().flatten();
-    let jaeger = site.map(|it| it.jaeger_url).unwrap_or_default();
+    let jaeger = admin.jaeger_url().await;
     let mut found = Vec::new();
     for timeline in &response.timelines {
         let Some(first) = timeline.events.first() else {

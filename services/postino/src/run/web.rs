@@ -26,12 +26,8 @@ pub(super) fn bind_for_dev(process: &mut Process, listen: &ListenConfig) -> Resu
 
 /// Stores the policy id now, so that `domain dns` is complete as soon as `dev` is ready.
 pub(super) async fn publish(process: &Process, config: &WebConfig, public: &PublicConfig) {
-    let [web, console] = ["web", "console"].map(|name| process.listeners.address(name));
-    if web.or(console).is_some() {
-        let site = site(process, config, public).listening_at(config, web, console);
-        // The listener keeps trying.
-        let _ = site.publish(&process.store).await;
-    }
+    // The task that `start` has spawned keeps trying.
+    let _ = site(process, config, public).publish(&process.store).await;
 }
 
 /// Starts the parts that the access role's settings call for.
@@ -41,6 +37,10 @@ pub(super) fn start(
     certificates: &CertificateSettings,
     memory: LetterMemory,
 ) -> Result<()> {
+    // Also without a listener, since `postino trace` needs `web.jaeger_url`.
+    let publishing =
+        site(process, &config.web, &config.public).keep_published(process.store.clone());
+    until_stopped(process, "web records", role(Role::Access, publishing));
     let ports = Ports {
         web: port(process, &config.web, "web")?,
         console: port(process, &config.web, "console")?,
@@ -100,7 +100,10 @@ fn site(process: &Process, config: &WebConfig, public: &PublicConfig) -> Site {
     }
     // Mail clients are also told the listeners of other processes.
     let listeners = public.listeners(&[], process.listeners.addresses());
-    Site::new(&config, mx.as_ref().unwrap_or(&process.hostname)).offering(&listeners)
+    let [web, console] = ["web", "console"].map(|name| process.listeners.address(name));
+    Site::new(&config, mx.as_ref().unwrap_or(&process.hostname))
+        .offering(&listeners)
+        .listening_at(&config, web, console)
 }
 
 fn surroundings(process: &Process, config: &AccessSettings) -> Result<Surroundings> {

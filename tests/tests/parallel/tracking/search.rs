@@ -42,6 +42,8 @@ async fn logged(postino: &Postino, count: usize) -> Result<Vec<Value>> {
 #[tokio::test]
 async fn each_acceptance_and_refusal_is_logged_once_and_found_after_a_restart() -> Result<()> {
     let builder = Postino::builder().set("telemetry.format", "json");
+    let builder = builder.set("web.jaeger_url", "http://jaeger.test");
+    let builder = builder.set("listen.web", "off");
     let mut postino = builder.set("store.shards", 1).start().await?;
     let id = send(postino.smtp(), "one@id.test", ALICE).await?;
 
@@ -96,6 +98,8 @@ async fn each_acceptance_and_refusal_is_logged_once_and_found_after_a_restart() 
     assert_eq!(values(&found, "queue_id"), [id.as_str()]);
     assert_eq!(values(&found, "state"), ["delivered"]);
     assert_eq!(found[0]["trace_id"], lines[0]["trace_id"]);
+    let url = format!("http://jaeger.test/trace/{}", values(&found, "trace_id")[0]);
+    assert_eq!(found[0]["trace_url"], url);
     assert_eq!(values(events(&found[0]), "mailbox"), ["", "INBOX"]);
     for (conditions, stage) in [
         (["--to", "NOBODY@example.org"], "rcpt"),

@@ -1,18 +1,18 @@
 //! The calls about the web listeners, smart hosts and ACME certificates.
 
-use postino_proto::admin::v1::{GetWebSiteRequest, GetWebSiteResponse, WebSite};
+use postino_proto::admin::v1::{GetWebSiteRequest, GetWebSiteResponse};
 use postino_proto::cluster::v1::ServedCertificate;
 
 use super::AdminClient;
 use crate::CallError;
 
 impl AdminClient {
-    /// What the web listeners serve; `None` if there are none.
-    pub async fn web_site(&self) -> Result<Option<WebSite>, CallError> {
-        Ok(self.dns_inputs().await?.site)
+    /// The cluster's `web.jaeger_url`. It is empty if it is not set, or if the call fails.
+    pub async fn jaeger_url(&self) -> String {
+        self.dns_inputs().await.unwrap_or_default().jaeger_url
     }
 
-    /// The same, and the smart hosts: what a domain's DNS records depend on.
+    /// The web listeners and the smart hosts, on which a domain's DNS records depend.
     pub async fn dns_inputs(&self) -> Result<GetWebSiteResponse, CallError> {
         self.get_site(GetWebSiteRequest::default()).await
     }

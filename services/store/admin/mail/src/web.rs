@@ -15,7 +15,9 @@ use postino_proto::cluster::v1::ServedCertificate;
 use postino_proto::cluster::v1::served_certificate::Source;
 use postino_proto::routing::v1::{Deployment, GetDeploymentRequest};
 use postino_proto::store::v1::{PutRecordRequest, RecordKind};
-use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_CONSOLE, WEB_SITE, acme};
+use postino_proto::{
+    ACME_CERTIFICATE, ACME_RENEWAL, JAEGER_URL, SMART_HOSTS, WEB_CONSOLE, WEB_SITE, acme,
+};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_identity::IdentityService;
@@ -111,6 +113,8 @@ impl Web for WebAdmin {
         let list = SmartHostList::decode(record.unwrap_or_default().value);
         let smart_hosts = list.map_err(internal)?.smart_hosts;
         let console = records.get(RecordKind::Web, WEB_CONSOLE.to_owned()).await?;
+        let jaeger = records.get(RecordKind::Web, JAEGER_URL.to_owned()).await?;
+        let jaeger_url = String::from_utf8_lossy(&jaeger.unwrap_or_default().value).into_owned();
         let deployment = match request.with_deployment {
             true => self.deployment().await.map(Some),
             false => Ok(None),
@@ -120,6 +124,7 @@ impl Web for WebAdmin {
             smart_hosts,
             domain_certificates: domain_certificates(&records, &request.certificates_of).await?,
             has_console: Some(console.is_some()),
+            jaeger_url,
             deployment_error: deployment.as_ref().err().cloned().unwrap_or_default(),
             deployment: deployment.unwrap_or_default(),
         }))
