@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 
-use crate::mail::v1::{Envelope, Recipient, TraceContext};
+use crate::mail::v1::{Delay, Envelope, Recipient, TraceContext};
 use crate::store::v1::{FilterReport, FolderRole, TrackingEvent, TrackingKind};
 
 /// Recipients in one stored event.
@@ -139,6 +139,11 @@ impl TrackingEvent {
     /// The addresses to which aliases and forwarding lead the recipients.
     pub fn targets(&self) -> impl Iterator<Item = &String> {
         self.aliases.iter().flat_map(|alias| &alias.targets)
+    }
+
+    /// The time from `MAIL` to this outcome. Events from before 0.7.0 have none.
+    pub fn delay(&self) -> Option<&Delay> {
+        self.record.as_ref()?.delay.as_ref()
     }
 
     /// The event as `Accept` and `Settle` carry it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use futures::StreamExt;
 use jiff::Timestamp;
-use postino_client::{AdminClient, CallError, EventJson};
+use postino_client::{AdminClient, CallError, DelayJson, EventJson};
 use postino_proto::send_delay::SendDelay;
 use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
 
@@ -129,8 +129,10 @@ pub(crate) fn summary(event: &TrackingEvent) -> String {
     let hold = part("; ", &hold, "");
     let record = event.record();
     let refusal = refusal(record.stage().name(), record.scope().name());
+    let delay = event.delay().map(|it| format!("; {}", DelayJson::from(it)));
+    let delay = delay.unwrap_or_default();
     format!(
-        "{what}: {}{hold}{class}{next}{refusal}{spam}{rules}",
+        "{what}: {}{hold}{class}{next}{refusal}{spam}{rules}{delay}",
         event.reason
     )
 }

@@ -54,6 +54,6 @@ pub use store::{
     ProcessReporter, StoreClient, StoreClientConfig,
 };
 pub use subscriptions::{Subscriber, Subscriptions};
-pub use tracker::{EventJson, TRACKING_DELAY, Tracker};
+pub use tracker::{DelayJson, EventJson, TRACKING_DELAY, Tracker};
 pub use upload::{AcceptUpload, AppendAllUpload, AppendUpload, UploadError};
 pub use within::InProcessListener;

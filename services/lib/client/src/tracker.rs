@@ -2,6 +2,7 @@
 //! commit that it describes has recorded it.
 
 mod buffer;
+mod delay_json;
 mod json;
 mod line;
 mod saver;
@@ -20,6 +21,7 @@ use tokio::sync::Notify;
 
 use crate::{CallError, StoreClient, outcome_spans};
 use buffer::Buffer;
+pub use delay_json::DelayJson;
 pub use json::EventJson;
 use saver::Saver;
 

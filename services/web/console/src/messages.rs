@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use postino_client::ConsoleClient;
+use postino_client::{ConsoleClient, DelayJson};
 use postino_proto::admin::v1 as admin;
 use postino_proto::console::v1::SearchMessagesRequest;
 use postino_proto::mail::v1::TraceContext;
@@ -122,6 +122,7 @@ struct Event {
     hold: Option<String>,
     /// The end of the hold, as it was asked for at the acceptance.
     held_until: Option<u64>,
+    delay: Option<DelayJson>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -155,6 +156,7 @@ impl From<TrackingEvent> for Event {
             },
             hold: SendDelay::of_event(&event).map(|delay| delay.name().to_owned()),
             held_until: number(event.release_ms),
+            delay: event.delay().map(DelayJson::from),
             recipients: event.recipients,
             original_recipient: event.original_recipient,
             client: event.client,

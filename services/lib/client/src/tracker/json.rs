@@ -4,6 +4,8 @@ use postino_proto::send_delay::SendDelay;
 use postino_proto::store::v1::TrackingEvent;
 use serde::Serialize;
 
+use super::DelayJson;
+
 /// An event in JSON. Keys that do not apply are left out; deploy/docs/tracking.md describes them.
 #[derive(Debug, Serialize)]
 pub struct EventJson<'a> {
@@ -57,6 +59,8 @@ pub struct EventJson<'a> {
     hold: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     held_until: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delay: Option<DelayJson>,
 }
 
 #[derive(Debug, Serialize)]
@@ -119,6 +123,7 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             size: (event.size > 0).then_some(event.size),
             hold: SendDelay::of_event(event).map(SendDelay::name),
             held_until: (event.release_ms > 0).then(|| time(event.release_ms)),
+            delay: event.delay().map(DelayJson::from),
         }
     }
 }

@@ -360,6 +360,25 @@ export interface components {
             /** Format: int64 */
             passed: number;
         };
+        /** @description The time from MAIL to an outcome. */
+        Delay: {
+            parts: components["schemas"]["DelayPart"][];
+            /**
+             * Format: int64
+             * @description The sum of the parts.
+             */
+            total_ms: number;
+        };
+        DelayPart: {
+            /** @description Which limit, filter or kind of hold took most of the time. Left out if empty. */
+            detail?: string;
+            /** Format: int64 */
+            ms: number;
+            /** @description acceptance, waiting, dns, connection or transfer. */
+            phase: string;
+            /** @description A step of the phase, such as `site_limit` or `greeting`. */
+            step: string;
+        };
         DeletedCount: {
             /** Format: int64 */
             bytes: number;
@@ -567,6 +586,7 @@ export interface components {
             /** @description Of a deferral or a bounce: the class of the reply, such as `rate` or `greylisting`. */
             class: string;
             client: string;
+            delay?: components["schemas"]["Delay"] | null;
             /**
              * Format: int64
              * @description The end of the hold, as it was asked for at the acceptance.
