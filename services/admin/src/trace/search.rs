@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use postino_client::{EventJson, TRACKING_DELAY};
+use postino_config::Duration;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::outcome::{Outcome, worst_state};
@@ -43,6 +44,9 @@ pub(super) struct SearchArgs {
     /// Find those that this account, or an account of this domain, has submitted, with any sender.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
+    /// Find those with an outcome that came more than this long after MAIL, such as 30s or 5m.
+    #[arg(long, value_name = "DURATION", conflicts_with = "top")]
+    slower_than: Option<Duration>,
     /// Count the matching messages by their source, highest count first.
     #[arg(long, value_name = "SOURCE")]
     top: Option<Source>,
@@ -90,6 +94,7 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
         since_ms: arguments.since.map_or(0, unix_ms),
         until_ms: arguments.until.map_or(0, |until| unix_ms(until).max(1)),
         limit: arguments.limit.unwrap_or(0),
+        slower_than_ms: arguments.slower_than.map_or(0, |it| it.as_millis().max(1)),
     };
     let admin = target.admin()?;
     tokio::join!(

@@ -38,6 +38,8 @@ pub(crate) struct SearchQuery {
     /// A recipient got this state in the period: refused, deferred, delivered, bounced, discarded or cancelled.
     /// A page then covers at most about 100,000 events.
     state: String,
+    /// An outcome came more than this many milliseconds after MAIL. A page then covers at most about 100,000 events.
+    slower_than: u64,
     since: u64,
     until: u64,
     /// `next` of the previous page.
@@ -277,6 +279,7 @@ async fn find(
             since_ms: query.since,
             until_ms: query.until,
             limit: query.limit,
+            slower_than_ms: query.slower_than,
         }),
         after: query.after,
         partial: query.partial,

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use postino_proto::admin::v1::SearchHistoryRequest;
+use postino_proto::mail::v1::Delay;
 use postino_proto::store::v1::TrackingEvent;
 use postino_types::Domain;
 
@@ -12,6 +13,8 @@ const MESSAGE_ID: u64 = 3;
 const CLIENT: u64 = 4;
 const QUEUE_ID: u64 = 5;
 const USER: u64 = 6;
+/// The first of 64 fields.
+const DELAY: u64 = 64;
 
 /// FNV-1a of a value without case and angle brackets, starting from `field`.
 fn term(field: u64, value: &str) -> u64 {
@@ -47,6 +50,17 @@ pub fn has_users(index: &[u8]) -> bool {
 
 pub(super) fn of_recipient(address: &str) -> u64 {
     term(TO, address)
+}
+
+/// One term for each of 1 s, 2 s, 4 s and so on that a delay reaches. A prompt delivery has none.
+fn of_delay(ms: u64) -> impl Iterator<Item = u64> {
+    let reached = u64::BITS - (ms / 1000).leading_zeros();
+    (0..reached).map(|power| term(DELAY + u64::from(power), ""))
+}
+
+/// An event's total delay in milliseconds; 0 if it has none.
+fn delay_ms(event: &TrackingEvent) -> u64 {
+    event.delay().map_or(0, Delay::total_ms)
 }
 
 /// An address, and its domain.
@@ -125,12 +139,14 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     ];
     let others = others.into_iter().filter(|(_, value)| !value.is_empty());
     terms.extend(others.map(|(field, value)| term(field, value)));
+    terms.extend(of_delay(delay_ms(event)));
 }
 
 /// The conditions of a search, but for its period.
 pub struct Wanted {
     terms: Vec<u64>,
     user: Option<u64>,
+    slower_than_ms: u64,
 }
 
 impl Wanted {
@@ -139,6 +155,7 @@ impl Wanted {
         Self {
             terms: of_search(search),
             user: (!search.user.is_empty()).then(|| of_user(&searched(&search.user))),
+            slower_than_ms: search.slower_than_ms,
         }
     }
 
@@ -153,8 +170,17 @@ impl Wanted {
         self.terms.iter().all(|term| has(index, *term)) && self.user.is_none_or(may_have)
     }
 
-    /// Whether an event meets all conditions.
+    /// Whether an event meets the condition on the delay, if there is one.
+    pub fn is_slow(&self, event: &TrackingEvent) -> bool {
+        self.slower_than_ms == 0 || delay_ms(event) > self.slower_than_ms
+    }
+
+    /// Whether an event meets all conditions. An outcome names no user, so in a search by user the caller tests
+    /// the message's other events with [`Self::is_slow`].
     pub fn matches(&self, event: &TrackingEvent) -> bool {
+        if self.user.is_none() && !self.is_slow(event) {
+            return false;
+        }
         let mut own = Vec::new();
         let mut wanted = self.terms.iter().chain(&self.user).peekable();
         if wanted.peek().is_some() {
@@ -178,6 +204,9 @@ pub(crate) fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
     let mut terms: Vec<u64> = given.map(|(field, value)| term(field, value)).collect();
     if to.contains('@') && from.contains('@') {
         terms.push(term(term(FROM, from), to));
+    }
+    if search.user.is_empty() {
+        terms.extend(of_delay(search.slower_than_ms).last());
     }
     terms
 }
@@ -261,6 +290,38 @@ mod tests {
                 wanted.matches(&events[0]),
             ];
             assert_eq!(found, [is_found; 2], "{to} {from} {user}");
+        }
+    }
+
+    #[test]
+    fn a_delay_is_indexed_by_its_magnitude_and_compared_exactly() {
+        use postino_proto::mail::v1::DelayStep;
+
+        // The event's delay, the search's, and whether the batch is read and the event found.
+        for (ms, slower_than_ms, expected) in [
+            (30_001, 30_000, [true, true]),
+            (30_000, 30_000, [true, false]),
+            (15_999, 30_000, [false, false]),
+            (86_400_000, 1_000, [true, true]),
+            (1_000, 999, [true, true]),
+            (5, 10, [true, false]),
+            (0, 0, [true, true]),
+            (30_000, u64::MAX, [false, false]),
+        ] {
+            let mut event = TrackingEvent::default();
+            let delay = event
+                .record
+                .get_or_insert_default()
+                .delay
+                .get_or_insert_default();
+            delay.extend(DelayStep::Greeting, "", ms);
+            let wanted = Wanted::new(&SearchHistoryRequest {
+                slower_than_ms,
+                ..SearchHistoryRequest::default()
+            });
+            let is_found = wanted.matches(&event);
+            let found = [wanted.may_be_in(&index(&[event])), is_found];
+            assert_eq!(found, expected, "{ms} {slower_than_ms}");
         }
     }
 

@@ -22,8 +22,8 @@ impl Session {
         // A page that refreshes itself repeats one search with a moving period.
         let mut arguments = search.arguments();
         arguments.push(argument("state", &request.state));
-        arguments.retain(|it| !it.name.ends_with("_ms") && it.name != "limit");
-        arguments.retain(|it| !it.value.is_empty());
+        arguments.retain(|it| !matches!(it.name.as_str(), "since_ms" | "until_ms" | "limit"));
+        arguments.retain(|it| !matches!(it.value.as_str(), "" | "0"));
         let entry = Entry::described(&TRACKING.search_history, How::Once, arguments);
         let found = self.context.tracking.browse(view, request, SCANNED);
         self.pass(entry, found).await

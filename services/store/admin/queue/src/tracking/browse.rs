@@ -57,12 +57,15 @@ impl Position {
 pub(crate) struct Browse {
     view: View,
     wanted: terms::Wanted,
-    /// Only the events of ingress name the user, so another event of the message may then give the state.
+    /// Only the events of ingress name the user, so another event of the message may then give the state and
+    /// the delay.
     by_user: bool,
     parts: Option<Parts>,
     /// Empty: any state.
     state: String,
-    /// With `parts` or `state`, the events that one page reads of a shard.
+    /// The terms give a delay only roughly.
+    by_delay: bool,
+    /// With `parts`, `state` or `by_delay`, the events that one page reads of a shard.
     budget: u64,
     /// A batch has visible mail only if it has one of these. `None`: everything is visible.
     domain_terms: Option<Vec<u64>>,
@@ -117,8 +120,8 @@ struct Hits {
 }
 
 impl Browse {
-    /// With `request.partial`, `from` and `to` are parts of addresses. With that or a state, a shard reads
-    /// `budget` events.
+    /// With `request.partial`, `from` and `to` are parts of addresses. With that, a state or a delay, a shard
+    /// reads `budget` events.
     pub(crate) fn new(
         view: View,
         request: SearchMessagesRequest,
@@ -145,6 +148,7 @@ impl Browse {
             by_user: !search.user.is_empty(),
             parts,
             state: request.state,
+            by_delay: search.slower_than_ms > 0,
             budget,
             since_ms: search.since_ms,
             until_ms: match search.until_ms {
@@ -162,7 +166,7 @@ impl Browse {
 
     /// Whether the terms cannot find the matches, so that a page reads a limited number of events.
     fn has_budget(&self) -> bool {
-        self.parts.is_some() || !self.state.is_empty()
+        self.parts.is_some() || !self.state.is_empty() || self.by_delay
     }
 
     pub(crate) fn scan(&self) -> Scan<'_> {
@@ -247,7 +251,8 @@ impl Browse {
             page.next = format!("{at_ms}-{id}");
             let was_listed =
                 |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
-            let has_state = !self.by_user || timeline.events.iter().any(|it| self.has_state(it));
+            let is_outcome = |it: &TrackingEvent| self.has_state(it) && self.wanted.is_slow(it);
+            let has_state = !self.by_user || timeline.events.iter().any(is_outcome);
             if has_state && !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
                 timeline.events.iter_mut().for_each(|it| it.cursor = 0);
                 page.timelines.push(timeline);

@@ -24,6 +24,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_spool::lead_or_forward;
 use postino_store_spool::tracking::gather::{SEARCH_TIMEOUT, gather};
 use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
+use postino_store_spool::tracking::terms::Wanted;
 use postino_types::{EmailAddress, ShardId};
 use prost::Message as _;
 use tokio::time::timeout;
@@ -62,6 +63,15 @@ impl TrackingAdmin {
         if count.kind() == SourceKind::Unspecified {
             return Err(Status::invalid_argument("the kind of source is missing"));
         }
+        if count
+            .search
+            .as_ref()
+            .is_some_and(|it| it.slower_than_ms > 0)
+        {
+            return Err(Status::invalid_argument(
+                "sources cannot be counted by delay",
+            ));
+        }
         let shards = self.history.parts()?;
         let limit = sources::share(shards.len());
         let call = |shard: ShardId| {
@@ -83,8 +93,13 @@ impl TrackingAdmin {
     /// The timelines of the latest messages that match.
     pub(super) async fn search(
         &self,
-        search: SearchHistoryRequest,
+        mut search: SearchHistoryRequest,
     ) -> Result<SearchHistoryResponse, Status> {
+        let limit = search::limit(&search);
+        // The shards find a user's messages, and only their timelines show which are slow.
+        if !search.user.is_empty() && search.slower_than_ms > 0 {
+            search.limit = u32::MAX;
+        }
         let call = |shard: ShardId| {
             let (shard, search) = (shard.get(), Some(search.clone()));
             self.find_events(Request::new(FindEventsRequest { shard, search }))
@@ -102,8 +117,11 @@ impl TrackingAdmin {
             bytes += timeline.encoded_len();
             bytes <= RESPONSE_BYTES
         });
-        let more = timelines.len() < hits.len();
-        timelines.retain(|timeline| !timeline.events.is_empty());
+        let is_cut = timelines.len() < hits.len();
+        let wanted = Wanted::new(&search);
+        timelines.retain(|it| it.truncated || it.events.iter().any(|event| wanted.is_slow(event)));
+        let more = is_cut || timelines.len() > limit;
+        timelines.truncate(limit);
         timelines.sort_by_key(|timeline| timeline.events.first().map(|it| (it.at_ms, it.cursor)));
         stopped::annotate(&self.queue, &View::default(), &mut timelines).await;
         Ok(SearchHistoryResponse {
