@@ -37,6 +37,7 @@ pub use postino_store_cluster::config::{
 };
 pub use postino_store_collections::RecipientLimits;
 pub use postino_store_packs::ObjectStorageConfig;
+pub use postino_store_spool::tracking::terms::finds_recipient;
 pub use postino_store_state::levels::{Levels, SERVING as SERVING_LEVEL};
 pub use quota_warning::QuotaConfig;
 pub use start::{StartError, StartOptions};

@@ -2,10 +2,14 @@
 
 mod addresses;
 mod event;
+#[cfg(test)]
+mod fixture;
+mod focus;
 mod outcomes;
 mod reports;
 mod rules;
 mod search;
+mod selection;
 mod stopped;
 mod top;
 mod treatment;
@@ -13,9 +17,10 @@ mod treatment;
 use std::collections::{HashSet, VecDeque};
 
 use clap::Args;
-use postino_client::Tracker;
-use postino_proto::admin::v1::{TraceLetterRequest, TraceLetterResponse};
+use postino_client::{AdminClient, Tracker};
+use postino_proto::admin::v1::{Timeline, TraceLetterRequest, TraceLetterResponse};
 use postino_proto::mail::v1::TraceContext;
+use postino_proto::outcome::Outcome;
 use postino_proto::store::v1::{LetterFate, RecipientStatus};
 use postino_types::QueueId;
 use serde::Serialize;
@@ -35,6 +40,9 @@ pub struct TraceArgs {
     /// The queue id, as shown in the SMTP reply, the Received field and the logs.
     #[arg(required_unless_present = "search", conflicts_with = "search")]
     queue_id: Option<String>,
+    /// With a queue id: show only the recipients with this outcome.
+    #[arg(long, value_parser = selection::OUTCOMES, conflicts_with = "search")]
+    outcome: Option<String>,
     #[command(flatten)]
     search: SearchArgs,
     #[command(flatten)]
@@ -45,6 +53,9 @@ const COLUMNS: [&str; 5] = ["at", "recipient", "what", "remote", "reply"];
 /// Where more is.
 const ELSEWHERE: &str = "each attempt also has a line in the log of the queue process, by queue_id, and \
                          a span in Jaeger, by mail.queue_id";
+/// A search is limited in time and in size.
+const INCOMPLETE: &str = "a part of the tracking history was not read, so outcomes may be missing; \
+                          search for a recipient with --queue-id and --to";
 
 /// A letter, and what happened to it.
 #[derive(Debug, Serialize)]
@@ -52,7 +63,8 @@ struct Story {
     queue_id: String,
     /// Empty if it is not known.
     trace_id: String,
-    /// "queued", "settled", "filed", "given up" or "forgotten".
+    /// "queued", "settled", "filed", "given up" or "forgotten". It is "queued" also while only group members or
+    /// redirects wait.
     state: &'static str,
     /// The key with which an application has sent it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,12 +90,18 @@ struct ApiKey {
 #[postino_boxed::boxed(local)]
 pub async fn run(arguments: TraceArgs) -> Result<(), AdminError> {
     match arguments.queue_id {
-        Some(queue_id) => show_history(&queue_id, arguments.target).await,
+        Some(queue_id) => {
+            show_history(&queue_id, arguments.outcome.as_deref(), arguments.target).await
+        }
         None => search(arguments.search, arguments.target).await,
     }
 }
 
-async fn show_history(queue_id: &str, target: Target) -> Result<(), AdminError> {
+async fn show_history(
+    queue_id: &str,
+    outcome: Option<&str>,
+    target: Target,
+) -> Result<(), AdminError> {
     let id = queue_id.parse::<QueueId>().map_err(|error| {
         AdminError::Input(match queue_id.contains('@') {
             true => format!(
@@ -103,54 +121,111 @@ async fn show_history(queue_id: &str, target: Target) -> Result<(), AdminError> 
             "no message was accepted as {id}; the log of the ingress process lists the accepted ones"
         ))
     })?;
-    let tracked = outcomes::timelines(id, &target).await.unwrap_or_default();
+    let found = outcomes::timelines(id, &target).await;
+    if !found.as_ref().is_some_and(outcomes::is_complete) {
+        output::aside(&INCOMPLETE);
+    }
+    let tracked = found.unwrap_or_default().timelines;
     if story.trace_id.is_empty() {
         // A message that was delivered directly has no queue record.
         let mut events = tracked.iter().flat_map(|timeline| &timeline.events);
         let traced = events.find(|it| it.queue_id == story.queue_id && Tracker::is_traced(it));
         story.trace_id = traced.map(|it| it.trace_id.clone()).unwrap_or_default();
     }
-    story.outcomes = tracked.iter().flat_map(outcomes::of).collect();
+    story.outcomes = tracked.iter().flat_map(outcomes::with_queued).collect();
     let continued = outcomes::elsewhere(&known, &tracked, &target).await;
     story.outcomes.extend(continued);
+    outcomes::remove_superseded(&mut story.outcomes);
     let matched = rules::matched(id, &known, &tracked);
     let place = story.events.len().min(1);
     story.events.splice(place..place, matched);
     add_resubmitted(&mut story, &known, &target).await?;
+    if story.state == "settled" && continues(&story.queue_id, &tracked, &target.admin()?).await {
+        story.state = "queued";
+    }
     story.events.extend(tracked.iter().flat_map(reports::of));
     let ids: Vec<String> = story.remote_ids.iter().map(|(id, _)| id.clone()).collect();
     let mut waits = Waits::of(&target.admin()?, &ids).await;
     let ids = story.remote_ids.iter();
     story.waits_for = ids.flat_map(|(id, from)| waits.take(id, from)).collect();
     waits.warn();
+    if story.state != "queued" {
+        // A second alias of one mailbox gets no outcome.
+        story.outcomes.retain(|one| one.kind != Outcome::Queued);
+    }
+    let all = Vec::from_iter(story.outcomes.iter().map(|one| one.kind));
+    match outcome {
+        Some(name) => selection::only(name, &mut story.outcomes, &mut story.events),
+        None => story.outcomes.retain(|one| one.kind != Outcome::Queued),
+    }
     if target.json {
         output::done(true, "", &story);
         return Ok(());
     }
-    output::line(&format_args!("{id}: {}", story.state));
-    if !story.trace_id.is_empty() {
-        output::line(&format_args!("trace {}", story.trace_id));
-        let jaeger = target.admin()?.jaeger_url().await;
-        if let Some(url) = TraceContext::url(&jaeger, &story.trace_id) {
-            output::line(&output::harmless(&url));
-        }
-    }
-    if let Some(ApiKey { id, name }) = &story.api_key {
-        output::line(&format_args!("sent with the API key {name:?}, id {id}"));
-    }
-    let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
-    output::rows(false, &COLUMNS, &events);
-    for outcome in &story.outcomes {
-        output::line(&output::harmless(&outcome.to_string()));
-    }
-    for wait in &story.waits_for {
-        wait.print();
+    let unlisted = match outcome {
+        Some(_) => 0,
+        None => selection::shorten(&mut story.outcomes, &mut story.events),
+    };
+    print(story, all, &target.admin()?.jaeger_url().await);
+    if unlisted > 0 {
+        output::aside(&format_args!(
+            "to list the {unlisted} delivered recipients, add --outcome delivered"
+        ));
     }
     if is_held {
         output::aside(&HELD);
     }
     output::aside(&ELSEWHERE);
     Ok(())
+}
+
+/// `all` has the outcome of every recipient, also of those that `story` does not list.
+fn print(mut story: Story, all: Vec<Outcome>, jaeger_url: &str) {
+    output::line(&format_args!("{}: {}", story.queue_id, story.state));
+    if !story.trace_id.is_empty() {
+        output::line(&format_args!("trace {}", story.trace_id));
+    }
+    if let Some(url) = TraceContext::url(jaeger_url, &story.trace_id) {
+        output::line(&output::harmless(&url));
+    }
+    if let Some(ApiKey { id, name }) = &story.api_key {
+        output::line(&format_args!("sent with the API key {name:?}, id {id}"));
+    }
+    let count = all.len();
+    if count > 1 {
+        output::line(&format!("{count} recipients: {}", selection::totals(all)));
+    }
+    let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
+    output::rows(false, &COLUMNS, &events);
+    // Failures come first.
+    story.outcomes.sort_by_key(|one| one.kind);
+    for outcome in &story.outcomes {
+        output::line(&output::harmless(&outcome.in_full()));
+    }
+    for wait in &story.waits_for {
+        wait.print();
+    }
+}
+
+/// Whether a page of group members or a redirect of the message `own_id` is still in the queue.
+async fn continues(own_id: &str, tracked: &[Timeline], admin: &AdminClient) -> bool {
+    let mut unattempted = Vec::new();
+    for timeline in tracked {
+        let Some(first) = timeline.events.first().filter(|it| it.queue_id != own_id) else {
+            continue;
+        };
+        let outcomes = timeline.outcomes();
+        let has = |wanted: Outcome| outcomes.iter().any(|(_, outcome)| *outcome == wanted);
+        if has(Outcome::Deferred) || has(Outcome::Quarantined) {
+            return true;
+        }
+        // A redirect's timeline ends with its acceptance, so only the queue knows.
+        if has(Outcome::Queued) {
+            unattempted.push(first.queue_id.clone());
+        }
+    }
+    let present = stopped::look_up(admin, unattempted).await;
+    present.values().any(|now| now.is_queued)
 }
 
 /// Continues a message's history with its children, and that of a redirect or a scheduling message with the

@@ -1,13 +1,15 @@
 //! Each recipient's outcome, as the console and the spans have it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::time::Duration;
 
-use postino_client::TRACKING_DELAY;
-use postino_proto::admin::v1::{SearchHistoryRequest, Timeline, TraceLetterResponse};
+use postino_client::{DelayJson, TRACKING_DELAY};
+use postino_proto::admin::v1::{
+    SearchHistoryRequest, SearchHistoryResponse, Timeline, TraceLetterResponse,
+};
 use postino_proto::outcome::Outcome;
-use postino_proto::store::v1::OutcomeCause;
+use postino_proto::store::v1::{OutcomeCause, TrackingEvent};
 use postino_types::QueueId;
 use serde::Serialize;
 
@@ -24,12 +26,28 @@ const TIMELINES: u32 = 1000;
 /// One recipient's outcome.
 #[derive(Debug, Serialize)]
 pub(super) struct RecipientOutcome {
-    recipient: String,
+    pub(super) recipient: String,
+    #[serde(skip)]
+    pub(super) kind: Outcome,
     outcome: &'static str,
     detail: Option<&'static str>,
     /// Why the copy is withheld.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
+    /// Of a deferral or a bounce.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reply: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delay: Option<DelayJson>,
+}
+
+impl RecipientOutcome {
+    /// The line with the reply and the delay, for output that does not show the event itself.
+    pub(super) fn in_full(&self) -> String {
+        let reply = self.reply.iter().map(|reply| format!(": {reply}"));
+        let delay = self.delay.iter().map(|delay| format!("; {delay}"));
+        format!("{self}{}", String::from_iter(reply.chain(delay)))
+    }
 }
 
 impl fmt::Display for RecipientOutcome {
@@ -45,18 +63,55 @@ impl fmt::Display for RecipientOutcome {
 
 /// The recipients of a timeline that have an outcome.
 pub(super) fn of(timeline: &Timeline) -> Vec<RecipientOutcome> {
-    let (all, reasons) = (timeline.outcomes().into_iter(), reasons(timeline));
-    all.filter(|(_, outcome)| *outcome != Outcome::Queued)
-        .map(|(recipient, outcome)| RecipientOutcome {
+    let mut outcomes = with_queued(timeline);
+    outcomes.retain(|one| one.kind != Outcome::Queued);
+    outcomes
+}
+
+/// All recipients of a timeline, also those for which no attempt has ended.
+pub(super) fn with_queued(timeline: &Timeline) -> Vec<RecipientOutcome> {
+    let (reasons, events) = (reasons(timeline), latest_events(timeline));
+    let mut outcomes = Vec::new();
+    for (recipient, kind) in timeline.outcomes() {
+        // An outcome from the queue's records, such as a quarantine, has no event.
+        let event = events.get(recipient).copied();
+        let event = event.filter(|event| Outcome::of(event) == Some(kind));
+        let failure = event.filter(|_| matches!(kind, Outcome::Bounced | Outcome::Deferred));
+        outcomes.push(RecipientOutcome {
             recipient: recipient.to_owned(),
-            outcome: outcome.name(),
-            detail: outcome.detail(),
+            kind,
+            outcome: kind.name(),
+            detail: kind.detail(),
             reason: reasons
                 .get(recipient)
-                .filter(|_| matches!(outcome, Outcome::Discarded | Outcome::Quarantined))
+                .filter(|_| matches!(kind, Outcome::Discarded | Outcome::Quarantined))
                 .map(|it| (*it).to_owned()),
-        })
-        .collect()
+            reply: failure.map(|event| event.reason.clone()),
+            delay: event.and_then(TrackingEvent::delay).map(DelayJson::from),
+        });
+    }
+    outcomes
+}
+
+/// Removes the queued recipients that have an outcome in another timeline. A redirect's own timeline ends with
+/// its acceptance.
+pub(super) fn remove_superseded(outcomes: &mut Vec<RecipientOutcome>) {
+    let ended = outcomes.iter().filter(|one| one.kind != Outcome::Queued);
+    let ended: HashSet<String> = ended.map(|one| one.recipient.to_lowercase()).collect();
+    outcomes.retain(|one| {
+        one.kind != Outcome::Queued || !ended.contains(&one.recipient.to_lowercase())
+    });
+}
+
+/// By address: the last event that gives it an outcome.
+fn latest_events(timeline: &Timeline) -> HashMap<&str, &TrackingEvent> {
+    let mut latest = HashMap::new();
+    for event in &timeline.events {
+        if Outcome::of(event).is_some() {
+            latest.extend(event.recipients.iter().map(|to| (to.as_str(), event)));
+        }
+    }
+    latest
 }
 
 /// By address: why a rule or a check has stopped its copy.
@@ -108,14 +163,14 @@ async fn untracked(id: &str, tracked: &[Timeline], target: &Target) -> Vec<Recip
     match id.parse::<QueueId>() {
         Ok(id) if !is_tracked => {
             let found = timelines(id, target).await.unwrap_or_default();
-            found.iter().flat_map(of).collect()
+            found.timelines.iter().flat_map(with_queued).collect()
         }
         _ => Vec::new(),
     }
 }
 
 /// The timelines of a message, of its redirects and of its pages of group members.
-pub(super) async fn timelines(id: QueueId, target: &Target) -> Option<Vec<Timeline>> {
+pub(super) async fn timelines(id: QueueId, target: &Target) -> Option<SearchHistoryResponse> {
     if crate::time::unix_ms(jiff::Timestamp::now()) < id.unix_millis() + RECENT_MS {
         tokio::time::sleep(2 * TRACKING_DELAY).await;
     }
@@ -126,5 +181,11 @@ pub(super) async fn timelines(id: QueueId, target: &Target) -> Option<Vec<Timeli
     };
     let admin = target.admin().ok()?;
     let found = tokio::time::timeout(SEARCH_TIMEOUT, admin.search_history(request)).await;
-    Some(found.ok()?.ok()?.timelines)
+    found.ok()?.ok()
+}
+
+/// Whether a search has returned every event.
+pub(super) fn is_complete(found: &SearchHistoryResponse) -> bool {
+    let is_cut = found.more || found.timelines.iter().any(|it| it.truncated);
+    !is_cut && found.unavailable_shards.is_empty()
 }

@@ -16,7 +16,9 @@ use postino_types::QueueId;
 use serde::Serialize;
 
 use super::addresses;
+use super::focus::Focus;
 use super::outcomes::{self, RecipientOutcome};
+use super::selection::totals;
 use super::stopped::{self, Present, Stopped};
 use super::top::{self, Source};
 use crate::events::summary;
@@ -29,7 +31,7 @@ use crate::{AdminError, output};
 #[group(id = "search", multiple = true)]
 pub(super) struct SearchArgs {
     /// Find messages and refusals for this recipient address or domain. An address includes its subaddresses
-    /// and its aliases.
+    /// and its aliases. Except in JSON, a message's other recipients are only counted.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     to: Option<String>,
     /// Find those with this address or domain in the envelope sender or the From field; '<>' finds DSNs.
@@ -77,7 +79,7 @@ struct Found<'a> {
     truncated: bool,
     events: Vec<EventJson<'a>>,
     /// The recipients that are held, suspended or removed now.
-    stopped: &'a [Stopped],
+    stopped: Vec<Stopped>,
     outcomes: Vec<RecipientOutcome>,
 }
 
@@ -107,6 +109,7 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
     if let Some(source) = arguments.top {
         return top::show(&admin, request, source, target.json).await;
     }
+    let to = request.to.clone();
     let response = admin.search_history(request).await?;
     let timelines = response.timelines.iter();
     let unfinished = timelines.filter(|timeline| is_unfinished(&timeline.events));
@@ -118,25 +121,20 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
         let Some(first) = timeline.events.first() else {
             continue;
         };
-        let now = present.get(&first.queue_id);
-        let state = now
-            .and_then(Present::state)
-            .or_else(|| is_removed(timeline).then_some("removed"))
-            .unwrap_or_else(|| state(&timeline.events));
-        let stopped = now.map_or(&[][..], |now| now.stopped.as_slice());
+        let now = present.get(&first.queue_id).cloned().unwrap_or_default();
         let trace_url = TraceContext::url(&jaeger, &first.trace_id);
         match target.json {
             true => found.push(Found {
                 queue_id: &first.queue_id,
-                state,
+                state: heading(timeline, &now),
                 trace_id: &first.trace_id,
                 trace_url,
                 truncated: timeline.truncated,
                 events: timeline.events.iter().map(EventJson::from).collect(),
-                stopped,
+                stopped: now.stopped,
                 outcomes: outcomes::of(timeline),
             }),
-            false => print(first, state, timeline, stopped, trace_url),
+            false => print(first, timeline, &to, now, trace_url),
         }
     }
     if target.json {
@@ -153,6 +151,13 @@ pub(super) async fn search(arguments: SearchArgs, target: Target) -> Result<(), 
         output::aside(&"earlier matches are left out: raise --limit, or use --until");
     }
     Ok(())
+}
+
+/// One word for a timeline. The queue's records take precedence over the events.
+fn heading(timeline: &Timeline, now: &Present) -> &'static str {
+    now.state()
+        .or_else(|| is_removed(timeline).then_some("removed"))
+        .unwrap_or_else(|| state(&timeline.events))
 }
 
 /// Whether an operator has removed the last waiting recipient, also from a child message.
@@ -218,13 +223,20 @@ fn state(events: &[TrackingEvent]) -> &'static str {
     }
 }
 
+/// Prints the part of a timeline that concerns the recipient `to`, or all of it if `to` is empty.
 fn print(
     first: &TrackingEvent,
-    state: &str,
-    timeline: &Timeline,
-    stopped: &[Stopped],
+    whole: &Timeline,
+    to: &str,
+    mut now: Present,
     trace_url: Option<String>,
 ) {
+    let focus = Focus::new(whole, to);
+    if let Some(focus) = &focus {
+        now.stopped.retain(|one| focus.shows(&one.recipient));
+    }
+    let timeline = focus.as_ref().map_or(whole, |focus| &focus.timeline);
+    let (state, stopped) = (heading(timeline, &now), &now.stopped);
     let line = |text: String| output::line(&output::harmless(&text));
     line(
         format!("{} {state}", first.queue_id)
@@ -268,6 +280,10 @@ fn print(
     }
     for Stopped { recipient, state } in stopped {
         line(format!("  now {state}: <{recipient}>"));
+    }
+    if let Some(Focus { others, .. }) = focus {
+        let count = output::counted(others.len() as u64, "other recipient", "other recipients");
+        line(format!("  {count}: {}", totals(others)));
     }
     line(String::new());
 }

@@ -18,7 +18,7 @@ const PARALLEL: usize = 8;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A recipient that gets no further attempt for now.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(super) struct Stopped {
     pub(super) recipient: String,
     /// "quarantined", "held", "suspended" or "removed".
@@ -26,10 +26,10 @@ pub(super) struct Stopped {
 }
 
 /// The present state of a message.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Present {
     pub(super) stopped: Vec<Stopped>,
-    is_queued: bool,
+    pub(super) is_queued: bool,
 }
 
 impl Present {

@@ -224,6 +224,28 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
     let table = postino.done(&["trace", id]).await?;
     let refusal = "no such user; stage: rcpt; scope: recipient";
     assert!(table.contains(refusal), "{table}");
+    let totals = "3 recipients: 1 bounced, 1 deferred, 1 delivered";
+    assert!(table.contains(totals), "{table}");
+    let table = postino
+        .done(&["trace", id, "--outcome", "deferred"])
+        .await?;
+    let line = table.lines().find(|it| it.starts_with("outcome for"));
+    let line = line.context("an outcome")?;
+    assert!(
+        line.contains("451 4.2.1 busy") && line.contains("; delay "),
+        "{table}"
+    );
+    assert!(table.contains(totals) && !table.contains(to[1]), "{table}");
+    let text = postino.done(&["trace", "--to", to[2]]).await?;
+    assert!(text.starts_with(&format!("{id} delivered\n")), "{text}");
+    let others = "2 other recipients: 1 bounced, 1 deferred";
+    assert!(text.contains(others) && !text.contains(to[0]), "{text}");
+    for condition in [["--to", to[2]], ["--user", ALICE]] {
+        let slow = search(&postino, &[condition, ["--slower-than", "1ms"]].concat()).await?;
+        assert_eq!(values(&slow, "queue_id"), [id], "{condition:?}");
+        let slower = [["trace", "--json"], condition, ["--slower-than", "1h"]].concat();
+        assert_eq!(postino.done(&slower).await?.trim(), "[]", "{condition:?}");
+    }
     let history: Value = serde_json::from_str(&postino.done(&["trace", id, "--json"]).await?)?;
     let history = history["events"].as_array().context("events")?;
     for (to, kind, reply) in [
@@ -240,6 +262,7 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
             "{event}"
         );
         assert_eq!(event["next_attempt"].is_string(), kind == "deferred");
+        assert!(event["delay"]["total_ms"].is_u64(), "{event}");
         assert_eq!(event["class"].is_string(), kind != "delivered");
         assert_eq!(event["class"] == "bad_mailbox", kind == "bounced");
         let line = history.iter().find(|line| line["recipient"] == to);

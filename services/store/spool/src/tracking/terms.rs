@@ -101,6 +101,13 @@ fn variants(address: &str) -> impl Iterator<Item = String> {
     .flatten()
 }
 
+/// Whether a search for the recipient `to`, an address or a domain, finds `address`.
+pub fn finds_recipient(to: &str, address: &str) -> bool {
+    let wanted = term(TO, &searched(to));
+    let is_wanted = |address: &str| forms(address).any(|form| term(TO, form) == wanted);
+    is_wanted(address) || variants(address).any(|variant| is_wanted(&variant))
+}
+
 /// The term of every batch that indexes users. Those from before 0.6.0 do not.
 fn users_mark() -> u64 {
     term(USER, "")
