@@ -31,7 +31,7 @@ test("the operator watches a message arrive and opens its timeline", async ({ pa
   await expect(page.getByText("These addresses contain your text.")).toBeVisible();
   await inspect(page, "messages-partial");
   await row(page, bob.address).getByRole("link").click();
-  await expect(page.getByRole("list", { name: "Timeline" })).toContainText(/Accepted.*Delivered/);
+  await expect(page.getByRole("list", { name: "Timeline" })).toContainText(/Accepted.*Delivered.*Delay\d/);
   await expect(page.getByRole("link", { name: "Jaeger" })).toHaveAttribute(
     "href",
     /^http:\/\/jaeger\.test\/trace\/\w{32}$/,

@@ -15,6 +15,7 @@ export interface ConsoleTexts extends SharedTexts {
   auditPage: typeof import("../pages/Audit").own;
   backupsPage: typeof import("../pages/Backups").own;
   clusterPage: typeof import("../pages/Cluster").own;
+  delaySteps: typeof import("../Delay").steps;
   deletedMailPage: typeof import("../pages/DeletedMail").own;
   directoryForm: typeof import("../pages/directoryForm").words;
   directoryPage: typeof import("../pages/Directory").own;

@@ -5,6 +5,7 @@ import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
 import { useGet, useRefresh } from "../api";
+import { Delay } from "../Delay";
 import { Facts } from "../Figures";
 import { text } from "../messages";
 import { recipientState } from "../outcome";
@@ -29,6 +30,7 @@ export const own = messages("messagePage", {
   mailbox: "Mailbox",
   reason: "Reply",
   replyClass: "Reply class",
+  delay: "Delay",
   related: "Show its redirects and group members",
   truncated: "This message has more events than are shown.",
 });
@@ -52,6 +54,7 @@ function Step({ event }: { event: TrackingEvent }): JSX.Element {
           [own.mailbox, event.mailbox],
           [own.reason, event.reason],
           [own.replyClass, event.class !== "other" && event.class],
+          [own.delay, event.delay && <Delay key="delay" delay={event.delay} />],
         ]}
       />
       {event.heldUntil != null && (

@@ -5,6 +5,7 @@ import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
 import { Notice } from "../../shared/Status";
 import { may, type Query, usePaged, useRefresh } from "../api";
+import { duration, HOUR } from "../duration";
 import { between, Filters, filters, Period, period, since } from "../Filters";
 import { Select } from "../Input";
 import { text } from "../messages";
@@ -21,6 +22,7 @@ export const own = messages("messagesPage", {
   user: "Submitted by (login)",
   queueId: "Queue id",
   anyState: "Any",
+  slowerThan: "Slower than",
   first: "First day",
   last: "Last day",
   partial: "No exact match. These addresses contain your text.",
@@ -31,6 +33,8 @@ export const own = messages("messagesPage", {
 
 const DAYS = [30, 7, 1] as const;
 const STATES = ["bounced", "deferred", "refused", "delivered", "discarded", "cancelled"] as const;
+/** Milliseconds, by the value in the page's address. */
+const DELAYS: Record<string, number> = { "5s": 5000, "30s": 30_000, "5m": 300_000, "1h": HOUR };
 
 export function exactTime(at: number): string {
   return formatTime(at, { dateStyle: "medium", timeStyle: "medium" });
@@ -109,13 +113,15 @@ function PartialMatches({ query }: { query: Query }): JSX.Element {
 }
 
 export function Messages(): JSX.Element {
-  const { from, to, messageId, client, user, queueId, state, first, last } = filters();
+  const { from, to, messageId, client, user, queueId, state, slower, first, last } = filters();
+  const slowerThan = DELAYS[slower ?? ""];
   const hasDays = Boolean(first || last);
   const times = hasDays ? between(first, last) : { since: since(period(DAYS)) };
-  const query = { from, to, messageId, client, user, queueId, state, ...times };
-  // No index has the state, so that search does not refresh itself.
-  const list = useRefresh(usePaged<Timeline>(["messages"], query), state ? undefined : 2);
+  const query = { from, to, messageId, client, user, queueId, state, slowerThan, ...times };
+  // No index has the state or the exact delay, so those searches do not refresh themselves.
+  const list = useRefresh(usePaged<Timeline>(["messages"], query), state || slowerThan ? undefined : 2);
   const states = { "": own.anyState, ...Object.fromEntries(STATES.map((name) => [name, labels[name]])) };
+  const delays = Object.fromEntries(Object.entries(DELAYS).map(([name, ms]) => [name, duration(ms)]));
   const isUnfinished = Boolean(list.data?.next);
   return (
     <Page title={text.messages} actions={!hasDays && <Period choices={DAYS} />} least="read-only" source={list}>
@@ -130,6 +136,7 @@ export function Messages(): JSX.Element {
         }}
       >
         <Select label={text.state} name="state" value={state} options={states} />
+        <Select label={own.slowerThan} name="slower" value={slower} options={{ "": own.anyState, ...delays }} />
         {(["first", "last"] as const).map((name) => (
           <Field key={name} label={own[name]}>
             {(field) => (

@@ -15,8 +15,32 @@ export const messagePage: ConsoleTexts["messagePage"] = {
   mailbox: "Cartella",
   reason: "Risposta",
   replyClass: "Classe della risposta",
+  delay: "Ritardo",
   related: "Mostra i suoi inoltri e i membri dei gruppi",
   truncated: "Questo messaggio ha più eventi di quelli mostrati.",
+};
+
+export const delaySteps: ConsoleTexts["delaySteps"] = {
+  client: "Invio dal client",
+  checks: "Verifiche dei destinatari e regole",
+  authentication: "Verifiche del mittente",
+  filter: "Filtro dei contenuti",
+  store: "Store",
+  failover: "Failover",
+  turn: "In coda dietro altra posta",
+  site_limit: "Limite per il sito remoto",
+  hold: "Trattenuto",
+  retry: "Attesa di un nuovo tentativo",
+  dns: "DNS",
+  connect: "Connessione",
+  greeting: "Saluto del server",
+  handshake: "EHLO, TLS e login",
+  signing: "Firma",
+  mail: "Comando MAIL",
+  rcpt: "Comandi RCPT",
+  data: "Invio dei dati",
+  end_of_data: "Risposta finale",
+  other: "Altro",
 };
 
 export const messagesPage: ConsoleTexts["messagesPage"] = {
@@ -26,6 +50,7 @@ export const messagesPage: ConsoleTexts["messagesPage"] = {
   user: "Inviato da (login)",
   queueId: "ID di coda",
   anyState: "Qualsiasi",
+  slowerThan: "Ritardo superiore a",
   first: "Primo giorno",
   last: "Ultimo giorno",
   partial: "Nessuna corrispondenza esatta. Questi indirizzi contengono il testo cercato.",
