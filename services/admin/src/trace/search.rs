@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use postino_client::{EventJson, TRACKING_DELAY};
+use postino_config::Duration;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::outcome::{Outcome, worst_state};
@@ -15,7 +16,9 @@ use postino_types::QueueId;
 use serde::Serialize;
 
 use super::addresses;
+use super::focus::Focus;
 use super::outcomes::{self, RecipientOutcome};
+use super::selection::totals;
 use super::stopped::{self, Present, Stopped};
 use super::top::{self, Source};
 use super::unknown;
@@ -29,7 +32,7 @@ use crate::{AdminError, output};
 #[group(id = "search", multiple = true)]
 pub(super) struct SearchArgs {
     /// Find messages and refusals for this recipient address or domain. An address includes its subaddresses
-    /// and its aliases.
+    /// and its aliases. Except in JSON, a message's other recipients are only counted.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     to: Option<String>,
     /// Find those with this address or domain in the envelope sender or the From field; '<>' finds DSNs.
@@ -44,6 +47,9 @@ pub(super) struct SearchArgs {
     /// Find those that this account, or an account of this domain, has submitted, with any sender.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
+    /// Find those with an outcome that came more than this long after MAIL, such as 30s or 5m.
+    #[arg(long, value_name = "DURATION", conflicts_with = "top")]
+    slower_than: Option<Duration>,
     /// Count the matching messages by their source, highest count first.
     #[arg(long, value_name = "SOURCE")]
     top: Option<Source>,
@@ -76,7 +82,7 @@ struct Found<'a> {
     truncated: bool,
     events: Vec<EventJson<'a>>,
     /// The recipients that are held, suspended or removed now.
-    stopped: &'a [Stopped],
+    stopped: Vec<Stopped>,
     outcomes: Vec<RecipientOutcome>,
 }
 
@@ -98,6 +104,7 @@ pub(super) async fn search(
         since_ms: arguments.since.map_or(0, unix_ms),
         until_ms: arguments.until.map_or(0, |until| unix_ms(until).max(1)),
         limit: arguments.limit.unwrap_or(0),
+        slower_than_ms: arguments.slower_than.map_or(0, |it| it.as_millis().max(1)),
     };
     let admin = target.admin()?;
     tokio::join!(
@@ -110,38 +117,33 @@ pub(super) async fn search(
     if let Some(source) = arguments.top {
         return top::show(&admin, request, source, target.json).await;
     }
+    let to = request.to.clone();
     let response = admin.search_history(request).await?;
     let timelines = response.timelines.iter();
     let unfinished = timelines.filter(|timeline| is_unfinished(&timeline.events));
     let ids = unfinished.filter_map(|timeline| Some(timeline.events.first()?.queue_id.clone()));
     let present = stopped::look_up(&admin, ids.collect()).await;
-    let site = admin.web_site().await.ok().flatten();
-    let jaeger = site.map(|it| it.jaeger_url).unwrap_or_default();
+    let jaeger = admin.jaeger_url().await;
     let mut found = Vec::new();
     for timeline in &response.timelines {
         let Some(first) = timeline.events.first() else {
             continue;
         };
-        let now = present.get(&first.queue_id);
-        let state = now
-            .and_then(Present::state)
-            .or_else(|| is_removed(timeline).then_some("removed"))
-            .unwrap_or_else(|| state(&timeline.events));
-        let stopped = now.map_or(&[][..], |now| now.stopped.as_slice());
+        let now = present.get(&first.queue_id).cloned().unwrap_or_default();
         let trace_url = TraceContext::url(&jaeger, &first.trace_id);
         match target.json {
             true => found.push(Found {
                 queue_id: &first.queue_id,
-                state,
+                state: heading(timeline, &now),
                 trace_id: &first.trace_id,
                 trace_url,
                 outcome_unknown: timeline.is_outcome_unknown(),
                 truncated: timeline.truncated,
                 events: timeline.events.iter().map(EventJson::from).collect(),
-                stopped,
+                stopped: now.stopped,
                 outcomes: outcomes::of(timeline),
             }),
-            false => print(first, state, timeline, stopped, trace_url),
+            false => print(first, timeline, &to, now, trace_url),
         }
     }
     if target.json {
@@ -158,6 +160,13 @@ pub(super) async fn search(
         output::aside(&"earlier matches are left out: raise --limit, or use --until");
     }
     Ok(())
+}
+
+/// One word for a timeline. The queue's records take precedence over the events.
+fn heading(timeline: &Timeline, now: &Present) -> &'static str {
+    now.state()
+        .or_else(|| is_removed(timeline).then_some("removed"))
+        .unwrap_or_else(|| state(&timeline.events))
 }
 
 /// Whether an operator has removed the last waiting recipient, also from a child message.
@@ -226,13 +235,20 @@ fn state(events: &[TrackingEvent]) -> &'static str {
     }
 }
 
+/// Prints the part of a timeline that concerns the recipient `to`, or all of it if `to` is empty.
 fn print(
     first: &TrackingEvent,
-    state: &str,
-    timeline: &Timeline,
-    stopped: &[Stopped],
+    whole: &Timeline,
+    to: &str,
+    mut now: Present,
     trace_url: Option<String>,
 ) {
+    let focus = Focus::new(whole, to);
+    if let Some(focus) = &focus {
+        now.stopped.retain(|one| focus.shows(&one.recipient));
+    }
+    let timeline = focus.as_ref().map_or(whole, |focus| &focus.timeline);
+    let (state, stopped) = (heading(timeline, &now), &now.stopped);
     let line = |text: String| output::line(&output::harmless(&text));
     line(
         format!("{} {state}", first.queue_id)
@@ -279,6 +295,10 @@ fn print(
     }
     for Stopped { recipient, state } in stopped {
         line(format!("  now {state}: <{recipient}>"));
+    }
+    if let Some(Focus { others, .. }) = focus {
+        let count = output::counted(others.len() as u64, "other recipient", "other recipients");
+        line(format!("  {count}: {}", totals(others)));
     }
     line(String::new());
 }

@@ -153,8 +153,6 @@ pub const KEYS: &[&str] = &[
     "postino.error",
     // The node id of the store at `server.address`.
     "postino.node",
-    // The IP address of a routing process, whose name may stand for several (semantic convention).
-    "network.peer.address",
     // Address of the client (semantic convention).
     "client.address",
     // The trace id in an authenticated or relay client's `traceparent`.
@@ -166,7 +164,7 @@ pub const KEYS: &[&str] = &[
     "server.address",
     // Port on the other side (semantic convention).
     "server.port",
-    // Of `smtp.deliver`: the host's IP address and port, and ours (semantic conventions).
+    // The IP address and port of a remote host or of a routing process, and ours (semantic conventions).
     "network.peer.address",
     "network.peer.port",
     "network.local.address",

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use postino_client::ConsoleClient;
+use postino_client::{ConsoleClient, DelayJson};
 use postino_proto::admin::v1 as admin;
 use postino_proto::console::v1::SearchMessagesRequest;
 use postino_proto::mail::v1::TraceContext;
@@ -39,6 +39,8 @@ pub(crate) struct SearchQuery {
     /// `unknown` finds the messages with `outcomeUnknown`.
     /// A page then covers at most about 100,000 events.
     state: String,
+    /// An outcome came more than this many milliseconds after MAIL. A page then covers at most about 100,000 events.
+    slower_than: u64,
     since: u64,
     until: u64,
     /// `next` of the previous page.
@@ -127,6 +129,7 @@ struct Event {
     hold: Option<String>,
     /// The end of the hold, as it was asked for at the acceptance.
     held_until: Option<u64>,
+    delay: Option<DelayJson>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -160,6 +163,7 @@ impl From<TrackingEvent> for Event {
             },
             hold: SendDelay::of_event(&event).map(|delay| delay.name().to_owned()),
             held_until: number(event.release_ms),
+            delay: event.delay().map(DelayJson::from),
             recipients: event.recipients,
             original_recipient: event.original_recipient,
             client: event.client,
@@ -286,6 +290,7 @@ async fn find(
             since_ms: query.since,
             until_ms: query.until,
             limit: query.limit,
+            slower_than_ms: query.slower_than,
         }),
         after: query.after,
         partial: query.partial,
