@@ -1,5 +1,6 @@
 //! Outcome records, and the texts that 0.4.0 stores in their place. The texts are copies on purpose.
 
+use postino_proto::mail::v1::{Delay, DelayStep, Envelope};
 use postino_proto::outcome::Outcome;
 use postino_proto::queue::v1::AttemptResult;
 use postino_proto::store::v1::{
@@ -23,6 +24,7 @@ fn outcome_records_are_golden() {
         merged: true,
         dsn_withheld: true,
         withheld: Vec::new(),
+        delay: None,
     };
     check(full, "080a100618032201732a016330023801400148015001");
     let withheld = OutcomeRecord {
@@ -30,6 +32,18 @@ fn outcome_records_are_golden() {
         ..OutcomeRecord::default()
     };
     check(withheld, "5a0177");
+    let mut delay = Delay::since(1);
+    delay.extend(DelayStep::Greeting, "d", 4);
+    let late = OutcomeRecord {
+        delay: Some(delay.clone()),
+        ..OutcomeRecord::default()
+    };
+    check(late, "620b08011207080d10031a0164");
+    let envelope = Envelope {
+        delay: Some(delay),
+        ..Envelope::default()
+    };
+    check(envelope, "ca010b08011207080d10031a0164");
     macro_rules! carried {
         ($message:ident, $hex:literal) => {
             let record = Some(OutcomeCause::Attempted.into());

@@ -67,7 +67,7 @@ impl Group {
 }
 
 /// How the attempt of a group ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct GroupEnd {
     /// Results of the recipients that were tried.
     pub(crate) results: Vec<RecipientResult>,

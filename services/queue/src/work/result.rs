@@ -12,7 +12,7 @@ use crate::outcome::{Decision, Outcome, Reason, status_in};
 const MAX_REPLY: usize = 1000;
 
 /// The result of an attempt for one recipient.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct RecipientResult {
     /// Index in the envelope.
     pub(crate) recipient: u32,
