@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Starts Jaeger 2 with the chart's configuration, and a Postino. Sends a delivered, a deferred, a bounced
-# and a refused message, and finds their traces by Jaeger's search. The first run builds Jaeger with Go.
+# Starts Jaeger 2 with the chart's configuration, and a Postino. Sends a delivered, a late, a deferred,
+# a bounced and a refused message, and finds their traces by Jaeger's search. The first run builds Jaeger with Go.
 # usage: jaeger.sh                    until Ctrl-C, for a browser
 #        jaeger.sh --pictures FOLDER  saves screenshots of the search and of each trace, and exits
-# The README's picture, deploy/docs/pictures/trace.png, is a copy of delivered.png.
+# The README's picture, deploy/docs/pictures/trace.png, is a copy of late.png.
 # POSTINO_BIN may name a postino that is already built.
 set -euo pipefail
 case $#:${1:-} in
@@ -33,7 +33,7 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-read -r otlp ui query smtp closed < <(exec python3 tests/chart/ports.py 5)
+read -r otlp ui query smtp closed slow < <(exec python3 tests/chart/ports.py 6)
 pids+=($!)
 otlp=127.0.0.1:$otlp ui=127.0.0.1:$ui smtp=127.0.0.1:$smtp
 HELM=$tools/helm KUBECONFIG=/dev/null "$python" tests/jaeger/serve.py "$jaeger" "$pages" "$otlp" "$ui" "127.0.0.1:$query" &
@@ -45,9 +45,10 @@ done
 # Mail to the closed port is deferred. Postino's own port refuses to relay, so mail to it bounces.
 "$POSTINO_BIN" dev --data "$dir/data" --smtp "$smtp" "${flags[@]}" \
     --route late.test="127.0.0.1:$closed" --route refused.test="$smtp" \
+    --route example.net="127.0.0.1:$slow" --set queue.remote.site_limit=1 \
     --set "telemetry.otlp_endpoint=http://$otlp" --set queue.min_backoff=2s >"$dir/log" 2>&1 &
 pids+=($!)
-"$python" tests/jaeger/letters.py "$dir/data/ports.json" "http://$ui" >"$dir/traces"
+"$python" tests/jaeger/letters.py "$dir/data/ports.json" "http://$ui" "$slow" >"$dir/traces"
 while read -r name trace _; do
     echo "$name http://$ui/trace/$trace"
 done <"$dir/traces"

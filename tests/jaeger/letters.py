@@ -1,6 +1,6 @@
 """Sends letters to a Postino and prints a line "NAME TRACE-ID SPANS" for each, once Jaeger has its trace.
 
-usage: letters.py PORTS.JSON JAEGER-URL
+usage: letters.py PORTS.JSON JAEGER-URL SLOW-SITE-PORT
 """
 import json
 import os
@@ -13,6 +13,7 @@ from collections import defaultdict
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+import slow_site
 from processes import until
 
 ALICE, BOB, PASSWORD = "alice@example.org", "bob@example.org", "postino-dev"
@@ -97,10 +98,14 @@ def find(jaeger: str, service: str, tag: str, value: str, count: int) -> tuple[s
 
 
 def main():
-    path, jaeger = sys.argv[1:]
+    path, jaeger, slow_port = sys.argv[1:]
+    slow_site.start(int(slow_port))
     known = until("ports.json", lambda: ports(path))
     until("Jaeger answers", lambda: is_up(jaeger))
+    # The site takes one connection, so the second message waits for the first.
+    submit(known["submission"], "dave@example.net")
     wanted = [
+        ("late", "postino-ingress", "mail.queue_id", submit(known["submission"], "carol@example.net"), 18),
         ("delivered", "postino-ingress", "mail.queue_id", submit(known["submission"], BOB), 4),
         # Two attempts.
         ("deferred", "postino-ingress", "mail.queue_id", submit(known["submission"], "x@late.test"), 18),
