@@ -26,7 +26,7 @@ use crate::work::result::RecipientResult;
 const TRANSFERS: u32 = 2;
 
 /// What a host's transaction means for one recipient.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) enum Verdict {
     /// No other host is to be asked.
     Final(RecipientResult),
