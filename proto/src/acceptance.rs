@@ -11,8 +11,32 @@ use crate::store::v1::{OutcomeCause, OutcomeRecord, TrackingEvent, TrackingKind}
 pub const SLOW_COMMIT_LEVEL: u32 = 14;
 /// Replaces the reply in the acceptance of a message whose outcome was unknown.
 const NOT_ACKNOWLEDGED: &str = "stored, but the client got a temporary error";
+/// Each stands between the reply and its cause in the reason of a refusal.
+const CAUSE: &str = "; cause: ";
+const CAUSE_OF_UNKNOWN: &str = "; outcome unknown: ";
 
 impl TrackingEvent {
+    /// Adds the failure in the cluster that has caused a refusal to its reason.
+    pub fn add_cause(&mut self, cause: &str) {
+        let label = match self.is_outcome_unknown() {
+            true => CAUSE_OF_UNKNOWN,
+            false => CAUSE,
+        };
+        self.reason.extend([label, cause]);
+    }
+
+    /// Reduces the reason of a refusal to the reply. The cause may name nodes, their addresses and other domains.
+    pub fn hide_cause(&mut self) {
+        if self.kind() != TrackingKind::Refused {
+            return;
+        }
+        for label in [CAUSE, CAUSE_OF_UNKNOWN] {
+            if let Some(at) = self.reason.find(label) {
+                self.reason.truncate(at);
+            }
+        }
+    }
+
     /// Whether the client got a temporary error for a message that the store may have accepted.
     pub fn is_outcome_unknown(&self) -> bool {
         let cause = self.record.as_ref().map(OutcomeRecord::cause);

@@ -28,12 +28,11 @@ impl Failure {
 
     /// Adds the failure to the event of its reply.
     pub(super) fn describe(&self, event: &mut TrackingEvent) {
-        let label = self.unknown.map_or("cause", |_| "outcome unknown");
-        event.reason = format!("{}; {label}: {}", event.reason, self.cause);
         if let Some(id) = self.unknown {
             event.queue_id = id.to_string();
             event.record = Some(OutcomeCause::Unknown.into());
         }
+        event.add_cause(&self.cause);
     }
 
     /// Adds the failure to the span of the transaction that it has ended.

@@ -147,7 +147,6 @@ impl Session {
         };
         match &answer {
             Ok(answer) => self.track_dead_targets(&recipient, &answer.dead_targets),
-            // Routing's own text may concern a domain that the sender's administrator must not see.
             Err(_) => self.track_failure(Failure::new("routing cannot resolve the recipient")),
         }
         let alias = answer.as_ref().ok();

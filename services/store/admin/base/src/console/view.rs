@@ -252,6 +252,7 @@ impl View {
             event.helo.clear();
         }
         event.customer.clear();
+        event.hide_cause();
         // Global rules have no domain, so they are hidden too.
         event.rules.retain(|rule| self.owns_domain(&rule.domain));
         // The trace has all recipients.
@@ -319,7 +320,7 @@ pub fn hide(view: &View, targets: &mut Vec<String>) -> u32 {
 #[cfg(test)]
 mod tests {
     use postino_proto::mail::v1::{Envelope, Recipient};
-    use postino_proto::store::v1::RecipientState;
+    use postino_proto::store::v1::{OutcomeCause, RecipientState};
 
     use super::*;
 
@@ -430,6 +431,23 @@ mod tests {
             });
             assert_eq!(queued.letter.recipients.is_empty(), !is_shown, "{case}");
             assert_eq!(queued.is_shared, !is_shown, "{case}");
+        }
+    }
+
+    #[test]
+    fn only_a_global_view_has_the_cause_of_a_temporary_error() {
+        for cause in [None, Some(OutcomeCause::Unknown)] {
+            let mut event = TrackingEvent {
+                kind: TrackingKind::Refused.into(),
+                recipients: vec!["a@own.test".into()],
+                reason: "451 4.3.0 later".into(),
+                record: cause.map(Into::into),
+                ..TrackingEvent::default()
+            };
+            event.add_cause("http://store-1:2090: no answer");
+            let whole = View::default().event(event.clone()).unwrap();
+            assert!(whole.reason.contains("store-1"), "{}", whole.reason);
+            assert_eq!(view().event(event).unwrap().reason, "451 4.3.0 later");
         }
     }
 
