@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use postino_proto::acceptance;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::store::v1::shard_events_server::ShardEvents;
 use postino_proto::store::v1::{ReadTimelinesRequest, ShardTimeline, TrackingEvent};
@@ -79,6 +78,7 @@ fn fitting<T: prost::Message>(items: impl Iterator<Item = T>) -> Vec<T> {
 impl History {
     /// The timelines of the first hits, as many as may fit in a response, from all available shards. A
     /// timeline is empty if its events are gone. Adds the shards that do not answer to `unavailable`.
+    /// The events are as [`join`] gives them.
     #[postino_boxed::boxed]
     pub async fn timelines(
         &self,
@@ -102,6 +102,7 @@ impl History {
 }
 
 /// The timelines of the first hits. Each list has a part of the timelines of the hits with a queue id.
+/// The events are as stored: [`postino_proto::acceptance::merge`] them before they are shown.
 pub fn join(hits: &[TrackingEvent], lists: Vec<Vec<ShardTimeline>>) -> Vec<Timeline> {
     let mut lists: Vec<_> = lists.into_iter().map(Vec::into_iter).collect();
     let timelines = hits.iter().map_while(|hit| {
@@ -121,7 +122,6 @@ pub fn join(hits: &[TrackingEvent], lists: Vec<Vec<ShardTimeline>>) -> Vec<Timel
 fn joined(parts: Vec<ShardTimeline>) -> Timeline {
     let is_cut = parts.iter().any(|part| part.truncated);
     let mut events: Vec<_> = parts.into_iter().flat_map(|part| part.events).collect();
-    acceptance::merge(&mut events);
     // The queue may record an attempt before ingress records the acceptance.
     events.sort_by_key(|event| (!event.is_acceptance(), event.at_ms, event.cursor));
     let mut bytes = 0;

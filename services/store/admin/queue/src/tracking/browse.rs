@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use postino_proto::acceptance;
 use postino_proto::admin::v1::Timeline;
 use postino_proto::console::v1::{FoundEvents, SearchMessagesRequest, TimelinePage};
-use postino_proto::store::v1::TrackingEvent;
+use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_store_admin_base::console::View;
 use postino_store_db::{DbError, Space};
 use postino_store_spool::tracking::search::{self, RESPONSE_BYTES};
@@ -243,6 +244,11 @@ impl Browse {
                 let events = timeline.events.into_iter();
                 timeline.events = events.filter_map(|it| self.view.event(it)).collect();
             }
+            // The earlier pages have tested the events as they are stored.
+            let is_earlier_hit =
+                |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
+            let was_listed = timeline.events.iter().any(is_earlier_hit);
+            acceptance::merge(&mut timeline.events);
             bytes += timeline.encoded_len();
             if bytes > RESPONSE_BYTES && !page.next.is_empty() {
                 has_more = true;
@@ -250,11 +256,7 @@ impl Browse {
             }
             let Position(at_ms, id) = Position::of(hit);
             page.next = format!("{at_ms}-{id}");
-            let was_listed =
-                |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
-            let is_outcome = |it: &TrackingEvent| self.has_state(it) && self.wanted.is_slow(it);
-            let has_state = !self.by_user || timeline.events.iter().any(is_outcome);
-            if has_state && !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
+            if !was_listed && self.has_outcome(&timeline) {
                 timeline.events.iter_mut().for_each(|it| it.cursor = 0);
                 page.timelines.push(timeline);
             }
@@ -284,9 +286,23 @@ impl Browse {
         self.state.is_empty() || event.gives_state(&self.state)
     }
 
+    /// Whether a timeline has the state and the delay. A hit that names the user or a slow commit does not prove that.
+    fn has_outcome(&self, timeline: &Timeline) -> bool {
+        let is_proven = !self.by_user && (!self.by_delay || timeline.truncated);
+        let mut events = timeline.events.iter();
+        events.any(|it| is_proven || (self.has_state(it) && self.wanted.is_slow(it)))
+    }
+
+    /// Whether the event has the final delay of outcomes that may have the state.
+    fn may_complete_state(&self, event: &TrackingEvent) -> bool {
+        self.by_delay
+            && event.kind() == TrackingKind::SlowCommit
+            && matches!(self.state.as_str(), "delivered" | "discarded")
+    }
+
     fn matches(&self, event: &TrackingEvent) -> bool {
         (self.since_ms..=self.until_ms).contains(&event.at_ms)
-            && (self.by_user || self.has_state(event))
+            && (self.by_user || self.has_state(event) || self.may_complete_state(event))
             && self.wanted.matches(event)
             && self.parts.as_ref().is_none_or(|parts| parts.matches(event))
     }
@@ -359,6 +375,90 @@ impl Hits {
             && let Some((_, oldest)) = self.events.pop_first()
         {
             self.times.remove(&oldest.queue_id);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::admin::v1::SearchHistoryRequest;
+    use postino_proto::mail::v1::{Delay, DelayStep, Recipient};
+
+    use super::*;
+
+    /// The events of a message that is delivered at 100 ms, in a commit that gives it a delay of 5 s.
+    fn slow_commit(id: &str, accepted_ms: u64, stored_delay_ms: u64) -> Vec<TrackingEvent> {
+        let accepted = TrackingEvent {
+            kind: TrackingKind::Accepted.into(),
+            at_ms: accepted_ms,
+            queue_id: id.to_owned(),
+            ..TrackingEvent::default()
+        };
+        let to = Recipient {
+            address: "bob@a.test".to_owned(),
+            ..Recipient::default()
+        };
+        let delivered = |ms: u64| {
+            let mut delay = Delay::since(0);
+            delay.extend(DelayStep::Store, "", ms);
+            let mut event = accepted.filed(&to, "INBOX", None);
+            event.at_ms = 100;
+            event.with_commit_delay(Some(&delay))
+        };
+        let slow = accepted.slow_commit(&[delivered(5000)]).unwrap();
+        vec![accepted.clone(), delivered(stored_delay_ms), slow]
+    }
+
+    /// The queue ids on all pages of a search for delays over 1 s. A page has one message.
+    fn listed(events: &[TrackingEvent], state: &str) -> Vec<String> {
+        let (mut ids, mut after) = (Vec::new(), String::new());
+        loop {
+            let request = SearchMessagesRequest {
+                search: Some(SearchHistoryRequest {
+                    slower_than_ms: 1000,
+                    limit: 1,
+                    ..SearchHistoryRequest::default()
+                }),
+                state: state.to_owned(),
+                after,
+                ..SearchMessagesRequest::default()
+            };
+            let browse = Browse::new(View::default(), request, SCANNED).unwrap();
+            let mut scan = browse.scan();
+            scan.add(events.to_vec());
+            let found = scan.finish();
+            let timeline = |hit: &TrackingEvent| {
+                let own = events.iter().filter(|it| it.queue_id == hit.queue_id);
+                Timeline {
+                    events: own.cloned().collect(),
+                    ..Timeline::default()
+                }
+            };
+            let page = browse.page(&found, browse.shown(&found).iter().map(timeline).collect());
+            for Timeline { events, .. } in page.timelines {
+                assert_eq!(events.len(), 2);
+                assert_eq!(events[1].delay().map(Delay::total_ms), Some(5000));
+                ids.push(events[0].queue_id.clone());
+            }
+            after = page.next;
+            if after.is_empty() {
+                return ids;
+            }
+        }
+    }
+
+    #[test]
+    fn a_slow_commit_is_found_once_with_the_state_of_its_deliveries() {
+        for stored_delay_ms in [1, 4000] {
+            let messages = [("A", 10), ("B", 20)];
+            let events = messages.map(|(id, at_ms)| slow_commit(id, at_ms, stored_delay_ms));
+            let events = events.concat();
+            for state in ["", "delivered"] {
+                assert_eq!(listed(&events, state), ["B", "A"], "{state:?}");
+            }
+            for state in ["discarded", "deferred"] {
+                assert!(listed(&events, state).is_empty(), "{state}");
+            }
         }
     }
 }

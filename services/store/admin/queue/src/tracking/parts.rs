@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use postino_client::CallError;
 use postino_clock::now_ms;
+use postino_proto::acceptance;
 use postino_proto::admin::v1::{
     CountSourcesRequest, SearchHistoryRequest, SearchHistoryResponse, SourceCounts, SourceKind,
 };
@@ -121,7 +122,8 @@ impl TrackingAdmin {
         let shown = &hits[..hits.len().min(search::limit(&search))];
         let timelines = self.history.timelines(shown, &mut unavailable_shards);
         let (mut timelines, mut bytes) = (timelines.await?, 0);
-        timelines.retain(|timeline| {
+        timelines.retain_mut(|timeline| {
+            acceptance::merge(&mut timeline.events);
             bytes += timeline.encoded_len();
             bytes <= RESPONSE_BYTES
         });
