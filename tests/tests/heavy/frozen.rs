@@ -201,8 +201,10 @@ async fn assert_stalled_history(cluster: &Cluster, message_id: &str) -> Result<(
     assert_eq!(found[0]["state"], state, "{found}");
     if is_unknown {
         let id = listed[0]["queue_id"].as_str().context("a queue id")?;
-        let history = trace(cluster, &[id]).await?.to_string();
-        assert!(history.contains("outcome unknown: shard 1: "), "{history}");
+        for arguments in [vec![id], vec![id, "--outcome", "unknown"]] {
+            let history = trace(cluster, &arguments).await?.to_string();
+            assert!(history.contains("outcome unknown: shard 1: "), "{history}");
+        }
     }
     Ok(())
 }

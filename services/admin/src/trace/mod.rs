@@ -166,6 +166,8 @@ async fn show_history(
     }
     let all = Vec::from_iter(story.outcomes.iter().map(|one| one.kind));
     match outcome {
+        // It concerns the whole message.
+        Some(unknown::OUTCOME) if tracked.iter().any(Timeline::is_outcome_unknown) => {}
         Some(name) => selection::only(name, &mut story.outcomes, &mut story.events),
         None => story.outcomes.retain(|one| one.kind != Outcome::Queued),
     }
