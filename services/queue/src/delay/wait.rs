@@ -119,8 +119,9 @@ pub(super) fn divide(facts: &Facts<'_>) -> Vec<Stretch> {
     let hold_ms = hold.as_ref().map_or(u64::MAX, |it| it.ms.start);
     let due_ms = state.next_attempt_ms.max(state.last_attempt_ms);
     let is_slow = hold.is_some() && hold_ms.saturating_sub(facts.from_ms) > COMMIT_MS;
+    let ready_ms = failing_ms.min(woken_ms.unwrap_or(u64::MAX));
     let (cause, until_ms) = match facts.cause {
-        Some(cause) => (cause, failing_ms.min(woken_ms.unwrap_or(u64::MAX))),
+        Some(cause) => (cause, ready_ms),
         None if was_untried => (Cause::PAUSE, due_ms),
         None if state.attempts > 0 => (Cause::RETRY, due_ms),
         None if is_slow && facts.is_remote && state.release_ms == 0 => (Cause::LINE, due_ms),
@@ -143,9 +144,10 @@ pub(super) fn divide(facts: &Facts<'_>) -> Vec<Stretch> {
     time.add(earlier, vacancy.since_ms);
     time.add(Cause::FAILOVER, vacancy.until_ms);
 
-    // Until the read.
-    if was_deferred {
-        time.add(site, read.forgotten_ms);
+    // Until the read. Its site may have postponed it while the holder's memory was full.
+    let is_unexplained = facts.cause.is_none() && read.told_ms == 0;
+    if facts.is_remote && is_unexplained && read.forgotten_ms >= time.at_ms {
+        time.add(site, ready_ms);
     }
     time.add(Cause::STORE, read.told_ms);
     time.add(Cause::LINE, woken_ms.unwrap_or(0));
@@ -332,11 +334,30 @@ mod tests {
             it.in_lane_until_ms = Some(59_000);
         });
         assert_eq!(read, "site_limit=59000 turn=60000");
-        let forgotten = divided(|it| {
-            defer(it, 9_000);
-            it.read.forgotten_ms = 59_990;
-        });
-        assert_eq!(forgotten, "retry=9000 site_limit=59990 turn=60000");
+    }
+
+    #[test]
+    fn a_full_memory_does_not_make_a_paused_site_our_fault() {
+        let forgotten = |change: fn(&mut Case)| {
+            divided(|it| {
+                it.read.forgotten_ms = 20_000;
+                change(it);
+            })
+        };
+        assert_eq!(forgotten(|_| ()), "store=1002 site_limit=60000");
+        assert_eq!(
+            forgotten(|it| defer(it, 9_000)),
+            "retry=9000 site_limit=60000"
+        );
+        assert_eq!(forgotten(|it| defer(it, 30_000)), "retry=30000 turn=60000");
+        assert_eq!(
+            forgotten(|it| it.read.told_ms = 4_000),
+            "store=4000 turn=60000"
+        );
+        assert_eq!(
+            forgotten(|it| it.is_remote = false),
+            "store=1002 turn=60000"
+        );
     }
 
     #[test]
