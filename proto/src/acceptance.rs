@@ -57,7 +57,7 @@ impl TrackingEvent {
     /// It has their addresses, so that a search by delay finds it. It has the acceptance's time, so that it moves
     /// the message in no other search.
     pub fn slow_commit(&self, deliveries: &[Self]) -> Option<Self> {
-        let delay = deliveries.first()?.record.as_ref()?.delay.clone()?;
+        let delay = deliveries.first()?.delay()?.clone();
         let mut addresses = BTreeSet::<&String>::new();
         for delivery in deliveries {
             addresses.extend(&delivery.recipients);
@@ -92,6 +92,11 @@ impl Timeline {
     pub fn is_outcome_unknown(&self) -> bool {
         self.events.iter().any(TrackingEvent::is_outcome_unknown)
     }
+}
+
+/// Whether the `events` of a message say that its outcome was unknown, and nothing else.
+pub fn is_only_unknown(events: &[TrackingEvent]) -> bool {
+    !events.is_empty() && events.iter().all(TrackingEvent::is_outcome_unknown)
 }
 
 /// Corrects the accepting commit's events among the `events` of one message, and removes those of a slow commit.

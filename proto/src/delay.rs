@@ -9,43 +9,6 @@ use crate::mail::v1::{Delay, DelayPart, DelayStep};
 /// Bytes of a part's detail at most.
 const DETAIL: usize = 64;
 
-/// A group of steps.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Phase {
-    /// From `MAIL` until the message goes to the store.
-    Acceptance,
-    /// In the store and in the queue.
-    Waiting,
-    /// Finding the remote hosts.
-    Dns,
-    /// Opening a session.
-    Connection,
-    /// The SMTP transaction.
-    Transfer,
-}
-
-impl Phase {
-    /// All phases, in the order in which a message passes them.
-    pub const ALL: [Self; 5] = [
-        Self::Acceptance,
-        Self::Waiting,
-        Self::Dns,
-        Self::Connection,
-        Self::Transfer,
-    ];
-
-    /// The name in JSON and in the manual.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Acceptance => "acceptance",
-            Self::Waiting => "waiting",
-            Self::Dns => "dns",
-            Self::Connection => "connection",
-            Self::Transfer => "transfer",
-        }
-    }
-}
-
 impl DelayStep {
     /// The name in the log, in JSON, in spans and in metrics.
     pub fn name(self) -> &'static str {
@@ -73,22 +36,20 @@ impl DelayStep {
         }
     }
 
-    /// The phase of this step. One that only a later release knows counts as waiting.
-    pub fn phase(self) -> Phase {
+    /// The name of this step's phase. A step that only a later release knows counts as waiting.
+    pub fn phase(self) -> &'static str {
         match self {
-            Self::Client | Self::Checks | Self::Authentication | Self::Filter => Phase::Acceptance,
+            Self::Client | Self::Checks | Self::Authentication | Self::Filter => "acceptance",
             Self::Unspecified
             | Self::Store
             | Self::Failover
             | Self::Turn
             | Self::SiteLimit
             | Self::Hold
-            | Self::Retry => Phase::Waiting,
-            Self::Dns => Phase::Dns,
-            Self::Connect | Self::Greeting | Self::Handshake => Phase::Connection,
-            Self::Signing | Self::Mail | Self::Rcpt | Self::Data | Self::EndOfData => {
-                Phase::Transfer
-            }
+            | Self::Retry => "waiting",
+            Self::Dns => "dns",
+            Self::Connect | Self::Greeting | Self::Handshake => "connection",
+            Self::Signing | Self::Mail | Self::Rcpt | Self::Data | Self::EndOfData => "transfer",
         }
     }
 
@@ -123,19 +84,9 @@ impl Delay {
         self.sum(|it| it == step)
     }
 
-    /// The length of one phase, in milliseconds.
-    pub fn phase_ms(&self, phase: Phase) -> u64 {
-        self.sum(|it| it.phase() == phase)
-    }
-
     /// The moment up to which the time is accounted for, in Unix milliseconds.
     pub fn until_ms(&self) -> u64 {
         self.since_ms.saturating_add(self.total_ms())
-    }
-
-    /// The longest part.
-    pub fn longest(&self) -> Option<&DelayPart> {
-        self.parts.iter().max_by_key(|part| part.ms)
     }
 
     /// Counts the time from the delay's end to `until_ms` as `step`, and returns its length. An earlier time adds
@@ -217,8 +168,6 @@ mod tests {
         delay.extend(DelayStep::Greeting, "", 4504);
         assert_eq!(delay.to_string(), "store=0.004 greeting=3.5");
         assert_eq!((delay.total_ms(), delay.own_ms()), (3504, 4));
-        let phases = Phase::ALL.map(|phase| delay.phase_ms(phase));
-        assert_eq!(phases, [0, 4, 0, 3500, 0]);
     }
 
     #[test]

@@ -142,6 +142,14 @@ impl TrackingEvent {
         self.aliases.iter().flat_map(|alias| &alias.targets)
     }
 
+    /// The queue id that the client got.
+    pub fn first_id(&self) -> &str {
+        match self.first_queue_id.is_empty() {
+            true => &self.queue_id,
+            false => &self.first_queue_id,
+        }
+    }
+
     /// The time from `MAIL` to this outcome. Events from before 0.7.0 have none.
     pub fn delay(&self) -> Option<&Delay> {
         self.record.as_ref()?.delay.as_ref()

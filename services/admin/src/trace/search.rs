@@ -8,6 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use jiff::Timestamp;
 use postino_client::{EventJson, TRACKING_DELAY};
 use postino_config::Duration;
+use postino_proto::acceptance::is_only_unknown;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::outcome::{Outcome, worst_state};
@@ -197,7 +198,7 @@ fn is_unfinished(events: &[TrackingEvent]) -> bool {
 /// One word for a timeline: the worst of its recipients' latest outcomes.
 fn state(events: &[TrackingEvent]) -> &'static str {
     use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered, Discarded};
-    if unknown::is_all(events) {
+    if is_only_unknown(events) {
         return unknown::OUTCOME;
     }
     if let [only] = events

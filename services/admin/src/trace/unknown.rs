@@ -1,7 +1,7 @@
 //! Messages whose client got a temporary error although the store may have accepted them.
 
+use postino_proto::acceptance::is_only_unknown;
 use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
-use postino_proto::store::v1::TrackingEvent;
 use postino_types::QueueId;
 
 use crate::AdminError;
@@ -32,14 +32,12 @@ pub(super) async fn is_recorded(id: QueueId, target: &Target) -> Result<bool, Ad
     Ok(found.timelines.iter().any(Timeline::is_outcome_unknown))
 }
 
-/// Whether `events` has such a refusal and nothing else.
-pub(super) fn is_all(events: &[TrackingEvent]) -> bool {
-    !events.is_empty() && events.iter().all(TrackingEvent::is_outcome_unknown)
-}
-
 /// What the client's retry of such a message means.
 pub(super) fn verdict(timeline: &Timeline) -> Option<&'static str> {
-    match (timeline.is_outcome_unknown(), is_all(&timeline.events)) {
+    match (
+        timeline.is_outcome_unknown(),
+        is_only_unknown(&timeline.events),
+    ) {
         (false, _) => None,
         (true, true) => Some("no acceptance is recorded"),
         (true, false) => Some("stored anyway, so the client's retry is a duplicate"),
@@ -48,7 +46,7 @@ pub(super) fn verdict(timeline: &Timeline) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::store::v1::{OutcomeCause, TrackingKind};
+    use postino_proto::store::v1::{OutcomeCause, TrackingEvent, TrackingKind};
 
     use super::*;
 

@@ -116,19 +116,16 @@ impl Deliveries {
 
 impl Counts {
     fn count_late_message(&self, event: &TrackingEvent) {
-        let id = match event.first_queue_id.is_empty() {
-            true => &event.queue_id,
-            false => &event.first_queue_id,
-        };
+        let id = event.first_id();
         let recent = self.recently_late.lock();
         let mut recent = recent.unwrap_or_else(PoisonError::into_inner);
-        if recent.contains(id) {
+        if recent.iter().any(|it| it == id) {
             return;
         }
         if recent.len() == REMEMBERED {
             recent.pop_front();
         }
-        recent.push_back(id.clone());
+        recent.push_back(id.to_owned());
         self.late_messages.inc();
     }
 

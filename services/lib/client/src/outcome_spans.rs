@@ -37,8 +37,8 @@ impl<'a> Outcomes<'a> {
             return;
         };
         let span_of = |address: &str, outcome: Outcome| {
-            let span = delivery(&Span::current(), first_id(event), address, outcome);
-            record_delay(&span, delay(event));
+            let span = delivery(&Span::current(), event.first_id(), address, outcome);
+            record_delay(&span, event.delay());
             span
         };
         if self.has_many && is_success(outcome) {
@@ -67,10 +67,10 @@ impl<'a> Outcomes<'a> {
             };
             let is_common = |own: &&str| addresses.iter().all(|it| domain(it) == Some(*own));
             let common = domain(first).filter(is_common);
-            let span = outcome_span(&Span::current(), first_id(event), common, outcome);
+            let span = outcome_span(&Span::current(), event.first_id(), common, outcome);
             mark::number(&span, "mail.recipients", addresses.len() as u64);
             mark::addresses(&span, "mail.recipient", &addresses);
-            let delays = events.iter().copied().filter_map(delay);
+            let delays = events.iter().copied().filter_map(TrackingEvent::delay);
             record_delay(&span, delays.max_by_key(|it| it.total_ms()));
         }
     }
@@ -79,18 +79,6 @@ impl<'a> Outcomes<'a> {
 fn is_success(outcome: Outcome) -> bool {
     use Outcome::{Folder, Forwarded, Inbox, Junk, Remote};
     matches!(outcome, Inbox | Junk | Folder | Remote | Forwarded)
-}
-
-/// The queue id that the client got.
-fn first_id(event: &TrackingEvent) -> &str {
-    match event.first_queue_id.is_empty() {
-        true => &event.queue_id,
-        false => &event.first_queue_id,
-    }
-}
-
-fn delay(event: &TrackingEvent) -> Option<&Delay> {
-    event.record.as_ref()?.delay.as_ref()
 }
 
 fn record_delay(span: &Span, delay: Option<&Delay>) {

@@ -85,11 +85,6 @@ impl Stopwatch {
         extend(delay, subject, step, detail, until_ms);
     }
 
-    /// Counts the time since `since_ms` as `step`, as far as the running step has had it. The running step goes on.
-    pub fn count_since(&self, step: DelayStep, since_ms: u64) {
-        self.count_between(step, since_ms, u64::MAX);
-    }
-
     /// Counts the time from `since_ms` to `until_ms` as `step`, as far as the running step has had it. The running
     /// step goes on.
     pub fn count_between(&self, step: DelayStep, since_ms: u64, until_ms: u64) {

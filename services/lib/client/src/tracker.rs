@@ -62,7 +62,7 @@ impl Tracker {
     /// Logs an event and buffers it. Sets its time, and its trace id unless it has one. A recipient's
     /// outcome also becomes a span of the current trace.
     pub fn record(&self, mut event: TrackingEvent) {
-        Self::report(&mut event);
+        Self::report_all([&mut event], 1);
         self.store(event);
     }
 
@@ -81,12 +81,8 @@ impl Tracker {
         line::log(event);
     }
 
-    /// As [`Self::record`], but does not buffer the event.
-    pub fn report(event: &mut TrackingEvent) {
-        Self::report_all([event], 1);
-    }
-
-    /// Reports the events of one attempt or commit, for a message with this many recipients.
+    /// As [`Self::record`], but buffers nothing: for the events of one attempt or commit, of a message with this many
+    /// recipients.
     pub fn report_all<'a>(
         events: impl IntoIterator<Item = &'a mut TrackingEvent>,
         recipients: usize,
@@ -147,7 +143,7 @@ impl Tracker {
         let (shard, batch) = (shard.get(), Some(batch));
         let request = AppendShardEventsRequest { shard, batch };
         store.append_shard_events(request).await?;
-        Self::report(&mut event);
+        Self::report_all([&mut event], 1);
         Ok(())
     }
 

@@ -261,7 +261,7 @@ pub(crate) async fn from_store<T>(read: impl Future<Output = T>) -> T {
     if now_ms().saturating_sub(began_ms) >= Stopwatch::SHOWN_MS
         && let Some(stopwatch) = Stopwatch::current()
     {
-        stopwatch.count_since(DelayStep::Store, began_ms);
+        stopwatch.count_between(DelayStep::Store, began_ms, u64::MAX);
     }
     result
 }

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use axum::extract::State;
 use axum::http::StatusCode;
 use postino_client::{ConsoleClient, DelayJson};
+use postino_proto::acceptance::is_only_unknown;
 use postino_proto::admin::v1 as admin;
 use postino_proto::console::v1::SearchMessagesRequest;
 use postino_proto::mail::v1::TraceContext;
@@ -185,7 +186,7 @@ impl From<TrackingEvent> for Event {
 
 /// The state after `events`, which start with the acceptance.
 fn state(events: &[TrackingEvent]) -> MessageState {
-    if !events.is_empty() && events.iter().all(TrackingEvent::is_outcome_unknown) {
+    if is_only_unknown(events) {
         return MessageState::Unknown;
     }
     let mut states = HashMap::new();

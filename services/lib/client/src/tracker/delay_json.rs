@@ -32,7 +32,7 @@ struct PartJson {
 impl From<&Delay> for DelayJson {
     fn from(delay: &Delay) -> Self {
         let parts = delay.parts.iter().map(|part| PartJson {
-            phase: part.step().phase().name(),
+            phase: part.step().phase(),
             step: part.step().name(),
             ms: part.ms,
             detail: part.detail.clone(),

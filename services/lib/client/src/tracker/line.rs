@@ -94,7 +94,7 @@ pub(super) fn log(event: &TrackingEvent) {
     };
     let recipients = event.recipients.len();
     let retry_in_s = event.next_attempt_ms.saturating_sub(event.at_ms) / 1000;
-    let delay = event.record.as_ref().and_then(|it| it.delay.as_ref());
+    let delay = event.delay();
     let delays = delay.map(ToString::to_string);
     let full = postino_telemetry::logs_addresses().then_some(event);
     let to = full.map(|it| it.recipients.join(", "));
