@@ -11,8 +11,32 @@ use crate::store::v1::{OutcomeCause, OutcomeRecord, TrackingEvent, TrackingKind}
 pub const SLOW_COMMIT_LEVEL: u32 = 14;
 /// Replaces the reply in the acceptance of a message whose outcome was unknown.
 const NOT_ACKNOWLEDGED: &str = "stored, but the client got a temporary error";
+/// Each stands between the reply and its cause in the reason of a refusal.
+const CAUSE: &str = "; cause: ";
+const CAUSE_OF_UNKNOWN: &str = "; outcome unknown: ";
 
 impl TrackingEvent {
+    /// Adds the failure in the cluster that has caused a refusal to its reason.
+    pub fn add_cause(&mut self, cause: &str) {
+        let label = match self.is_outcome_unknown() {
+            true => CAUSE_OF_UNKNOWN,
+            false => CAUSE,
+        };
+        self.reason.extend([label, cause]);
+    }
+
+    /// Reduces the reason of a refusal to the reply. The cause may name nodes, their addresses and other domains.
+    pub fn hide_cause(&mut self) {
+        if self.kind() != TrackingKind::Refused {
+            return;
+        }
+        for label in [CAUSE, CAUSE_OF_UNKNOWN] {
+            if let Some(at) = self.reason.find(label) {
+                self.reason.truncate(at);
+            }
+        }
+    }
+
     /// Whether the client got a temporary error for a message that the store may have accepted.
     pub fn is_outcome_unknown(&self) -> bool {
         let cause = self.record.as_ref().map(OutcomeRecord::cause);
@@ -33,7 +57,7 @@ impl TrackingEvent {
     /// It has their addresses, so that a search by delay finds it. It has the acceptance's time, so that it moves
     /// the message in no other search.
     pub fn slow_commit(&self, deliveries: &[Self]) -> Option<Self> {
-        let delay = deliveries.first()?.record.as_ref()?.delay.clone()?;
+        let delay = deliveries.first()?.delay()?.clone();
         let mut addresses = BTreeSet::<&String>::new();
         for delivery in deliveries {
             addresses.extend(&delivery.recipients);
@@ -68,6 +92,11 @@ impl Timeline {
     pub fn is_outcome_unknown(&self) -> bool {
         self.events.iter().any(TrackingEvent::is_outcome_unknown)
     }
+}
+
+/// Whether the `events` of a message say that its outcome was unknown, and nothing else.
+pub fn is_only_unknown(events: &[TrackingEvent]) -> bool {
+    !events.is_empty() && events.iter().all(TrackingEvent::is_outcome_unknown)
 }
 
 /// Corrects the accepting commit's events among the `events` of one message, and removes those of a slow commit.
