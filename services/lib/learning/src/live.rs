@@ -11,6 +11,7 @@ use postino_classifier::Model;
 use postino_client::StoreClient;
 use postino_proto::mail::v1::Reported;
 use postino_proto::spam::REPORTS;
+use postino_types::ShardId;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -76,6 +77,9 @@ impl LiveModel {
             let mut state = self.state.subscribe();
             let checked = state.wait_for(|state| state.due != Some(deadline));
             drop(timeout_at(deadline, checked).await);
+            for shard in [ShardId::CONTROL, postino_proto::spam::SHARD] {
+                self.store.waited_for(shard, now.elapsed());
+            }
         }
         let state = self.state.borrow();
         state.is_enabled.then(|| Arc::clone(&state.model))

@@ -11,6 +11,7 @@ use futures::stream::FuturesUnordered;
 use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::directory_reads_client::DirectoryReadsClient;
 use postino_proto::store::v1::{ProbeDirectoryRequest, ProbeDirectoryResponse};
+use postino_types::ShardId;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::known::Answer;
@@ -117,6 +118,7 @@ impl StoreClient {
         if !outage.is_suspected() {
             return None;
         }
+        let began = Instant::now();
         let _probing = outage.probing.lock().await;
         let probed = lock(&outage.suspicion).as_ref()?.probed.clone();
         let probed = match probed.filter(|(at, _)| at.elapsed() < PROBE_INTERVAL) {
@@ -126,6 +128,10 @@ impl StoreClient {
                 (Instant::now(), chosen)
             }
         };
+        // The probes are part of the outage.
+        let outages = &self.0.outages;
+        outages.extend(ShardId::CONTROL, std::time::Instant::now());
+        self.waited_for(ShardId::CONTROL, began.elapsed());
         let mut suspicion = lock(&outage.suspicion);
         let suspicion = suspicion.as_mut()?;
         let endpoint = suspicion.probed.insert(probed).1.clone()?;
