@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
 use crate::CallError;
-use crate::outages::Source;
 use crate::retry::{Verdict, judge, timed_out};
+use crate::store::Source;
 
 /// The items of a stream, under a deadline for each. It ends after its first error; the caller
 /// subscribes again, or reads again from where it stands.

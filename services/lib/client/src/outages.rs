@@ -3,17 +3,15 @@
 //! A message also waits for calls that are not its own: a batch, a listing, a lease. It finds the cause here.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use postino_proto::store::v1::Topology;
 use postino_telemetry::outage::Outage;
 use postino_types::ShardId;
-use tonic::Status;
 
-use crate::attempts::{Attempts, Callee, Cause};
+use crate::attempts::Cause;
 use crate::failover::NOTICED;
-use crate::retry::is_down;
 
 /// Failures that are further apart belong to different outages.
 const GAP: Duration = Duration::from_secs(2);
@@ -108,29 +106,6 @@ impl Outages {
             outage.since = outage.since.max(began);
         }
         (outage.length() >= NOTICED).then_some(outage)
-    }
-}
-
-/// The store at the other end of a stream, which is not repeated if it breaks.
-pub(crate) struct Source {
-    pub(crate) outages: Arc<Outages>,
-    /// The gRPC path.
-    pub(crate) path: &'static str,
-    pub(crate) endpoint: String,
-    pub(crate) shards: Vec<ShardId>,
-}
-
-impl Source {
-    /// The stream has ended with `status`, after a wait that began at `since`.
-    pub(crate) fn failed(&self, status: &Status, since: Instant) {
-        if !is_down(status) {
-            return;
-        }
-        for &shard in &self.shards {
-            let mut attempts = Attempts::new(self.path, Some((shard, &*self.outages)));
-            let attempt = attempts.begin(Callee::at(&self.endpoint), since);
-            attempt.failed(status, Cause::Down);
-        }
     }
 }
 

@@ -29,9 +29,8 @@ use tonic::{Response, Status};
 use tracing::Instrument;
 
 use crate::lane::Lane;
-use crate::outages::Source;
 use crate::retry::{Method, Repeat, timed_out};
-use crate::store::{Doubt, GivesUp, MOVES, StoreClient};
+use crate::store::{Doubt, GivesUp, MOVES, Source, StoreClient};
 use crate::{CallError, Channel};
 
 pub use append_all::AppendAllUpload;

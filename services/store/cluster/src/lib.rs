@@ -24,6 +24,7 @@ mod count;
 pub mod damage;
 pub mod disk;
 mod expiry_clock;
+mod failover;
 mod form;
 mod join_list;
 pub mod jump;

@@ -12,14 +12,11 @@ use postino_proto::store::v1::shards_client::ShardsClient;
 use postino_proto::store::v1::{ProposeRequest, ReadIndexRequest, RefusalKind, Refused};
 use postino_proto::{Fault, FaultKind};
 use postino_store_db::{Db, DbError, ShareId, Snapshot, Space};
-use postino_store_raft::{
-    Applied, Group, NodeAddress, Proposal, ProposeError, RaftNode, applied_index,
-};
+use postino_store_raft::{Applied, Group, Proposal, ProposeError, RaftNode, applied_index};
 use postino_store_state::command;
 use postino_store_state::levels;
 use postino_store_state::notify::Notifier;
 use postino_store_state::row_changes::{Table, Watch};
-use postino_telemetry::outage::{self, FailedPeer, Outage};
 use postino_telemetry::{Role, mark};
 use postino_types::{Opaque, ShardId};
 use tokio::time::Instant;
@@ -29,6 +26,7 @@ use tracing::{Instrument, Span};
 use crate::Cluster;
 use crate::announce::Announced;
 use crate::config::RecoveryConfig;
+use crate::failover;
 use crate::serving::{self, Serving};
 
 /// Hands a call on unless this node leads the control group; evaluates to the group and the message
@@ -363,7 +361,15 @@ impl Shards {
                         before = format!("; before: {}", status.message());
                     }
                     tokio::time::sleep(Duration::from_millis(100)).await;
-                    note_outage(shard, leader, &status, now);
+                    let down = self.group(shard).map(|it| it.disconnected_voters());
+                    let mut down = down.unwrap_or_default();
+                    let channels = &self.inner.channels;
+                    down.extend(
+                        leader
+                            .clone()
+                            .filter(|it| channels.is_silent(&it.endpoint, Role::Store)),
+                    );
+                    failover::note(shard, leader, down, &status, now.into_std());
                 }
                 outcome => return outcome,
             }
@@ -602,21 +608,6 @@ impl Shards {
         });
         read.await.map_err(internal)?
     }
-}
-
-/// Tells the caller that a try, and the pause after it, have waited for a leader. `leader` is the one that was asked.
-fn note_outage(shard: ShardId, leader: Option<NodeAddress>, status: &Status, since: Instant) {
-    let lost = match Fault::of(status).map(|fault| fault.kind) {
-        Some(FaultKind::Overloaded | FaultKind::Moving) => return,
-        Some(FaultKind::NotLeader) => None,
-        _ => leader,
-    };
-    outage::note(&Outage {
-        since: since.into_std(),
-        until: Instant::now().into_std(),
-        shard: Some(shard.get()),
-        peer: lost.map(|it| FailedPeer::at(&it.endpoint, Some(it.id.get()))),
-    });
 }
 
 /// A command as it is proposed.

@@ -373,6 +373,13 @@ impl Group {
         self.is_disconnected() || self.is_cut_off()
     }
 
+    /// The voters to which this node has lost its connection.
+    pub fn disconnected_voters(&self) -> Vec<NodeAddress> {
+        let mut voters = self.status().voters;
+        voters.retain(|voter| self.inner.prober.has_lost(voter.id));
+        voters
+    }
+
     /// Whether this node still leads, but is not connected to a quorum.
     pub(crate) fn is_disconnected(&self) -> bool {
         self.is_leader() && self.inner.prober.is_disconnected(&self.inner.raft)

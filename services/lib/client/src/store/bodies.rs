@@ -14,9 +14,8 @@ use postino_proto::store::v1::{
 };
 use tonic::{Response, Streaming};
 
-use super::{Place, StoreClient, leader_call, shard_of, untimed};
+use super::{Place, Source, StoreClient, leader_call, shard_of, untimed};
 use crate::download::{self, Open, Opened, Range};
-use crate::outages::Source;
 use crate::{CallError, Items};
 
 type Opening = BoxFuture<'static, Result<Opened, CallError>>;

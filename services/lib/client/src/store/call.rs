@@ -11,6 +11,7 @@ use postino_types::{Backoff, ShardId};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
+use super::failures::suspect;
 use super::{GivesUp, Limits, StoreClient};
 use crate::attempts::{Attempts, Callee, Cause};
 use crate::retry::{BACKOFF, Method, Redirects, Repeat, Verdict, is_down, timed_out};
@@ -82,7 +83,7 @@ impl StoreClient {
     ) -> Result<Answer, CallError> {
         let repeat = method.repeat;
         let mut call = Call::new(self, shard, repeat, limits);
-        let mut attempts = Attempts::new(method.path, Some((shard, &*self.0.outages)));
+        let mut attempts = Attempts::new(method.path, Some((shard, &self.0.outages)));
         self.refresh_if_old().await;
         loop {
             let left = call.deadline.saturating_duration_since(Instant::now());
@@ -190,16 +191,20 @@ impl<'a> Call<'a> {
             _ if is_down(status) => Some(Cause::Down),
             Verdict::Elsewhere(Some(leader)) if leader != endpoint => {
                 let is_harmless = self.follows(endpoint, leader) && self.redirects.is_next_free();
-                (!is_harmless).then(|| Cause::Leaderless(Some(leader.clone())))
+                (!is_harmless).then(|| self.leaderless(Some(leader.clone())))
             }
             _ => Some(match self.client.0.outages.last_leader(self.shard) {
-                Some(leader) if leader != endpoint => Cause::Leaderless(Some(leader)),
+                Some(leader) if leader != endpoint => self.leaderless(Some(leader)),
                 // The leader itself answers, and lacks something else, such as its object storage.
                 Some(_) if Fault::of(status).is_none() => Cause::Refused,
                 // It has lost its quorum, or has stepped down.
-                leader => Cause::Leaderless(self.client.skipped_stores().pop().or(leader)),
+                leader => self.leaderless(leader),
             }),
         }
+    }
+
+    fn leaderless(&self, leader: Option<String>) -> Cause {
+        Cause::Leaderless(suspect(leader, self.client.skipped_stores()))
     }
 
     /// Whom to ask next. Once all nodes were silent, they are asked again; skipped ones only if all are.

@@ -1,7 +1,6 @@
 //! Local delivery of messages that name their parts.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Instant;
 
 use futures::StreamExt as _;
@@ -13,8 +12,7 @@ use postino_types::ShardId;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-use super::{GivesUp, Limits, StoreClient};
-use crate::outages::Source;
+use super::{GivesUp, Limits, Source, StoreClient};
 use crate::retry::{Method, Repeat, timed_out};
 use crate::{CallError, Channel, Items};
 
@@ -36,7 +34,7 @@ impl StoreClient {
         let channel = self.channel_to(self.lane(), &endpoint);
         let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
         let source = Source {
-            outages: Arc::clone(&self.0.outages),
+            client: self.clone(),
             path: PATH,
             endpoint,
             shards: shards(&request),

@@ -69,6 +69,7 @@ use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
 pub use cached::{AccountLimits, CachedRules, Colleagues, DirectoryConfig};
+pub(crate) use failures::Source;
 use homes::Homes;
 pub(crate) use homes::{Doubt, MOVES, Place};
 pub use process::ProcessReporter;
@@ -110,7 +111,7 @@ struct Inner {
     config: StoreClientConfig,
     channels: Channels,
     view: Mutex<View>,
-    outages: Arc<Outages>,
+    outages: Outages,
     /// Where accounts live that have moved since their users looked them up.
     homes: Homes,
     /// When the view was last refreshed; held while it is, so that one refresh serves all.
@@ -164,7 +165,7 @@ impl StoreClient {
             config,
             channels: channels.of_one_cluster(),
             view,
-            outages: Arc::default(),
+            outages: Outages::default(),
             homes: Homes::default(),
             refreshed: tokio::sync::Mutex::default(),
             foreign: Mutex::default(),

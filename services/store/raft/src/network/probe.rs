@@ -60,6 +60,13 @@ impl Prober {
         is_quorum(members.membership().get_joint_config(), &able)
     }
 
+    /// Whether this node has lost its connection to another.
+    pub(crate) fn has_lost(&self, peer: NodeId) -> bool {
+        let links = self.network.links.lock();
+        let links = links.unwrap_or_else(PoisonError::into_inner);
+        peer != self.network.node && links.get(&peer).is_some_and(|link| link.is_down())
+    }
+
     /// Whether so many voters are disconnected that the others are no quorum. A killed peer shows here at
     /// once, long before its silence does.
     pub(crate) fn is_disconnected(&self, raft: &Raft) -> bool {
