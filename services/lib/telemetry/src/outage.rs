@@ -115,6 +115,11 @@ pub fn note(outage: &Outage) {
     });
 }
 
+/// Whether the current task has [noted](note) an outage.
+pub fn is_noted() -> bool {
+    MET.try_with(|met| met.borrow().is_some()).unwrap_or(false)
+}
+
 /// Runs `work`, and also returns the outages that it has [noted](note), joined into one.
 pub fn collect<F: Future>(work: F) -> impl Future<Output = (F::Output, Option<Outage>)> {
     let work = work.map(|output| (output, MET.with(RefCell::take)));

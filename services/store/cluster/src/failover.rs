@@ -1,11 +1,15 @@
-//! A proposal that waits for a leader tells its caller which store has failed.
+//! A proposal that waits for a leader tells its caller which store has failed. If it accepts a message, the wait
+//! also goes into the message's delay.
 
 use std::time::Instant;
 
+use postino_proto::mail::v1::{DelayStep, Envelope};
+use postino_proto::store::v1::command::Kind;
 use postino_proto::{Fault, FaultKind};
 use postino_store_raft::NodeAddress;
 use postino_telemetry::outage::{self, FailedPeer, Outage};
 use postino_types::ShardId;
+use prost::Message as _;
 use tonic::Status;
 
 /// Tells the caller that a try, and the pause after it, have waited for a leader. `leader` is the one that was asked,
@@ -32,8 +36,23 @@ pub(crate) fn note(
     });
 }
 
+/// If this call has waited for an outage, counts an accepted message's time in the store so far as `failover`. The
+/// queue continues the stored delay, and would take that time for a slow commit.
+pub(crate) fn count(kind: &mut Kind) {
+    if let Kind::Accept(command) = kind
+        && outage::is_noted()
+        && let Ok(mut envelope) = Envelope::decode(command.envelope.clone())
+        && let Some(delay) = &mut envelope.delay
+    {
+        delay.extend(DelayStep::Failover, "", postino_clock::now_ms());
+        command.envelope = envelope.encode_to_vec().into();
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use postino_proto::mail::v1::Delay;
+    use postino_proto::store::v1::AcceptCommand;
     use postino_types::NodeId;
 
     use super::*;
@@ -62,6 +81,31 @@ mod tests {
             let ((), met) = outage::collect(wait).await;
             let peer = met.expect("an outage").peer;
             assert_eq!(peer.and_then(|it| it.node), named);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_an_outage_adds_to_the_delay_of_an_accepted_message() {
+        for (kind, is_failover) in [(FaultKind::NotLeader, true), (FaultKind::Overloaded, false)] {
+            let envelope = Envelope {
+                delay: Some(Delay::since(postino_clock::now_ms() - 1500)),
+                ..Envelope::default()
+            };
+            let mut accept = Kind::Accept(AcceptCommand {
+                envelope: envelope.encode_to_vec().into(),
+                ..AcceptCommand::default()
+            });
+            let status = Status::from(Fault::new(kind, "later"));
+            let wait = async {
+                note(ShardId::new(1), None, Vec::new(), &status, Instant::now());
+                count(&mut accept);
+            };
+            outage::collect(wait).await;
+            let Kind::Accept(command) = accept else {
+                panic!("another command");
+            };
+            let delay = Envelope::decode(command.envelope).unwrap().delay.unwrap();
+            assert_eq!(delay.step_ms(DelayStep::Failover) >= 1500, is_failover);
         }
     }
 }

@@ -304,10 +304,11 @@ impl Shards {
     pub async fn propose_shared_following(
         &self,
         group: &Group,
-        kind: Kind,
+        mut kind: Kind,
         body: Option<Bytes>,
         share: Option<ShareId>,
     ) -> Result<Committed, Status> {
+        failover::count(&mut kind);
         let tried = self.propose_shared(group, kind.clone(), body.clone(), share);
         match tried.await {
             // Without a quorum, this node learns of no successor.
@@ -332,7 +333,7 @@ impl Shards {
     pub async fn propose_until_done(
         &self,
         shard: ShardId,
-        kind: Kind,
+        mut kind: Kind,
         body: Option<Bytes>,
         patience: Duration,
     ) -> Result<Committed, Status> {
@@ -370,6 +371,7 @@ impl Shards {
                             .filter(|it| channels.is_silent(&it.endpoint, Role::Store)),
                     );
                     failover::note(shard, leader, down, &status, now.into_std());
+                    failover::count(&mut kind);
                 }
                 outcome => return outcome,
             }
