@@ -7,6 +7,8 @@ use std::time::Duration;
 use postino_proto::calls::Call;
 pub(crate) use postino_proto::calls::Repeat;
 use postino_proto::{Fault, FaultKind};
+use postino_telemetry::Role;
+use postino_telemetry::outage::authority;
 use postino_types::Backoff;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
@@ -73,6 +75,30 @@ pub(crate) fn judge(status: &Status) -> Verdict {
             text: status.message().to_owned(),
         }),
     }
+}
+
+/// As [`judge`], for a call to the process of `role` at `endpoint`. The transport's own texts, such as "http2 error",
+/// say neither which process has failed nor how.
+pub(crate) fn judge_call(role: Role, endpoint: &str, status: &Status) -> Verdict {
+    match judge(status) {
+        verdict if status.source().is_none() => verdict,
+        Verdict::NodeDown(text) => {
+            let at = authority(endpoint);
+            Verdict::NodeDown(format!(
+                "no connection to the {role} process at {at}: {text}"
+            ))
+        }
+        Verdict::Lost(_) => Verdict::Lost(unanswered(role, endpoint)),
+        verdict => verdict,
+    }
+}
+
+/// The error text for a process that has a call, and is silent or gone.
+pub(crate) fn unanswered(role: Role, endpoint: &str) -> String {
+    format!(
+        "the {role} process at {} did not answer",
+        authority(endpoint)
+    )
 }
 
 /// The status of an attempt that this process has stopped waiting for.
@@ -143,7 +169,6 @@ mod tests {
     use postino_config::GrpcConfig;
     use postino_proto::store::v1::ReadIndexRequest;
     use postino_proto::store::v1::shards_client::ShardsClient;
-    use postino_telemetry::Role;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -234,6 +259,11 @@ mod tests {
             let response = status.clone().into_http::<()>();
             let forwarded = Status::from_header_map(response.headers()).unwrap();
             assert!(is_down(&status) && !is_down(&forwarded), "{code}");
+            // Only the transport's error shows that the store which was called has failed.
+            let named = |status: &Status| judge_call(Role::Store, "http://a:1", status);
+            let text = "the store process at a:1 did not answer".to_owned();
+            assert_eq!(named(&status), Verdict::Lost(text));
+            assert_eq!(named(&forwarded), judge(&forwarded));
             for status in [status, forwarded] {
                 let verdict = judge(&status);
                 assert!(matches!(verdict, Verdict::Lost(_)), "{code}: {verdict:?}");

@@ -46,7 +46,7 @@ use tonic::{Code, Response, Status};
 
 use crate::attempts::{Attempts, Callee, Cause};
 use crate::failover::NOTICED;
-use crate::retry::{BACKOFF, Repeat, Verdict, is_down, judge, timed_out};
+use crate::retry::{BACKOFF, Repeat, Verdict, is_down, judge_call, timed_out};
 use crate::{AdminToken, CallError, Channel, Channels};
 
 /// How long a call looks for a routing process that reaches a store.
@@ -230,7 +230,7 @@ impl RoutingClient {
                 self.channels.reconnect(endpoint, Role::Routing);
                 deadline = deadline.min(began + WITHOUT_STORES);
             }
-            let text = match judge(&status) {
+            let text = match judge_call(Role::Routing, endpoint, &status) {
                 Verdict::Final(error) => {
                     running.answered(status.code());
                     return Err(error);

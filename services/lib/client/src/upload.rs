@@ -19,7 +19,7 @@ use postino_proto::store::v1::{
     AcceptBegin, AcceptFinish, AcceptRequest, AcceptResponse, Account, AppendBegin, AppendFinish,
     AppendRequest, AppendResponse, ResolveAcceptRequest,
 };
-use postino_telemetry::propagate;
+use postino_telemetry::{Role, propagate};
 use postino_types::{Permanence, QueueId, ShardId};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -29,7 +29,7 @@ use tonic::{Response, Status};
 use tracing::Instrument;
 
 use crate::lane::Lane;
-use crate::retry::{Method, Repeat, timed_out};
+use crate::retry::{Method, Repeat, timed_out, unanswered};
 use crate::store::{Doubt, GivesUp, MOVES, Source, StoreClient};
 use crate::{CallError, Channel};
 
@@ -412,10 +412,11 @@ impl<K: Kind> Upload<K> {
 
 /// Records that the store of a streamed upload has been silent since `since`, and returns the error's text.
 fn hung(source: Option<&Source>, since: Instant, text: &str) -> String {
-    if let Some(source) = source {
-        source.failed(&timed_out(text), since.into_std());
-    }
-    text.to_owned()
+    let Some(source) = source else {
+        return text.to_owned();
+    };
+    source.failed(&timed_out(text), since.into_std());
+    unanswered(Role::Store, &source.endpoint)
 }
 
 /// An upload into the spool.

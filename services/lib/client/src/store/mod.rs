@@ -58,13 +58,14 @@ use futures::{Stream, StreamExt};
 use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::{GetTopologyRequest, Topology};
 use postino_proto::{Fault, FaultKind};
+use postino_telemetry::Role;
 use postino_types::{Opaque, QueueId, ShardId};
 use tokio::time::{Instant, timeout};
 use tonic::{ConnectError, Status};
 
 use crate::lane::Lane;
 use crate::outages::Outages;
-use crate::retry::{BACKOFF, Verdict, judge, timed_out};
+use crate::retry::{BACKOFF, Verdict, judge_call, timed_out};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
@@ -296,7 +297,7 @@ impl StoreClient {
                 self.log_foreign_store(endpoint, status.message());
             }
         }
-        judge(status)
+        judge_call(Role::Store, endpoint, status)
     }
 
     fn log_foreign_store(&self, endpoint: &str, reason: &str) {
