@@ -1,6 +1,8 @@
 //! What the queue needs to give messages fair turns: whose they are, and where they go.
 
-use postino_types::Flow;
+use std::borrow::Cow;
+
+use postino_types::{Customer, Flow};
 
 use crate::mail::v1::Envelope;
 use crate::store::v1::{Letter, RecipientState, RecipientStatus};
@@ -35,11 +37,11 @@ impl Envelope {
     }
 
     /// The organisation, or else the hosted domain, that has sent the message; `None` for mail from outside.
-    /// If the envelope records none, an account's mail belongs to the account's domain.
-    pub fn customer(&self) -> Option<&str> {
+    /// If the envelope records none, an account's mail belongs to the account's domain. See [`Customer::spelling`].
+    pub fn customer(&self) -> Option<Cow<'_, str>> {
         match self.customer.as_str() {
-            "" => self.account_domain(),
-            customer => Some(customer),
+            "" => Some(Customer::Domain(self.account_domain()?).spelling()),
+            customer => Some(Cow::Borrowed(customer)),
         }
     }
 
@@ -171,6 +173,7 @@ mod tests {
         assert_ne!(one, other);
         assert_eq!(flow("a@a.test", ""), flow("a@a.test", "a.test"));
         assert_ne!(flow("a@a.test", "").of_customer(), one.of_customer());
+        assert_ne!(flow("a@acme", "").of_customer(), one.of_customer());
         assert_eq!(submitted(crate::probe::ADDRESS, "").customer(), None);
     }
 
@@ -179,9 +182,9 @@ mod tests {
         let forged = submitted("", "");
         assert_eq!((forged.customer(), forged.flow().customer), (None, 0));
         let mut envelope = submitted("a@a.test", "");
-        assert_eq!(envelope.customer(), Some("a.test"));
+        assert_eq!(envelope.customer().as_deref(), Some("a.test"));
         envelope.script.get_or_insert_default().address = "b@b.test".into();
-        assert_eq!(envelope.customer(), Some("b.test"));
+        assert_eq!(envelope.customer().as_deref(), Some("b.test"));
     }
 
     type Change = fn(&mut Envelope, &mut Vec<RecipientState>);

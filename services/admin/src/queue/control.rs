@@ -7,7 +7,7 @@ use postino_proto::admin::v1::{
     ControlMessagesRequest, ControlMessagesResponse, ListOrganisationsRequest, QueueFilter,
     SuspensionRequest,
 };
-use postino_types::shell;
+use postino_types::{Customer, shell};
 use serde::Serialize;
 use serde_json::json;
 
@@ -215,17 +215,17 @@ pub(super) async fn suspend(
 
 /// A mistyped name, or an address without its domain, would suspend nothing.
 async fn warn_of_unknown_organisation(admin: &AdminClient, sender: &str) {
-    if sender.contains(['@', '.', '<']) {
+    let Customer::Organisation(name) = Customer::from_spelling(sender) else {
         return;
-    }
+    };
     if let Ok(listed) = admin.list_organisations(ListOrganisationsRequest {}).await
         && !listed
             .organisations
             .iter()
-            .any(|it| it.name.eq_ignore_ascii_case(sender))
+            .any(|it| it.name.eq_ignore_ascii_case(name))
     {
         output::aside(&format_args!(
-            "no organisation is named {sender}; see postino organisation list"
+            "no organisation is named {name}; see postino organisation list"
         ));
     }
 }

@@ -1,5 +1,6 @@
 //! The moment of responsibility: a letter's last step, repeated until its outcome is known.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -387,7 +388,7 @@ async fn send(
         span.record("email.message_id", envelope.message_id.as_str());
     }
     let customer = step.envelope.as_ref().and_then(|it| it.customer());
-    let customer = customer.map(str::to_owned);
+    let customer = customer.map(Cow::into_owned);
     let response = upload.finish(step).instrument(span).await?;
     if let Some(customer) = customer {
         let (metrics, targets) = (&session.server.metrics, &finish.transaction.targets);

@@ -7,6 +7,7 @@ mod address;
 mod backoff;
 mod copy_progress;
 mod credential;
+mod customer;
 mod flag;
 mod flow;
 mod hex;
@@ -24,6 +25,7 @@ pub use address::{AddressError, Domain, EmailAddress, LocalPart, Recipient, Reve
 pub use backoff::Backoff;
 pub use copy_progress::CopyProgress;
 pub use credential::Secret;
+pub use customer::Customer;
 pub use flag::{Flag, FlagError, FlagSet, Keyword};
 pub use flow::Flow;
 pub use hex::hex_escape;

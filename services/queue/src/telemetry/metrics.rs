@@ -239,7 +239,7 @@ impl Metrics {
             attempts.recipients[result.outcome as usize].inc();
         }
         if let Some(customer) = letter.envelope.as_ref().and_then(|it| it.customer()) {
-            self.customers.count(customer, results);
+            self.customers.count(&customer, results);
         }
     }
 

@@ -4,7 +4,7 @@ use postino_proto::admin::v1::QueueFilter;
 use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::Letter;
 use postino_store_request::{convert, names};
-use postino_types::{Domain, EmailAddress, ReversePath};
+use postino_types::{Customer, Domain, EmailAddress, ReversePath};
 use tonic::Status;
 
 /// The value of `--sender`.
@@ -12,7 +12,7 @@ use tonic::Status;
 enum Sender {
     /// An address, or the null sender.
     Path(ReversePath),
-    /// A folded domain, or an organisation's name. The two can have the same spelling.
+    /// A folded domain or an organisation, as [`Customer::spelling`] has it.
     Name(String),
 }
 
@@ -24,9 +24,18 @@ impl Sender {
         if text.contains('@') {
             return Ok(Self::Path(ReversePath::Address(convert::parsed(text)?)));
         }
-        let domain = text.parse::<Domain>().map(|it| it.to_string());
-        let name = domain.or_else(|_| names::organisation(text));
-        name.map(Self::Name).map_err(|_| {
+        let spelled = |customer: Customer<'_>| Self::Name(customer.spelling().into_owned());
+        let sender = match Customer::from_spelling(text) {
+            Customer::Organisation(name) => {
+                let name = names::organisation(name).ok();
+                name.map(|it| spelled(Customer::Organisation(&it)))
+            }
+            Customer::Domain(_) => {
+                let domain = text.parse::<Domain>().ok();
+                domain.map(|it| spelled(Customer::Domain(it.as_str())))
+            }
+        };
+        sender.ok_or_else(|| {
             let why = "a sender is an address, a domain, an organisation or <>";
             Status::invalid_argument(format!("{text:?}: {why}"))
         })
@@ -49,9 +58,12 @@ impl Sender {
         match self {
             Self::Path(wanted) => paths.any(|path| path == *wanted),
             Self::Name(name) => {
-                let name = Some(name.as_str());
-                [envelope.customer(), envelope.account_domain()].contains(&name)
-                    || paths.any(|path| path.address().map(|it| it.domain().as_str()) == name)
+                let wanted = Customer::from_spelling(name);
+                let is_wanted =
+                    |domain: Option<&str>| domain.is_some_and(|it| Customer::Domain(it) == wanted);
+                envelope.customer == *name
+                    || is_wanted(envelope.account_domain())
+                    || paths.any(|path| is_wanted(path.address().map(|it| it.domain().as_str())))
             }
         }
     }
@@ -267,6 +279,33 @@ mod tests {
             let filter = LetterFilter::new(sender, "").unwrap();
             assert_eq!(filter.canonical().0, stored);
             let passed = [&submitted, &redirected].map(|it| filter.passes(it));
+            assert_eq!(passed, expected, "{sender}");
+        }
+    }
+
+    #[test]
+    fn an_organisation_and_a_domain_of_one_name_are_selected_apart() {
+        let to = [("x@far.test", RecipientStatus::Pending)];
+        for (sender, name, stored, expected) in [
+            ("Other.test", "other.test", "other.test", [false, true]),
+            (
+                "org:Other.test",
+                "other.test",
+                "org:other.test",
+                [true, false],
+            ),
+            ("acme", "acme", "acme", [true, false]),
+            ("org:acme", "acme", "acme", [true, false]),
+            ("acme.", "acme", "acme.", [false, true]),
+        ] {
+            let mut of_organisation = letter("", "ann@example.org", &to);
+            let customer = Customer::Organisation(name).spelling().into_owned();
+            of_organisation.envelope.as_mut().unwrap().customer = customer;
+            let of_domain = letter("", &format!("bob@{name}"), &to);
+            let filter = LetterFilter::new(sender, "").unwrap();
+            assert_eq!(filter.canonical().0, stored);
+            assert_eq!(LetterFilter::new(stored, "").unwrap(), filter);
+            let passed = [&of_organisation, &of_domain].map(|it| filter.passes(it));
             assert_eq!(passed, expected, "{sender}");
         }
     }

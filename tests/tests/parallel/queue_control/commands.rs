@@ -208,12 +208,12 @@ async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
     suspend_a_customer(&postino, &hop).await
 }
 
-/// An organisation and its domain select the mail of all their accounts.
+/// An organisation and its domain select the mail of all their accounts. A domain with the organisation's name does not.
 async fn suspend_a_customer(postino: &Postino, hop: &NextHop) -> Result<()> {
     postino
-        .done(&["organisation", "add", "acme", "example.org"])
+        .done(&["organisation", "add", "acme.test", "example.org"])
         .await?;
-    queue(postino, "suspend --sender Acme").await?;
+    queue(postino, "suspend --sender org:Acme.test").await?;
     let before = hop.accepted();
     for from in [ALICE, BOB] {
         let id = submit_as(postino, from, &["x@a.test", "y@a.test"]).await?;
@@ -222,16 +222,20 @@ async fn suspend_a_customer(postino: &Postino, hop: &NextHop) -> Result<()> {
             "suspended"
         );
     }
-    let acme = json!([{ "customer": "acme", "messages": 2, "recipients": 4 }]);
+    let acme = json!([{ "customer": "org:acme.test", "messages": 2, "recipients": 4 }]);
     for (sender, expected) in [
-        ("acme", &acme),
+        ("org:acme.test", &acme),
+        ("acme.test", &json!([])),
         ("example.org", &acme),
         ("a.test", &json!([])),
     ] {
         let stats = queue(postino, &format!("stats --sender {sender}")).await?;
         assert_eq!(&stats["customers"], expected, "{sender}");
     }
-    assert_eq!(queue(postino, "resume --sender acme").await?["messages"], 2);
+    assert_eq!(
+        queue(postino, "resume --sender org:acme.test").await?["messages"],
+        2
+    );
     postino.until_queue_is_empty(seconds(30)).await?;
     assert_eq!(hop.accepted(), before + 2);
     Ok(())

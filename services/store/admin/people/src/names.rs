@@ -25,6 +25,7 @@ use postino_store_request::lookup::{self, in_force};
 use postino_store_request::names::{account_address, address, display_name, domain};
 use postino_store_state::model::directory::{self, DomainRow};
 use postino_store_state::model::{Rows, names};
+use postino_types::Customer;
 use tonic::{Request, Response, Status};
 
 use crate::PeopleAdmin;
@@ -187,7 +188,8 @@ impl Names for PeopleAdmin {
         let suffix = format!("@{from}");
         let renamed = |sender: &str| match sender.strip_suffix(&suffix) {
             Some(local) => Some(format!("{local}@{to}")),
-            None => (sender == from.as_str()).then(|| to.clone()),
+            None => (Customer::from_spelling(sender) == Customer::Domain(&from))
+                .then(|| Customer::Domain(&to).spelling().into_owned()),
         };
         self.propose_rename(&group, begin, &renamed).await?;
         self.continue_rename(&group, from, to).await

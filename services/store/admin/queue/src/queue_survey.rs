@@ -1,5 +1,6 @@
 //! `SurveyQueue`: the messages or the counts of every shard that answers.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -172,15 +173,17 @@ pub fn count(letters: &[Letter], filter: &LetterFilter, now_ms: u64) -> Vec<Dest
 
 /// The selected messages and recipients by sending customer.
 fn count_customers(letters: &[Letter], filter: &LetterFilter) -> Vec<CustomerCount> {
-    let mut counts: BTreeMap<&str, CustomerCount> = BTreeMap::new();
+    let mut counts: BTreeMap<Cow<'_, str>, CustomerCount> = BTreeMap::new();
     for letter in letters {
         let recipients = filter.recipients(letter).len() as u64;
         let customer = letter.envelope.as_ref().and_then(|it| it.customer());
         if let Some(customer) = customer.filter(|_| recipients > 0) {
-            let count = counts.entry(customer).or_insert_with(|| CustomerCount {
-                customer: customer.to_owned(),
-                ..CustomerCount::default()
-            });
+            let count = counts
+                .entry(customer)
+                .or_insert_with_key(|name| CustomerCount {
+                    customer: name.to_string(),
+                    ..CustomerCount::default()
+                });
             count.messages += 1;
             count.recipients += recipients;
         }

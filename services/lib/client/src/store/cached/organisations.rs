@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use postino_proto::store::v1::directory_question::About;
+use postino_types::Customer;
 use tokio::time::timeout;
 
 use crate::{CallError, StoreClient};
@@ -28,10 +29,11 @@ impl StoreClient {
             return String::new();
         };
         let scope = rules.scope();
-        match scope.organisation.is_empty() {
-            true => scope.domain.clone(),
-            false => scope.organisation.clone(),
-        }
+        let customer = match scope.organisation.is_empty() {
+            true => Customer::Domain(&scope.domain),
+            false => Customer::Organisation(&scope.organisation),
+        };
+        customer.spelling().into_owned()
     }
 
     /// The organisation of a domain, or of an address's domain, as of at most 1 s ago. Empty if it has none.

@@ -473,7 +473,11 @@ mod tests {
                 ..Letter::default()
             });
             let envelope = queued.letter.envelope.unwrap();
-            assert_eq!(envelope.customer(), expected, "{sender} {redirected_by}");
+            assert_eq!(
+                envelope.customer().as_deref(),
+                expected,
+                "{sender} {redirected_by}"
+            );
         }
     }
 

@@ -10,6 +10,7 @@ use postino_store_spool::tracking::segments::Segments;
 use postino_store_spool::tracking::{events_of, terms};
 use postino_store_state::model::tracking::Class;
 use postino_store_state::model::{Flow, Rows};
+use postino_types::Customer;
 
 /// Sources that the shards report together, unless there are so many shards that each gets its minimum.
 const REPORTED: usize = 200_000;
@@ -83,6 +84,8 @@ impl Counter {
             return;
         }
         let is_application = event.user.is_empty() && !event.customer.is_empty();
+        // An event of 0.6.0 has no customer.
+        let fallback = Customer::Domain(domain_of(&event.user)).spelling();
         let source = match (self.kind, event.sender.as_deref()) {
             (SourceKind::User, _) => event.user.as_str(),
             (SourceKind::Client, _) => event.client.as_str(),
@@ -90,8 +93,8 @@ impl Counter {
             (SourceKind::Sender, Some(sender)) => sender,
             (SourceKind::Customer, _) if !event.customer.is_empty() => event.customer.as_str(),
             (SourceKind::Domain, Some(sender)) if is_application => domain_of(sender),
-            // An event of 0.6.0 has no customer.
-            (SourceKind::Domain | SourceKind::Customer, _) => domain_of(&event.user),
+            (SourceKind::Customer, _) => &*fallback,
+            (SourceKind::Domain, _) => domain_of(&event.user),
             _ => "",
         };
         if source.is_empty() {
