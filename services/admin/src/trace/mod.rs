@@ -34,6 +34,7 @@ use super::{AdminError, output};
 use event::Event;
 use outcomes::RecipientOutcome;
 use search::{SearchArgs, search};
+use selection::Unlisted;
 
 /// The arguments of `postino trace`.
 #[derive(Debug, Args)]
@@ -176,15 +177,12 @@ async fn show_history(
         return Ok(());
     }
     let unlisted = match outcome {
-        Some(_) => 0,
-        None => selection::shorten(&mut story.outcomes, &mut story.events),
+        Some(_) => Unlisted::default(),
+        None => Unlisted::take(&mut story.outcomes),
     };
+    story.events.retain(|it| !unlisted.has(&it.recipient));
     print(story, all, &target.admin()?.jaeger_url().await);
-    if unlisted > 0 {
-        output::aside(&format_args!(
-            "to list the {unlisted} delivered recipients, add --outcome delivered"
-        ));
-    }
+    unlisted.hint(&id.to_string());
     if is_held {
         output::aside(&HELD);
     }
@@ -204,9 +202,8 @@ fn print(mut story: Story, all: Vec<Outcome>, jaeger_url: &str) {
     if let Some(ApiKey { id, name }) = &story.api_key {
         output::line(&format_args!("sent with the API key {name:?}, id {id}"));
     }
-    let count = all.len();
-    if count > 1 {
-        output::line(&format!("{count} recipients: {}", selection::totals(all)));
+    if all.len() > 1 {
+        output::line(&selection::totals_line(all));
     }
     let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
     output::rows(false, &COLUMNS, &events);

@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::addresses;
 use super::focus::Focus;
 use super::outcomes::{self, RecipientOutcome};
-use super::selection::totals;
+use super::selection::{Unlisted, totals, totals_line};
 use super::stopped::{self, Present, Stopped};
 use super::top::{self, Source};
 use super::unknown;
@@ -279,20 +279,9 @@ fn print(
     if timeline.truncated {
         line("  (some events are left out)".to_owned());
     }
-    let is_stopped = |to: &String| stopped.iter().any(|one| one.recipient == *to);
-    for event in &timeline.events {
-        let mut event = event.clone();
-        if event.recipients.iter().all(is_stopped) {
-            event.next_attempt_ms = 0;
-        }
-        line(format!(
-            "  {} {}",
-            output::time(event.at_ms),
-            summary(&event)
-        ));
-    }
-    for outcome in outcomes::of(timeline) {
-        line(format!("  {outcome}"));
+    let (lines, unlisted) = history(timeline, stopped);
+    for text in lines {
+        line(format!("  {text}"));
     }
     for Stopped { recipient, state } in stopped {
         line(format!("  now {state}: <{recipient}>"));
@@ -301,14 +290,65 @@ fn print(
         let count = output::counted(others.len() as u64, "other recipient", "other recipients");
         line(format!("  {count}: {}", totals(others)));
     }
+    unlisted.hint(&first.queue_id);
     line(String::new());
+}
+
+/// The lines for a timeline's events and outcomes, and the recipients that they only count.
+fn history(timeline: &Timeline, stopped: &[Stopped]) -> (Vec<String>, Unlisted) {
+    let mut listed = outcomes::of(timeline);
+    let unlisted = Unlisted::take(&mut listed);
+    let is_stopped = |to: &String| stopped.iter().any(|one| one.recipient == *to);
+    let mut lines = Vec::new();
+    for event in &timeline.events {
+        let mut event = event.clone();
+        if event.kind() == TrackingKind::Accepted && !unlisted.is_empty() {
+            event.recipients.clear();
+            event.aliases.clear();
+        }
+        if !event.recipients.is_empty() && event.recipients.iter().all(|to| unlisted.has(to)) {
+            continue;
+        }
+        if event.recipients.iter().all(is_stopped) {
+            event.next_attempt_ms = 0;
+        }
+        lines.push(format!("{} {}", output::time(event.at_ms), summary(&event)));
+    }
+    if !unlisted.is_empty() {
+        // A large acceptance is several events, which differ only in their recipients.
+        lines.dedup();
+        let all = timeline.outcomes().into_iter().map(|(_, outcome)| outcome);
+        lines.push(totals_line(all.collect()));
+    }
+    lines.extend(listed.iter().map(ToString::to_string));
+    (lines, unlisted)
 }
 
 #[cfg(test)]
 mod tests {
     use TrackingKind::{Accepted, Bounced, Complained, Deferred, Delivered};
 
+    use super::super::fixture::members;
     use super::*;
+
+    #[test]
+    fn many_deliveries_are_counted_and_the_failures_shown() {
+        let (lines, _) = history(&members(500), &[]);
+        let expected = [
+            "accepted: ",
+            "deferred to <m498@a.test> (was <all@a.test>): 452 4.2.2 full",
+            "deferred to <m499@a.test> (was <all@a.test>): 452 4.2.2 full",
+            "500 recipients: 2 deferred, 498 delivered",
+            "outcome for <m498@a.test>: deferred",
+            "outcome for <m499@a.test>: deferred",
+        ];
+        assert_eq!(lines.len(), expected.len(), "{lines:?}");
+        for (line, part) in lines.iter().zip(expected) {
+            assert!(line.contains(part), "{line}");
+        }
+        // The acceptance, and an event and an outcome for each member.
+        assert_eq!(history(&members(22), &[]).0.len(), 45);
+    }
 
     #[test]
     fn the_state_is_the_worst_latest_outcome() {

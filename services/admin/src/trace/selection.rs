@@ -1,4 +1,4 @@
-//! Which recipients `postino trace QUEUE-ID` lists, and the totals of all.
+//! Which recipients `postino trace` lists, and the totals of all.
 
 use std::collections::HashSet;
 
@@ -6,6 +6,7 @@ use postino_proto::outcome::Outcome;
 
 use super::event::Event;
 use super::outcomes::RecipientOutcome;
+use crate::output;
 
 /// The values of `--outcome`.
 pub(super) const OUTCOMES: [&str; 8] = [
@@ -29,6 +30,12 @@ pub(super) fn totals(mut outcomes: Vec<Outcome>) -> String {
     Vec::from_iter(same.map(|all| format!("{} {}", all.len(), all[0].name()))).join(", ")
 }
 
+/// The line that counts all recipients of a message.
+pub(super) fn totals_line(all: Vec<Outcome>) -> String {
+    let count = all.len();
+    format!("{count} recipients: {}", totals(all))
+}
+
 /// Keeps the recipients with the outcome `name`, and the events that concern no recipient.
 pub(super) fn only(name: &str, outcomes: &mut Vec<RecipientOutcome>, events: &mut Vec<Event>) {
     outcomes.retain(|one| one.kind.name() == name);
@@ -36,17 +43,39 @@ pub(super) fn only(name: &str, outcomes: &mut Vec<RecipientOutcome>, events: &mu
     events.retain(|it| it.recipient.is_empty() || kept.contains(&it.recipient.to_lowercase()));
 }
 
-/// Removes the delivered recipients and their events if they are many. Returns the number removed.
-pub(super) fn shorten(outcomes: &mut Vec<RecipientOutcome>, events: &mut Vec<Event>) -> usize {
-    let is_delivered = |one: &RecipientOutcome| one.kind.name() == DELIVERED;
-    let count = outcomes.iter().filter(|one| is_delivered(one)).count();
-    if count <= LISTED {
-        return 0;
+/// The delivered recipients that text only counts. Empty if they are few.
+#[derive(Default)]
+pub(super) struct Unlisted(HashSet<String>);
+
+impl Unlisted {
+    /// Removes the delivered recipients from `outcomes` if they are many.
+    pub(super) fn take(outcomes: &mut Vec<RecipientOutcome>) -> Self {
+        let is_delivered = |one: &RecipientOutcome| one.kind.name() == DELIVERED;
+        let delivered = addresses(outcomes.iter().filter(|one| is_delivered(one)));
+        if delivered.len() <= LISTED {
+            return Self::default();
+        }
+        outcomes.retain(|one| !is_delivered(one));
+        Self(delivered)
     }
-    let removed = addresses(outcomes.iter().filter(|one| is_delivered(one)));
-    outcomes.retain(|one| !is_delivered(one));
-    events.retain(|it| !removed.contains(&it.recipient.to_lowercase()));
-    count
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn has(&self, address: &str) -> bool {
+        self.0.contains(&address.to_lowercase())
+    }
+
+    /// Prints the command that lists them, if there are any.
+    pub(super) fn hint(&self, queue_id: &str) {
+        if !self.is_empty() {
+            output::aside(&format_args!(
+                "to list the {} delivered recipients: postino trace {queue_id} --outcome {DELIVERED}",
+                self.0.len()
+            ));
+        }
+    }
 }
 
 fn addresses<'a>(outcomes: impl Iterator<Item = &'a RecipientOutcome>) -> HashSet<String> {
@@ -73,18 +102,19 @@ mod tests {
 
     #[test]
     fn many_deliveries_are_counted_and_the_failures_listed() {
-        let (mut all, mut events) = history(500);
+        let (mut all, _) = history(500);
         let kinds = all.iter().map(|one| one.kind).chain([Outcome::Junk]);
         assert_eq!(totals(kinds.collect()), "2 deferred, 499 delivered");
-        assert_eq!(shorten(&mut all, &mut events), 498);
-        assert_eq!((all.len(), events.len()), (2, 3));
+        let unlisted = Unlisted::take(&mut all);
+        assert_eq!((all.len(), unlisted.0.len()), (2, 498));
+        assert!(unlisted.has("M0@a.test") && !unlisted.has(""));
         assert_eq!(
             all[0].in_full(),
             "outcome for <m498@a.test>: deferred: 452 4.2.2 full; \
              delay 2.004 s: store=0.004 hold=2 (operator)"
         );
-        let (mut few, mut events) = history(LISTED + 2);
-        assert_eq!(shorten(&mut few, &mut events), 0);
+        let (mut few, _) = history(LISTED + 2);
+        assert!(Unlisted::take(&mut few).is_empty());
     }
 
     #[test]
