@@ -202,7 +202,13 @@ async fn assert_stalled_history(cluster: &Cluster, message_id: &str) -> Result<(
     if is_unknown {
         let id = listed[0]["queue_id"].as_str().context("a queue id")?;
         for arguments in [vec![id], vec![id, "--outcome", "unknown"]] {
-            let history = trace(cluster, &arguments).await?.to_string();
+            let history = trace(cluster, &arguments).await?;
+            assert_eq!(
+                history["state"] == "unknown",
+                state == "unknown",
+                "{history}"
+            );
+            let history = history.to_string();
             assert!(history.contains("outcome unknown: shard 1: "), "{history}");
         }
     }

@@ -71,8 +71,8 @@ struct Story {
     queue_id: String,
     /// Empty if it is not known.
     trace_id: String,
-    /// "queued", "settled", "filed", "given up" or "forgotten". It is "queued" also while only group members or
-    /// redirects wait.
+    /// "queued", "settled", "filed", "given up", "unknown" (as in a search) or "forgotten". It is "queued" also while
+    /// only group members or redirects wait.
     state: &'static str,
     /// The key with which an application has sent it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -165,11 +165,20 @@ async fn show_history(
         // A second alias of one mailbox gets no outcome.
         story.outcomes.retain(|one| one.kind != Outcome::Queued);
     }
+    let is_unknown = tracked.iter().any(Timeline::is_outcome_unknown);
+    if is_unknown && story.state == "given up" {
+        story.state = unknown::OUTCOME;
+    }
     let all = Vec::from_iter(story.outcomes.iter().map(|one| one.kind));
     match outcome {
         // It concerns the whole message.
-        Some(unknown::OUTCOME) if tracked.iter().any(Timeline::is_outcome_unknown) => {}
-        Some(name) => selection::only(name, &mut story.outcomes, &mut story.events),
+        Some(unknown::OUTCOME) if is_unknown => {}
+        Some(name) => {
+            selection::only(name, &mut story.outcomes, &mut story.events);
+            if story.outcomes.is_empty() {
+                output::aside(&format_args!("no recipient has the outcome {name}"));
+            }
+        }
         None => story.outcomes.retain(|one| one.kind != Outcome::Queued),
     }
     if target.json {

@@ -39,7 +39,7 @@ pub(super) fn verdict(timeline: &Timeline) -> Option<&'static str> {
         is_only_unknown(&timeline.events),
     ) {
         (false, _) => None,
-        (true, true) => Some("no acceptance is recorded"),
+        (true, true) => Some("not accepted, as far as the history shows"),
         (true, false) => Some("stored anyway, so the client's retry is a duplicate"),
     }
 }

@@ -241,6 +241,14 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
         "{table}"
     );
     assert!(table.contains(totals) && !table.contains(to[1]), "{table}");
+    let none = postino
+        .command(&["trace", id, "--outcome", "discarded"])
+        .await?
+        .stderr;
+    assert!(
+        none.contains("no recipient has the outcome discarded"),
+        "{none}"
+    );
     let text = postino.done(&["trace", "--to", to[2]]).await?;
     assert!(text.starts_with(&format!("{id} delivered\n")), "{text}");
     let others = "2 other recipients: 1 bounced, 1 deferred";

@@ -77,10 +77,11 @@ fn untagged(address: &str) -> Option<String> {
     (!base.is_empty()).then(|| format!("{base}@{domain}"))
 }
 
-/// An address or a domain with the domain in ASCII, if it is in Unicode. A refusal keeps the client's spelling.
+/// An address or a domain with the domain in ASCII and without a final dot, if that differs. A refusal keeps the
+/// client's spelling.
 fn in_ascii(address: &str) -> Option<String> {
     let (local, domain) = address.split_at(address.rfind('@').map_or(0, |at| at + 1));
-    let domain = Some(domain).filter(|it| !it.is_ascii())?;
+    let domain = Some(domain).filter(|it| !it.is_ascii() || it.ends_with('.'))?;
     Some(format!("{local}{}", domain.parse::<Domain>().ok()?))
 }
 
@@ -295,6 +296,7 @@ mod tests {
             ("bob+other@b.test", "", "", false),
             ("cy@c.test", "sales@a.test", "ann@u.test", true),
             ("c.test", "sales+42@a.test", "@u.test", true),
+            ("bob@b.test.", "a.test.", "u.test.", true),
             ("", "ann@u.test", "", false),
             ("", "", "sales@a.test", false),
         ] {
