@@ -34,6 +34,7 @@ use super::{AdminError, output};
 use event::Event;
 use outcomes::RecipientOutcome;
 use search::{SearchArgs, search};
+use selection::Unlisted;
 
 /// The arguments of `postino trace`.
 #[derive(Debug, Args)]
@@ -70,8 +71,8 @@ struct Story {
     queue_id: String,
     /// Empty if it is not known.
     trace_id: String,
-    /// "queued", "settled", "filed", "given up" or "forgotten". It is "queued" also while only group members or
-    /// redirects wait.
+    /// "queued", "settled", "filed", "given up", "unknown" (as in a search) or "forgotten". It is "queued" also while
+    /// only group members or redirects wait.
     state: &'static str,
     /// The key with which an application has sent it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -164,11 +165,20 @@ async fn show_history(
         // A second alias of one mailbox gets no outcome.
         story.outcomes.retain(|one| one.kind != Outcome::Queued);
     }
+    let is_unknown = tracked.iter().any(Timeline::is_outcome_unknown);
+    if is_unknown && story.state == "given up" {
+        story.state = unknown::OUTCOME;
+    }
     let all = Vec::from_iter(story.outcomes.iter().map(|one| one.kind));
     match outcome {
         // It concerns the whole message.
-        Some(unknown::OUTCOME) if tracked.iter().any(Timeline::is_outcome_unknown) => {}
-        Some(name) => selection::only(name, &mut story.outcomes, &mut story.events),
+        Some(unknown::OUTCOME) if is_unknown => {}
+        Some(name) => {
+            selection::only(name, &mut story.outcomes, &mut story.events);
+            if story.outcomes.is_empty() {
+                output::aside(&format_args!("no recipient has the outcome {name}"));
+            }
+        }
         None => story.outcomes.retain(|one| one.kind != Outcome::Queued),
     }
     if target.json {
@@ -176,15 +186,12 @@ async fn show_history(
         return Ok(());
     }
     let unlisted = match outcome {
-        Some(_) => 0,
-        None => selection::shorten(&mut story.outcomes, &mut story.events),
+        Some(_) => Unlisted::default(),
+        None => Unlisted::take(&mut story.outcomes),
     };
+    story.events.retain(|it| !unlisted.has(&it.recipient));
     print(story, all, &target.admin()?.jaeger_url().await);
-    if unlisted > 0 {
-        output::aside(&format_args!(
-            "to list the {unlisted} delivered recipients, add --outcome delivered"
-        ));
-    }
+    unlisted.hint(&id.to_string());
     if is_held {
         output::aside(&HELD);
     }
@@ -204,9 +211,8 @@ fn print(mut story: Story, all: Vec<Outcome>, jaeger_url: &str) {
     if let Some(ApiKey { id, name }) = &story.api_key {
         output::line(&format_args!("sent with the API key {name:?}, id {id}"));
     }
-    let count = all.len();
-    if count > 1 {
-        output::line(&format!("{count} recipients: {}", selection::totals(all)));
+    if all.len() > 1 {
+        output::line(&selection::totals_line(all));
     }
     let events: Vec<Event> = story.events.into_iter().map(Event::for_table).collect();
     output::rows(false, &COLUMNS, &events);
