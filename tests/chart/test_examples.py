@@ -8,6 +8,7 @@ from typing import Any
 
 import chart
 import kubernetes_validate
+import readme_page
 import test_render
 import tutorial_page
 import yaml
@@ -105,7 +106,7 @@ class Examples(unittest.TestCase):
                 self.assertRegex("\n".join(way[:6]), r"helm .*test mail --logs\n.*-jaeger 16686")
 
     def test_the_readme_sends_the_message_that_it_traces(self) -> None:
-        recipe = Path(chart.TOP, "README.md").read_text().partition("## Trace a delivery")[2].partition("\n## ")[0]
+        recipe = readme_page.recipes()["Trace a delivery"]
         objects = chart.objects(chart.template(f"{chart.CHART}/values-trial.yaml"))
         ((service, port),) = re.findall(r"service/(\S+) \d+:(\w+) &", recipe)
         self.assertIn(port, [one["name"] for one in chart.named(objects, "Service", service)["spec"]["ports"]])

@@ -23,10 +23,11 @@ Failure = collections.namedtuple("Failure", "at consecutive error")
 
 class Letters:
     """Sends through port 25 of a Service, as other servers do: one that gets no answer comes again with another
-    letter, so that each may be there once at most. `turns` are lists of recipients, each for the next letter."""
+    letter, so that each may be there once at most. `turns` are lists of recipients, each for the next letter. Each
+    sender waits `pause` seconds after a message."""
 
-    def __init__(self, address, turns, senders):
-        self.address, self.turns = address, turns
+    def __init__(self, address, turns, senders, pause=0):
+        self.address, self.turns, self.pause = address, turns, pause
         # The time of each letter's 250, and the same for each recipient.
         self.accepted = {}
         self.taken = {recipient: {} for turn in turns for recipient in turn}
@@ -74,6 +75,7 @@ class Letters:
                         if refused:
                             raise smtplib.SMTPRecipientsRefused(refused)
                         consecutive = 0
+                        over.wait(self.pause)
             except (smtplib.SMTPException, OSError) as error:
                 consecutive += 1
                 self.failures.append(Failure(time.monotonic(), consecutive, error))

@@ -98,5 +98,5 @@ def beside(cluster: Kubernetes, name: str) -> Iterator[Release]:
 
 def erase_releases(cluster: Kubernetes) -> None:
     """Removes those of a failed part. Later parts would wait for their Services."""
-    for name in cluster.helm("list", "--short").split():
+    for name in cluster.helm("list", "--short", "--deployed", "--failed", "--pending").split():
         Release(cluster, name).erase()

@@ -24,11 +24,12 @@ import images
 import imitation
 import letters
 import namespaces
+import readme
 import rollback
 import scaling
+import sequence
 import sink
 import snapshots
-import trial
 import tutorial
 from cluster import Cluster
 from release import erase_releases
@@ -120,6 +121,10 @@ def install(cluster, **values):
     deploy(cluster, **values)
     until("every Service leads somewhere", cluster.all_served)
     say(cluster.test().strip().replace("\n", "\n         "))
+    add_accounts(cluster)
+
+
+def add_accounts(cluster):
     postino(cluster, "domain", "add", "example.org")
     for user in (USER, OTHER):
         postino(cluster, "account", "add", user, "--password-stdin", says=f"{PASSWORD}\n")
@@ -333,8 +338,31 @@ def from_release(cluster: genuine.Kubernetes) -> None:
         judge(older, load, far)
 
 
+def sequences(cluster: genuine.Kubernetes) -> None:
+    """Each sequence of random steps gets a new release, and a light load."""
+    own = cluster.beside("steps")
+    own.chart = os.environ.get("POSTINO_CHART") or chart.CHART
+    for seed in sequence.seeds():
+        began = time.monotonic()
+        say(f"seed {seed}: installing {own.chart} with Helm {own.helm('version', '--short').strip()}")
+        deploy(own, **sequence.VALUES)
+        until("every Service leads somewhere", own.all_served)
+        add_accounts(own)
+        with contextlib.ExitStack() as stack:
+            far = stack.enter_context(sink.Sink(own.gateway))
+            stack.callback(far.shutdown)
+            load = letters.Letters(own.service("-smtp"), TURNS, 4, pause=0.4)
+            stack.callback(load.stop)
+            steps = sequence.Sequence(own, load, seed)
+            steps.run()
+            load.stop()
+            judge(own, load, far)
+        steps.compare_with_clean_install()
+        say(f"seed {seed}: passed in {time.monotonic() - began:.0f} s, with the objects of a clean install")
+
+
 # The parts that install a release of their own.
-ALONE = (trial.trial, tutorial.tutorial, tutorial.tutorial_k3s, from_release)
+ALONE = (readme.readme, tutorial.tutorial, tutorial.tutorial_k3s, from_release, sequences)
 ALONE += (founding.failed_installs, founding.lost_volumes, snapshots.restored_volumes)
 ALONE += (examples.relay, examples.eks, examples.argocd)
 

@@ -13,7 +13,7 @@ from typing import Any
 import chart
 import cloud
 import provider
-import trial
+import readme
 import tutorial_page
 import yaml
 from browser import Session, WebMail
@@ -152,7 +152,7 @@ class Reader:
                 link = console.request(f"/api/admin/messages/{reply['queueId']}")["traceUrl"]
                 assert link in self.history, f"the history lacks {link}: {self.history}"
                 wanted = {"postino-ingress", "postino-routing", "postino-store"}
-                until(f"Jaeger has {link}", lambda: wanted <= trial.services(link), seen=lambda: trial.services(link))
+                until(f"Jaeger has {link}", lambda: wanted <= readme.services(link), seen=lambda: readme.services(link))
             finally:
                 os.killpg(forwards.pid, signal.SIGKILL)
 

@@ -1,4 +1,4 @@
-{{/* The notes of a trial. tests/pods/trial.py runs every line that is indented by three spaces, in one shell. */}}
+{{/* The notes of a trial. tests/pods/readme.py runs every line that is indented by three spaces, in one shell. */}}
 {{- define "postino.trial.notes" -}}
 {{- $full := include "postino.fullname" . -}}
 {{- $kubectl := printf "kubectl -n %s" .Release.Namespace -}}
