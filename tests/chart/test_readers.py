@@ -14,6 +14,8 @@ import golden
 import yaml
 
 Tree = dict[str, Any]
+# A running process learns these from the cluster.
+STORE_LISTS = ("store.join", "store_client.endpoints")
 
 # Gives the name of a role's ConfigMap for each case, in one run of helm. A case has the operator's `config`, and the
 # settings that the chart derives from other values.
@@ -53,9 +55,9 @@ def names(cases: list[Tree]) -> list[str]:
     return list(yaml.safe_load(text)["names"])
 
 
-def pod_templates(config: Tree) -> Tree:
+def pod_templates(objects: list[Tree]) -> Tree:
     return {one["metadata"]["name"].rsplit("-", 1)[-1]: one["spec"]["template"]
-            for one in chart.rendered({"config": config}) if one["kind"] in ("StatefulSet", "Deployment")}
+            for one in objects if one["kind"] in ("StatefulSet", "Deployment")}
 
 
 class Readers(unittest.TestCase):
@@ -70,7 +72,8 @@ class Readers(unittest.TestCase):
         cases: dict[tuple[str, str], Tree] = {(role, "unread"): {"role": role} for role in chart.ROLES}
         for setting in json.loads(binary.run("config", "reference", "--json")):
             for role in chart.ROLES:
-                key = (role, setting["name"] if role in setting["readers"] else "unread")
+                restarts = role in setting["readers"] and setting["name"] not in STORE_LISTS
+                key = (role, setting["name"] if restarts else "unread")
                 cases[key] = chart.merged(cases.get(key, {"role": role}), change(setting, schema))
         objects = chart.rendered({})
         mounted = {role: chart.settings_name(objects, role) for role in chart.ROLES}
@@ -89,7 +92,7 @@ class Readers(unittest.TestCase):
                                  r"^listen\.|\.endpoints$|_files?$|^auth\.concurrency$|^web\.\w*hostname$")
 
     def test_a_setting_restarts_the_pods_that_read_it(self) -> None:
-        before = pod_templates({})
+        before = pod_templates(chart.rendered({}))
         for setting, roles in (
             ("recovery.period = '90d'", "store"),
             ("balancer.enabled = false", "store"),
@@ -100,7 +103,7 @@ class Readers(unittest.TestCase):
             ("ingress.max_size = '10Mi'", "ingress access"),
             ("ingress.rates.user_recipients_per_day = 9", "store ingress"),
         ):
-            after = pod_templates(tomllib.loads(setting))
+            after = pod_templates(chart.rendered({"config": tomllib.loads(setting)}))
             self.assertEqual({role for role in after if after[role] != before[role]}, set(roles.split()), setting)
 
 

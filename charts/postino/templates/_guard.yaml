@@ -29,6 +29,9 @@ spec:
         "WHEN_SCALED" $.Values.store.persistence.whenScaled
         "BACK" (ternary "yes" "no" (eq $event "rollback")))) | nindent 2 }}
 {{- end }}
+{{- /* The name of the settings outlasts a change of store.replicas, so the number under it must follow. */}}
+{{- $counted := lookup "v1" "ConfigMap" .Release.Namespace (print $full "-rollback") | default dict | dig "data" (get .SettingsNames "store") "" }}
+{{- $recounts := and (not (empty $counted)) (ne (int $counted) (int .Values.store.replicas)) }}
 ---
 # Tells the readiness probe of the store pods with these settings that they are a repair. It outlives the command.
 apiVersion: v1
@@ -36,7 +39,7 @@ kind: ConfigMap
 metadata:
   {{- include "postino.metadata" (list . (printf "%s-rollback" $full) "rollback") | nindent 2 }}
   annotations:
-    helm.sh/hook: {{ ternary "pre-rollback,pre-upgrade" "pre-rollback" $repairs }}
+    helm.sh/hook: {{ ternary "pre-rollback,pre-upgrade" "pre-rollback" (or $repairs $recounts) }}
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:

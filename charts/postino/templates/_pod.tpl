@@ -167,7 +167,8 @@ so they win. If extraEnvFrom has none, Kubernetes leaves the reference as it is,
 {{- /* Balancers outside the cluster lead to these only; the others' clients know sooner. */ -}}
 {{- $preStop := ternary (int $.Values.preStopSeconds) (min 5 (int $.Values.preStopSeconds) | int) $front -}}
 {{- $grace := add $preStop (mul 2 (int $.Values.drainSeconds)) 15 -}}
-{{- $quorumWait := ternary (int $.Values.store.quorumWaitSeconds) 0 (and (eq $name "store") (gt (int $.Values.store.replicas) 1)) -}}
+{{- /* A single store has the hook too, so that it can get peers without a restart. */ -}}
+{{- $quorumWait := ternary (int $.Values.store.quorumWaitSeconds) 0 (eq $name "store") -}}
 {{- /* For commands such as `postino import`, unless the values mount their own. */ -}}
 {{- $tmp := eq $name "store" -}}
 {{- range $tier.extraVolumeMounts }}{{- if eq (clean .mountPath) "/tmp" }}{{- $tmp = false }}{{- end }}{{- end -}}

@@ -20,6 +20,8 @@ Copies the settings at or below some dotted paths: (list FROM PATHS INTO ""). Th
 The name of the ConfigMap with a role's settings: (list $ "ingress" SETTINGS). It
 changes with what the role reads, which replaces its pods. The rest of the file changes in place. That is safe for the
 image and the variables that the hook has checked it with, so those are in the name too.
+
+The lists of stores are not in the name. A process needs them to start, and then learns the members from the cluster.
 */}}
 {{- define "postino.settingsName" -}}
 {{- $ := index . 0 -}}
@@ -27,6 +29,8 @@ image and the variables that the hook has checked it with, so those are in the n
 {{- $settings := index . 2 -}}
 {{- $read := dict -}}
 {{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
+{{- $_ := set $read "store_client" (omit $read.store_client "endpoints") -}}
+{{- with $read.store }}{{- $_ = set $read "store" (omit . "join") }}{{- end -}}
 {{- $inputs := list
       (include "postino.toml" (dict "path" "" "table" $read))
       (include "postino.image" $)
