@@ -48,6 +48,17 @@ def failed_to_grow():
     return upgrade(cluster, FIVE)
 
 
+def new_store(number, claim="Pending", created="2026-01-02T10:00:01Z", **status):
+    """A store pod, Pending by default, and its claim in this phase."""
+    def one(kind, name, time, status):
+        metadata = {"name": name, "namespace": chart.NAMESPACE, "creationTimestamp": time}
+        return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": {}, "status": status}
+
+    name = f"mail-postino-store-{number}"
+    return [one("Pod", name, created, {"phase": "Pending", **status}),
+            one("PersistentVolumeClaim", f"data-{name}", "2026-01-02T10:00:00Z", {"phase": claim})]
+
+
 class Guards(unittest.TestCase):
     def refused(self, cluster, values, says, without=()):
         with self.assertRaises(chart.Refused) as refused:
@@ -61,6 +72,40 @@ class Guards(unittest.TestCase):
         cluster = installed({"store": {"replicas": 5}})
         self.refused(cluster, {"store": {"replicas": 3}}, "store.replicas: 5 -> 3 is refused")
         self.refused(cluster, {"store": {"replicas": 1}}, "--set store.replicas=5")
+
+    def test_stores_that_never_ran_may_go_if_the_hook_agrees(self):
+        # A storage class may bind a volume before its pod has a node.
+        growing = [*unready(failed_to_grow(), 3), *new_store(3), *new_store(4, "Bound")]
+        objects = upgrade(growing, {})
+        self.assertEqual(chart.named(objects, "StatefulSet", "-store")["spec"]["replicas"], 3)
+        guard, = chart.named(objects, "Pod", "-guard-upgrade")["spec"]["containers"]
+        stores, = (one["value"] for one in guard["env"] if one["name"] == "STORES")
+        self.assertEqual(len(stores.split()), 3)
+        self.assertEqual([variable(job, "FOUND") for job in jobs(objects)], ["no"])
+        self.refused(growing, {"store": {"repairRevision": 1}}, "store.replicas: 5 -> 3 is refused")
+        self.refused(unready(growing, 2), {}, "2 of 3 store pods are ready")
+
+    def test_a_store_that_may_have_run_is_protected_without_the_hook(self):
+        growing = unready(failed_to_grow(), 3)
+        for case, store in {
+            "unready": new_store(3, "Bound", phase="Running"),
+            "restarting": new_store(3, "Bound", containerStatuses=[{"lastState": {"terminated": {"exitCode": 1}}}]),
+            "evicted, and Pending again": new_store(3, "Bound", created="2026-01-02T10:05:00Z"),
+            "only its volume": new_store(3, "Bound")[1:],
+        }.items():
+            with self.subTest(case):
+                self.refused([*growing, *store, *new_store(4)], {}, "store.replicas: 4 -> 3 is refused")
+        self.refused([*growing, *new_store(3), *new_store(4, "Bound", phase="Running")], {}, "5 -> 3 is refused")
+
+    def test_the_readiness_probe_learns_a_new_number_of_stores_after_a_rollback(self):
+        cluster = installed()
+        for values, events in (({}, "pre-rollback"), (FIVE, "pre-rollback,pre-upgrade")):
+            found = chart.named(upgrade(cluster, values), "ConfigMap", "-rollback")
+            self.assertEqual(found["metadata"]["annotations"]["helm.sh/hook"], events)
+        self.assertEqual(found["data"], {chart.settings_name(cluster, "store"): "5"})
+        never_rolled_back = [one for one in cluster if not one["metadata"]["name"].endswith("-rollback")]
+        found = chart.named(upgrade(never_rolled_back, FIVE), "ConfigMap", "-rollback")
+        self.assertEqual(found["metadata"]["annotations"]["helm.sh/hook"], "pre-rollback")
 
     def test_fewer_stores_are_refused_while_the_set_is_made_anew(self):
         cluster = [one for one in installed({"store": {"replicas": 5}}) if one["kind"] != "StatefulSet"]

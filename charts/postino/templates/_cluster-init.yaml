@@ -1,6 +1,6 @@
 {{- /*
 Rendered when there is something to do: until the release has a cluster, again while no such Job has succeeded,
-and when store pods are added. It also reports a restore that comes too late. The guards refuse fewer stores.
+and when store pods are added. It also reports a restore that comes too late. It removes no store.
 Not a hook: `helm install --wait` waits for the stores, which are ready only after this.
 */ -}}
 {{- $full := include "postino.fullname" . -}}

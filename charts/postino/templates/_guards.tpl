@@ -185,6 +185,26 @@ The ConfigMap remembers them while a StatefulSet is made anew.
 {{- end -}}
 
 {{/*
+Not empty if a store pod holds no data and no vote: (list NAMESPACE POD). It has not started, and its volume does not
+exist yet or was created for this very pod. Kubernetes creates a claim just before its first pod.
+*/}}
+{{- define "postino.storeNeverRan" -}}
+{{- $pod := lookup "v1" "Pod" (first .) (last .) | default dict -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" (first .) (print "data-" (last .)) | default dict -}}
+{{- $isWaiting := eq (dig "status" "phase" "" $pod) "Pending" -}}
+{{- range dig "status" "containerStatuses" list $pod -}}
+{{- if or .containerID .lastState }}{{- $isWaiting = false }}{{- end -}}
+{{- end -}}
+{{- $isEmpty := eq (dig "status" "phase" "Pending" $claim) "Pending" -}}
+{{- if and $isWaiting (not $isEmpty) -}}
+{{- $format := "2006-01-02T15:04:05Z07:00" -}}
+{{- $gap := sub (mustToDate $format $pod.metadata.creationTimestamp).Unix (mustToDate $format $claim.metadata.creationTimestamp).Unix -}}
+{{- $isEmpty = and (ge $gap 0) (le $gap 5) -}}
+{{- end -}}
+{{- if and $isWaiting $isEmpty }}yes{{ end -}}
+{{- end -}}
+
+{{/*
 What would hurt the store that is there: "set" is its StatefulSet, "config" its ConfigMap, both empty
 if there are none. The ConfigMap remembers replicas and shards while a StatefulSet is made anew. Until the
 cluster is founded, no store can be ready, and only what Kubernetes forbids or what could delete a volume is refused.
@@ -194,13 +214,23 @@ cluster is founded, no store can be ready, and only what Kubernetes forbids or w
 {{- $noted := dig "metadata" "annotations" (dict) (.config | default dict) | default dict -}}
 {{- $replicas := dig "spec" "replicas" 0 (.set | default dict) | default (index $noted "postino/store-replicas") | default 0 | int -}}
 {{- $retry := .founding.retry -}}
+{{- $ready := dig "status" "readyReplicas" 0 (.set | default dict) | int -}}
+{{- $repairs := eq (int $values.store.repairRevision) (int .revision) -}}
+{{- /* The last pods do not count if they never ran. The hook, which a repair skips, confirms that they are no members. */ -}}
+{{- if and .set (not $retry) (not $repairs) -}}
+{{- range $number := untilStep (sub $replicas 1 | int) (sub (max $ready $values.store.replicas) 1 | int) -1 -}}
+{{- if and (eq (add1 $number) $replicas) (include "postino.storeNeverRan" (list $.namespace (printf "%s-%d" $.name $number))) -}}
+{{- $replicas = $number -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- /* No pod of an earlier attempt stays, and all volumes do. */ -}}
 {{- $afresh := and $retry (or .replaces (not .set)) -}}
 {{- if and (lt (int $values.store.replicas) $replicas) (not (and $afresh (ne $values.store.persistence.whenScaled "Delete"))) -}}
 {{- if and $retry .set -}}
 {{- fail (printf "\n\nstore.replicas: %d -> %d is refused: it could delete volumes. %s" $replicas (int $values.store.replicas) .discard) -}}
 {{- else if not $retry -}}
-{{- fail (printf "\n\nstore.replicas: %d -> %d is refused: removing pods could lose quorum or mail.\nFirst remove the nodes of the highest-numbered pods (postino cluster drain NODE, then postino cluster remove NODE). Then run\n  kubectl -n %s scale statefulset %s --replicas=%d\nand repeat this upgrade. Or keep\n  --set store.replicas=%d" $replicas (int $values.store.replicas) .namespace .name (int $values.store.replicas) $replicas) -}}
+{{- fail (printf "\n\nstore.replicas: %d -> %d is refused: removing pods could lose quorum or mail.\nFirst remove the nodes of the highest-numbered pods, if postino cluster status lists them (postino cluster drain NODE, then postino cluster remove NODE). Then run\n  kubectl -n %s scale statefulset %s --replicas=%d\nand repeat this upgrade. Or keep\n  --set store.replicas=%d" $replicas (int $values.store.replicas) .namespace .name (int $values.store.replicas) $replicas) -}}
 {{- end -}}
 {{- end -}}
 {{- $shards := index $noted "postino/shards" | default 0 | int -}}
@@ -214,8 +244,7 @@ cluster is founded, no store can be ready, and only what Kubernetes forbids or w
 {{- end -}}
 {{- if .set -}}
 {{- /* With the policy Parallel Kubernetes replaces the last pod, whether or not those before it are ready (kubernetes#96218). */ -}}
-{{- $ready := dig "status" "readyReplicas" 0 .set | int -}}
-{{- if and (lt $ready $replicas) (not $retry) (ne (int $values.store.repairRevision) (int .revision)) -}}
+{{- if and (lt $ready $replicas) (not $retry) (not $repairs) -}}
 {{- fail (printf "\n\n%d of %d store pods are ready, and stopping another one could lose quorum. Wait until all are ready, or inspect them:\n  kubectl -n %s get pod -l app.kubernetes.io/instance=%s,app.kubernetes.io/component=store\nIf this upgrade is the repair, add the following, which is valid for this upgrade only. Then delete the broken pod, so that it is replaced first:\n  --set store.repairRevision=%d%s" $ready $replicas .namespace .release (int .revision) (ternary "" (print "\n" .reinstall) .founding.runs)) -}}
 {{- end -}}
 {{- end -}}
