@@ -10,22 +10,20 @@ use tracing_subscriber::filter::{EnvFilter, FilterExt, filter_fn};
 use tracing_subscriber::fmt::format;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt};
 
 use crate::current::span_of;
 use crate::export::{Exporters, environment};
+use crate::filter::{LogFilter, Reloadable};
 use crate::json::Traced;
+use crate::live::{Controls, LiveSettings};
 use crate::metrics::Registry;
 use crate::one_line::OneLine;
 use crate::recording::{Recording, UNLOGGED};
 use crate::role::Role;
 use crate::sampler::Share;
 use crate::subscriber::Layers;
-
-/// The target of the audit log.
-const AUDIT: &str = "audit=info";
 
 /// Whether a [`Quiet`] exists.
 static IS_QUIET: AtomicBool = AtomicBool::new(false);
@@ -68,7 +66,7 @@ pub enum LogFormat {
 #[serde(default, deny_unknown_fields)]
 pub struct TelemetryConfig {
     /// The log filter, as `tracing` directives: "info", "info,postino_queue=debug". Admin actions
-    /// are always logged, under the target "audit".
+    /// are always logged, under the target "audit". A change in the file needs no restart.
     pub log: String,
     /// "text" or "json"; logs go to standard error.
     pub format: LogFormat,
@@ -77,7 +75,8 @@ pub struct TelemetryConfig {
     /// exported. The protocol is gRPC unless OTEL_EXPORTER_OTLP_PROTOCOL is http/protobuf.
     pub otlp_endpoint: String,
     /// The fraction of messages' traces that is exported, 0 to 1. A trace with a failure or deferral is
-    /// also exported, by the process that sees it and by those it calls afterwards.
+    /// also exported, by the process that sees it and by those it calls afterwards. A change in the file
+    /// needs no restart.
     pub sampling: f64,
     /// Maximum buffered spans of traces that are not sampled so far. A span takes about 500 bytes.
     pub held_spans: usize,
@@ -92,7 +91,7 @@ pub struct TelemetryConfig {
     /// Whether the log lines of tracking events also have the full addresses of sender, recipients and user.
     pub log_addresses: bool,
     /// The exported fraction of the traces of mailbox access, logins and periodic work, 0 to 1. Unset:
-    /// 0.001, or `telemetry.sampling` if that is lower.
+    /// 0.001, or `telemetry.sampling` if that is lower. A change in the file needs no restart.
     pub read_sampling: Option<f64>,
 }
 
@@ -182,6 +181,7 @@ pub enum InitError {
 #[must_use = "spans are lost unless the guard is shut down"]
 pub struct Guard {
     exporters: Option<Exporters>,
+    controls: Controls,
 }
 
 impl Guard {
@@ -200,6 +200,11 @@ impl Guard {
         }
     }
 
+    /// Changes the log filter and sampling.
+    pub fn controls(&self) -> Controls {
+        self.controls.clone()
+    }
+
     /// Whether spans are exported.
     pub fn exports(&self) -> bool {
         self.exporters.is_some()
@@ -211,20 +216,20 @@ impl Guard {
 pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError> {
     LOGS_ADDRESSES.store(config.log_addresses, Ordering::Relaxed);
     let (target, warnings) = environment::read(config, |name| std::env::var(name).ok());
+    let live = LiveSettings::of(config);
+    let share = Share::new(live.sampling, live.read_sampling);
     let (mut exporters, mut recorder) = (None, None);
     if let Some(target) = target.filter(|_| !roles.is_empty()) {
         let made = Exporters::new(&target, roles, config).map_err(|error| InitError::Export {
             endpoint: target.url.clone(),
             error,
         })?;
-        let share = Share::new(target.sampling, config.read_sampling);
-        recorder = Some(made.recorder(share, config));
+        recorder = Some(made.recorder(share.clone(), config));
         exporters = Some(made);
     }
-    let log = Layers::new(
-        tracing_subscriber::registry().with(logs(config)?),
-        &config.log,
-    );
+    let (reloadable, filter) = LogFilter::new(&live.log)?;
+    let layers = tracing_subscriber::registry().with(logs(config.format, reloadable));
+    let log = Layers::new(layers, filter.clone());
     match recorder {
         Some(recorder) => Recording::new(recorder, log).try_init()?,
         None => log.try_init()?,
@@ -232,23 +237,23 @@ pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError
     for warning in warnings {
         tracing::warn!("{warning}");
     }
-    Ok(Guard { exporters })
+    let controls = Controls { filter, share };
+    Ok(Guard {
+        exporters,
+        controls,
+    })
 }
 
-type BoxedLayer<S> = Box<dyn Layer<S> + Send + Sync>;
+type Spans = tracing_subscriber::Registry;
 
-fn logs<S>(config: &TelemetryConfig) -> Result<BoxedLayer<S>, InitError>
-where
-    S: tracing::Subscriber + for<'a> LookupSpan<'a>,
-{
-    let filter = EnvFilter::try_new(&config.log)?.add_directive(AUDIT.parse()?);
+fn logs(style: LogFormat, filter: Reloadable) -> Box<dyn Layer<Spans> + Send + Sync> {
     let logged = filter_fn(|metadata| !metadata.is_span() || !UNLOGGED.contains(&metadata.name()));
-    let filter = FilterExt::<S>::and(filter, logged.with_max_level_hint(Level::TRACE));
+    let filter = FilterExt::<Spans>::and(filter, logged.with_max_level_hint(Level::TRACE));
     let is_written =
         |line: &Metadata<'_>| *line.level() <= Level::WARN || !IS_QUIET.load(Ordering::Relaxed);
     let writer = || OneLine(std::io::stderr());
-    let stderr = || fmt::layer().with_writer(writer.with_filter(is_written));
-    Ok(match config.format {
+    let stderr = || fmt::layer::<Spans>().with_writer(writer.with_filter(is_written));
+    match style {
         LogFormat::Text => {
             let colours = std::io::stderr().is_terminal();
             stderr().with_ansi(colours).with_filter(filter).boxed()
@@ -258,5 +263,5 @@ where
             .event_format(Traced::new(format::json(), span_of))
             .with_filter(filter)
             .boxed(),
-    })
+    }
 }

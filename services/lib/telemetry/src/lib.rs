@@ -5,15 +5,17 @@
 //! `service.name`, also when several roles share the process. [`mark`] says that something failed,
 //! which has the trace exported whatever the ratio says, as far as this process still has it.
 //! [`propagate`] carries a trace through gRPC calls and through records on disk. [`Registry`] holds
-//! the metrics.
+//! the metrics. [`Controls`] changes the log filter and sampling while the process runs.
 
 pub mod client;
 mod current;
 mod export;
 mod fields;
+mod filter;
 mod grpc;
 mod init;
 mod json;
+mod live;
 pub mod mark;
 mod metrics;
 mod one_line;
@@ -37,6 +39,7 @@ mod waiting;
 pub use current::{current_trace_id, is_in_message, trace_id};
 pub use grpc::{ServerTrace, ServerTraceLayer, call_span, client_span, record_call_status};
 pub use init::{Guard, InitError, LogFormat, Quiet, TelemetryConfig, init, logs_addresses};
+pub use live::{Controls, LiveSettings, Override, OverrideError, set_overrides};
 pub use metrics::{MetricsFormat, Registry, metric};
 pub use recorder::exports;
 pub use role::{Role, in_current_role, role};

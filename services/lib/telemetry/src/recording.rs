@@ -32,14 +32,21 @@ pub(crate) const UNLOGGED: [&str; 6] = [
     "delay",
 ];
 
+/// A span that a thread is in.
+struct Entered {
+    span: Id,
+    /// The log's id of it, if the log was told. The filter may change before the exit.
+    logged: Option<Id>,
+}
+
 thread_local! {
     /// The spans that this thread is in, the current one last.
-    static ENTERED: RefCell<Vec<Id>> = const { RefCell::new(Vec::new()) };
+    static ENTERED: RefCell<Vec<Entered>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The span that this thread entered last.
 pub(crate) fn current() -> Option<Id> {
-    let last = ENTERED.try_with(|entered| entered.borrow().last().cloned());
+    let last = ENTERED.try_with(|entered| entered.borrow().last().map(|it| it.span.clone()));
     last.ok().flatten()
 }
 
@@ -107,12 +114,12 @@ impl Recording {
 
     /// Unless its filter selects by span, the log is told of the entered spans only for the time of an event.
     fn log_event(&self, event: &Event<'_>) {
-        if self.log.filters_by_span {
+        if self.log.filter.names_spans() {
             return self.log.event(event);
         }
         let scopes = ENTERED.try_with(|entered| {
             let entered = entered.borrow();
-            let scopes = entered.iter().filter_map(|id| self.log_scope(id));
+            let scopes = entered.iter().filter_map(|it| self.log_scope(&it.span));
             scopes.collect::<Vec<Id>>()
         });
         let scopes = scopes.unwrap_or_default();
@@ -205,25 +212,28 @@ impl Subscriber for Recording {
     }
 
     fn enter(&self, span: &Id) {
+        let logged = match self.log.filter.names_spans() {
+            true => self.logged(span),
+            false => None,
+        };
+        let entry = Entered {
+            span: span.clone(),
+            logged: logged.clone(),
+        };
         // A thread that is ending has no current span.
-        let _ = ENTERED.try_with(|entered| entered.borrow_mut().push(span.clone()));
-        if self.log.filters_by_span
-            && let Some(logged) = self.logged(span)
-        {
+        let pushed = ENTERED.try_with(|entered| entered.borrow_mut().push(entry));
+        if let (Ok(()), Some(logged)) = (pushed, logged) {
             self.log.enter(&logged);
         }
     }
 
     fn exit(&self, span: &Id) {
-        let _ = ENTERED.try_with(|entered| {
+        let logged = ENTERED.try_with(|entered| {
             let mut entered = entered.borrow_mut();
-            if let Some(at) = entered.iter().rposition(|id| id == span) {
-                entered.remove(at);
-            }
+            let at = entered.iter().rposition(|it| it.span == *span)?;
+            entered.remove(at).logged
         });
-        if self.log.filters_by_span
-            && let Some(logged) = self.logged(span)
-        {
+        if let Ok(Some(logged)) = logged {
             self.log.exit(&logged);
         }
     }

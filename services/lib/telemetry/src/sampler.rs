@@ -1,5 +1,8 @@
 //! Which traces are exported from their first span on.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use opentelemetry::trace::{SpanContext, SpanKind, TraceFlags, TraceId};
 use opentelemetry_sdk::trace::{Sampler, SamplingDecision, ShouldSample};
 
@@ -30,20 +33,27 @@ pub(crate) fn is_of_message(root: &Record) -> bool {
 
 /// A share of all that begins anew. What goes on with something shares its choice, as a child or by
 /// a link. What is left out is recorded all the same, see [`Undecided`](crate::undecided::Undecided).
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Share {
-    all: Sampler,
+    /// The bits of an `f64`, which clones share.
+    all: Arc<AtomicU64>,
     /// Replaces `all` for traces that are not those of messages.
-    reads: Sampler,
+    reads: Arc<AtomicU64>,
 }
 
 impl Share {
     /// This share of new traces, 0 to 1, and another for reads.
     pub(crate) fn new(share: f64, reads: Option<f64>) -> Self {
-        Self {
-            all: Sampler::TraceIdRatioBased(share),
-            reads: Sampler::TraceIdRatioBased(reads.unwrap_or(share.min(READS))),
-        }
+        let new = Self::default();
+        new.set(share, reads);
+        new
+    }
+
+    /// Changes both shares.
+    pub(crate) fn set(&self, share: f64, reads: Option<f64>) {
+        let reads = reads.unwrap_or(share.min(READS));
+        self.all.store(share.to_bits(), Ordering::Relaxed);
+        self.reads.store(reads.to_bits(), Ordering::Relaxed);
     }
 
     /// The trace flags of a new span.
@@ -52,14 +62,15 @@ impl Share {
             return span.parent.trace_flags();
         }
         let (name, kind, links) = (span.name(), span.kind(), &span.links);
-        let takes = |sampler: &Sampler| {
+        let takes = |bits: &AtomicU64| {
+            let sampler = Sampler::TraceIdRatioBased(f64::from_bits(bits.load(Ordering::Relaxed)));
             let result = sampler.should_sample(None, trace, name, &kind, &[], links);
             result.decision == SamplingDecision::RecordAndSample
         };
-        let reads = (!is_of_message(span)).then_some(&self.reads);
+        let reads = (!is_of_message(span)).then_some(&*self.reads);
         // A letter is linked to the session that it came in, and is not part of it.
         let taken = match links.is_empty() || kind == SpanKind::Server {
-            true => takes(reads.unwrap_or(&self.all)),
+            true => takes(reads.unwrap_or(&*self.all)),
             // One message to a large group notifies thousands of IMAP sessions.
             false => {
                 links.iter().any(|link| link.span_context.is_sampled()) && reads.is_none_or(takes)

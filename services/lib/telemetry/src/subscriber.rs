@@ -10,25 +10,26 @@ use tracing::{Dispatch, Event, Metadata, Subscriber};
 use tracing_core::span::Current;
 use tracing_subscriber::Registry;
 
+use crate::filter::LogFilter;
+
 /// A registry with its layers.
 pub(crate) struct Layers {
     inner: Box<dyn Subscriber + Send + Sync>,
-    /// Whether the log filter names spans, as in `[smtp.session]=debug`. It then needs to know the entered ones.
-    pub(crate) filters_by_span: bool,
+    pub(crate) filter: LogFilter,
 }
 
 impl Layers {
-    /// `log` is the filter of the log layer in `inner`.
-    pub(crate) fn new(inner: impl Subscriber + Send + Sync, log: &str) -> Self {
+    /// `filter` controls the filter of the log layer in `inner`.
+    pub(crate) fn new(inner: impl Subscriber + Send + Sync, filter: LogFilter) -> Self {
         Self {
             inner: Box::new(inner),
-            filters_by_span: log.contains('['),
+            filter,
         }
     }
 
     /// The registry, if no layer needs to know which spans are entered.
     fn registry_alone(&self) -> Option<&Registry> {
-        match self.filters_by_span {
+        match self.filter.names_spans() {
             true => None,
             false => self.inner.downcast_ref(),
         }
@@ -105,19 +106,20 @@ mod tests {
     use std::sync::Mutex;
 
     use tracing_subscriber::layer::SubscriberExt as _;
-    use tracing_subscriber::{EnvFilter, Layer as _, fmt};
+    use tracing_subscriber::{Layer as _, fmt};
 
     use super::*;
 
     fn logged(filter: &str) -> String {
         let (mut reader, writer) = pipe().expect("a pipe");
+        let (reloadable, filter) = LogFilter::new(filter).expect("valid");
         let layer = fmt::layer()
             .without_time()
             .with_level(false)
             .with_target(false)
             .with_ansi(false)
             .with_writer(Mutex::new(writer))
-            .with_filter(EnvFilter::new(filter));
+            .with_filter(reloadable);
         let layers = Layers::new(Registry::default().with(layer), filter);
         tracing::subscriber::with_default(layers, || {
             tracing::info_span!("session", client = 7).in_scope(|| {

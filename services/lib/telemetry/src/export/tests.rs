@@ -12,13 +12,14 @@ use prost::Message as _;
 use tracing::Span;
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::{EnvFilter, Layer as _, fmt};
+use tracing_subscriber::{Layer as _, fmt};
 
 use super::*;
+use crate::filter::LogFilter;
 use crate::recorder::with_record;
 use crate::recording::Recording;
 use crate::subscriber::Layers;
-use crate::{MetricsFormat, mark, propagate};
+use crate::{Controls, LiveSettings, MetricsFormat, mark, propagate};
 
 /// Keeps spans. It refuses a batch that has one named "poison", and is unavailable for one named "outage".
 #[derive(Debug, Clone, Default)]
@@ -60,6 +61,7 @@ struct Process {
     exporters: Exporters,
     seen: Seen,
     log: Log,
+    controls: Controls,
     _subscriber: DefaultGuard,
 }
 
@@ -90,7 +92,8 @@ impl Process {
         let seen = Seen::default();
         let exporter = || Ok::<_, String>(seen.clone());
         let exporters = Exporters::through(exporter, roles, config).expect("threads start");
-        let recorder = exporters.recorder(share, config);
+        let recorder = exporters.recorder(share.clone(), config);
+        let (reloadable, filter) = LogFilter::new(&config.log).expect("valid");
         let log = Log::default();
         let writer = log.clone();
         let layer = fmt::layer()
@@ -99,13 +102,14 @@ impl Process {
             .with_target(false)
             .with_ansi(false)
             .with_writer(move || writer.clone())
-            .with_filter(EnvFilter::new(&config.log));
-        let layers = Layers::new(tracing_subscriber::registry().with(layer), &config.log);
+            .with_filter(reloadable);
+        let layers = Layers::new(tracing_subscriber::registry().with(layer), filter.clone());
         let subscriber = Recording::new(recorder, layers);
         Self {
             exporters,
             seen,
             log,
+            controls: Controls { filter, share },
             _subscriber: tracing::subscriber::set_default(subscriber),
         }
     }
@@ -535,4 +539,35 @@ fn a_shutdown_does_not_wait_for_a_receiver_that_is_down() {
     let text = registry.encode(MetricsFormat::Text);
     let line = "postino_trace_spans_total{outcome=\"failed\"} 1200";
     assert!(text.lines().any(|found| found == line), "{text}");
+}
+
+#[test]
+fn the_filter_and_sampling_change_while_a_span_is_entered() {
+    let process = Process::new(16);
+    let apply = |log: &str, sampling: f64| {
+        process.controls.apply(&LiveSettings {
+            log: log.to_owned(),
+            sampling,
+            read_sampling: Some(sampling),
+        })
+    };
+    let work = |round: u8| {
+        tracing::info_span!("work").in_scope(|| tracing::debug!("detail {round}"));
+    };
+    work(1);
+    apply("info,[work]=debug", 1.0).expect("valid");
+    work(2);
+    tracing::info_span!("session").in_scope(|| apply("info,debug", 0.0).expect("valid"));
+    assert!(apply("x=y=z", 1.0).is_err());
+    work(3);
+    apply("debgu", 0.0).expect("a target");
+    work(4);
+    tracing::error!("failure");
+    tracing::info!(target: "audit", "action");
+    let text = process.log.0.lock().expect("no panic").clone();
+    assert_eq!(
+        String::from_utf8_lossy(&text),
+        "work: detail 2\nwork: detail 3\nfailure\naction\n"
+    );
+    assert_eq!(process.exported(), ["work"]);
 }
