@@ -753,6 +753,7 @@ identity:
 
 # ---- Observability ----------------------------------------------------------------------------
 
+# A change of log, sampling or readSampling restarts no pod. A tier can have its own, as in queue.telemetry.log.
 telemetry:
   # OTLP over gRPC, http://HOST:PORT or https://HOST[:PORT]. Empty: the chart's Jaeger, if enabled. For headers, a
   # private CA or http/protobuf, set OTEL_* variables in each role's extraEnv.

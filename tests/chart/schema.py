@@ -334,7 +334,9 @@ def value(default, path, config):
     if isinstance(default, dict):
         inner = {key: value(v, f"{path}.{key}" if path else key, config) for key, v in default.items()}
         if path in TIERS:
-            inner |= POD
+            fraction = rule("telemetry.readSampling")
+            inner |= POD | {"telemetry": {"type": "object", "additionalProperties": False, "properties": {
+                "log": {"type": ["string", "null"]}, "sampling": fraction, "readSampling": fraction}}}
         if path == "":
             # What a chart of charts may add. By the second it says, under "condition", whether it wants this one.
             inner |= {"global": OBJECT, "enabled": {"const": True}}

@@ -14,6 +14,8 @@ import golden
 import yaml
 
 Tree = dict[str, Any]
+# A running process takes these from its file.
+LIVE = ("telemetry.log", "telemetry.sampling", "telemetry.read_sampling")
 
 # Gives the name of a role's ConfigMap for each case, in one run of helm. A case has the operator's `config`, and the
 # settings that the chart derives from other values.
@@ -53,9 +55,9 @@ def names(cases: list[Tree]) -> list[str]:
     return list(yaml.safe_load(text)["names"])
 
 
-def pod_templates(config: Tree) -> Tree:
+def pod_templates(values: Tree) -> Tree:
     return {one["metadata"]["name"].rsplit("-", 1)[-1]: one["spec"]["template"]
-            for one in chart.rendered({"config": config}) if one["kind"] in ("StatefulSet", "Deployment")}
+            for one in chart.rendered(values) if one["kind"] in ("StatefulSet", "Deployment")}
 
 
 class Readers(unittest.TestCase):
@@ -70,7 +72,8 @@ class Readers(unittest.TestCase):
         cases: dict[tuple[str, str], Tree] = {(role, "unread"): {"role": role} for role in chart.ROLES}
         for setting in json.loads(binary.run("config", "reference", "--json")):
             for role in chart.ROLES:
-                key = (role, setting["name"] if role in setting["readers"] else "unread")
+                restarts = role in setting["readers"] and setting["name"] not in LIVE
+                key = (role, setting["name"] if restarts else "unread")
                 cases[key] = chart.merged(cases.get(key, {"role": role}), change(setting, schema))
         objects = chart.rendered({})
         mounted = {role: chart.settings_name(objects, role) for role in chart.ROLES}
@@ -100,8 +103,23 @@ class Readers(unittest.TestCase):
             ("ingress.max_size = '10Mi'", "ingress access"),
             ("ingress.rates.user_recipients_per_day = 9", "store ingress"),
         ):
-            after = pod_templates(tomllib.loads(setting))
+            after = pod_templates({"config": tomllib.loads(setting)})
             self.assertEqual({role for role in after if after[role] != before[role]}, set(roles.split()), setting)
+
+    def test_the_log_filter_and_sampling_reach_running_pods(self) -> None:
+        values = {"telemetry": {"log": "warn", "sampling": 0.5, "readSampling": 0.25},
+                  "queue": {"telemetry": {"log": "debug", "sampling": None, "readSampling": 0}}}
+        templates = pod_templates(values)
+        self.assertEqual(templates, pod_templates({}))
+        objects = chart.rendered(values)
+        for role in chart.ROLES:
+            file = tomllib.loads(chart.settings(objects, role))
+            self.assertEqual([chart.at(file, name) for name in LIVE],
+                             ["debug", 0.5, 0] if role == "queue" else ["warn", 0.5, 0.25], role)
+            container = templates[role]["spec"]["containers"][0]
+            mount, = (one for one in container["volumeMounts"] if one["name"] == "config")
+            self.assertNotIn("subPath", mount)
+            self.assertEqual(container["args"][-1], f"{mount['mountPath']}/postino.toml")
 
 
 class Spellings(unittest.TestCase):

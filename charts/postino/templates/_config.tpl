@@ -102,6 +102,9 @@ every process checks how they fit together.
 {{- $telemetry := dict "log" $.Values.telemetry.log "format" $.Values.telemetry.logFormat "sampling" $.Values.telemetry.sampling -}}
 {{- if not (kindIs "invalid" $.Values.telemetry.readSampling) }}{{- $telemetry = set $telemetry "read_sampling" $.Values.telemetry.readSampling }}{{- end -}}
 {{- with include "postino.otlpEndpoint" $ }}{{- $telemetry = set $telemetry "otlp_endpoint" . }}{{- end -}}
+{{- range $key, $value := (index $.Values $role).telemetry -}}
+{{- if not (kindIs "invalid" $value) }}{{- $_ := set $telemetry (snakecase $key) (ternary $value (float64 $value) (eq $key "log")) }}{{- end -}}
+{{- end -}}
 {{- $grpc := dict "insecure" $.Values.grpc.insecure -}}
 {{- if not $.Values.grpc.insecure -}}
 {{- $grpc = set $grpc "tls" (dict

@@ -251,7 +251,7 @@ spec:
     - name: postino
       image: {{ include "postino.image" $ | quote }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
-      args: [serve, --roles, {{ $name }}, --config, /etc/postino/postino.toml]
+      args: [serve, --roles, {{ $name }}, --config, /etc/postino/settings/postino.toml]
       # So that `kubectl exec POD -- postino …` finds the data directory by itself.
       workingDir: /var/lib/postino
       securityContext:
@@ -342,9 +342,9 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       volumeMounts:
+        {{- /* The kubelet would not update a file that is mounted with subPath. */}}
         - name: config
-          mountPath: /etc/postino/postino.toml
-          subPath: postino.toml
+          mountPath: /etc/postino/settings
           readOnly: true
         - name: data
           mountPath: /var/lib/postino/postino-data

@@ -27,6 +27,8 @@ image and the variables that the hook has checked it with, so those are in the n
 {{- $settings := index . 2 -}}
 {{- $read := dict -}}
 {{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
+{{- /* A running process takes these from its file. */ -}}
+{{- $read = set $read "telemetry" (omit $read.telemetry "log" "sampling" "read_sampling") -}}
 {{- $inputs := list
       (include "postino.toml" (dict "path" "" "table" $read))
       (include "postino.image" $)
