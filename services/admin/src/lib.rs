@@ -38,6 +38,7 @@ mod size;
 pub mod spam;
 mod split;
 pub mod sso;
+pub mod telemetry;
 pub mod trace;
 pub mod upgrade;
 

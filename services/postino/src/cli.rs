@@ -32,6 +32,7 @@ use postino_admin::setup::SetupArgs;
 use postino_admin::share::ShareAction;
 use postino_admin::spam::SpamAction;
 use postino_admin::sso::SsoAction;
+use postino_admin::telemetry::TelemetryAction;
 use postino_admin::trace::TraceArgs;
 use postino_admin::{account, administrator, alias, audit, cluster, domain, queue, sieve, upgrade};
 use postino_command::target::Target;
@@ -267,6 +268,13 @@ pub(crate) enum Command {
     Audit {
         #[command(subcommand)]
         action: audit::Action,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Change the log filter or trace sampling for a while, without a restart.
+    Telemetry {
+        #[command(subcommand)]
+        action: TelemetryAction,
         #[command(flatten)]
         target: Target,
     },

@@ -15,6 +15,7 @@ mod sample;
 mod slips;
 mod spelling;
 pub(crate) mod views;
+pub(crate) mod watched;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

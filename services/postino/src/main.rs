@@ -118,6 +118,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Restore(command) => (command.is_json(), command.run().await),
         Command::Upgrade { action, target } => (target.json, action.run(target).await),
         Command::Audit { action, target } => (target.json, action.run(target).await),
+        Command::Telemetry { action, target } => {
+            (target.json, admin::telemetry::run(action, target).await)
+        }
         Command::Cluster { action, target } => (target.json, action.run(target).await),
         Command::Archive { action, target } => {
             (target.json, admin::log_archive::run(action, target).await)

@@ -1,5 +1,5 @@
 //! The notes of `postino cluster status`: a held feature level, the conversion of bodies, certificates
-//! that expire, and clocks or settings that differ. None of them makes a node unhealthy.
+//! that expire, clocks or settings that differ, and telemetry overrides. None of them makes a node unhealthy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,6 +34,11 @@ pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
     notes.extend(hidden_clients_note(overview));
     notes.extend(stranded_note(overview));
     notes.extend(overview.setting_differences.iter().map(settings_note));
+    let overrides = overview.telemetry.iter().flat_map(|it| &it.overrides);
+    notes.extend(overrides.map(|one| {
+        let one = crate::telemetry::describe(one);
+        format!("a telemetry override applies to {one}; postino telemetry reset ends it")
+    }));
     notes.iter().map(|note| output::harmless(note)).collect()
 }
 

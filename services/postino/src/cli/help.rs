@@ -9,7 +9,15 @@ use clap::builder::StyledStr;
 const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Server",
-        &["acme", "certificates", "config", "dev", "serve", "setup"],
+        &[
+            "acme",
+            "certificates",
+            "config",
+            "dev",
+            "serve",
+            "setup",
+            "telemetry",
+        ],
     ),
     (
         "Domains and users",

@@ -1,12 +1,13 @@
 //! The digests of its settings that a process reports, so that `postino cluster status` can compare them.
 
 use postino_proto::cluster::v1::{SettingDigest, SettingDigests};
-use postino_telemetry::Role;
+use postino_telemetry::{LiveSettings, Role};
 
 use super::in_force::{Entry, InForce};
 use super::readers::{self, covers};
 
-/// Settings that may rightly differ between their readers. So may each `*_file` and `*_files`.
+/// Settings that may rightly differ between their readers. So may each `*_file` and `*_files`, and those that
+/// change while a process runs.
 const PER_PROCESS: &[&str] = &[
     // Names, addresses and paths.
     "hostname",
@@ -53,6 +54,7 @@ const PER_PROCESS: &[&str] = &[
 fn is_per_process(setting: &str) -> bool {
     setting.ends_with("_file")
         || setting.ends_with("_files")
+        || LiveSettings::NAMES.contains(&setting)
         || PER_PROCESS.iter().any(|path| covers(path, setting))
 }
 
@@ -94,8 +96,7 @@ mod tests {
 
     #[test]
     fn digests_depend_only_on_shared_values() {
-        let ignored =
-            "queue.lifetime=120h hostname=a.test queue.local_memory=5Mi recovery.period=1d";
+        let ignored = "queue.lifetime=120h hostname=a.test queue.local_memory=5Mi recovery.period=1d telemetry.log=debug";
         assert_eq!(of_queue(ignored), of_queue(""));
         assert_eq!(
             of_queue("queue.lifetime=1d"),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use postino_command::lock::{LOCK, is_in_use};
-use postino_telemetry::Role;
+use postino_telemetry::{LiveSettings, Role};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
@@ -82,6 +82,22 @@ impl InForce {
         let file = InForceFile(data.join(FILE));
         std::fs::write(&file.0, serde_json::to_vec(self)?)?;
         Ok(file)
+    }
+
+    /// Updates this process's file with those settings of `config` that need no restart.
+    pub(crate) fn refresh(data: &Path, config: &Config) -> Result<()> {
+        let path = data.join(FILE);
+        let mut shown: Self = serde_json::from_slice(&std::fs::read(&path)?)?;
+        let mut live = Self::new(config, &Role::ALL)?.settings;
+        live.retain(|it| LiveSettings::NAMES.contains(&it.name.as_str()));
+        for new in live {
+            if let Some(old) = shown.settings.iter_mut().find(|it| it.name == new.name) {
+                *old = new;
+            }
+        }
+        let partial = path.with_extension("partial");
+        std::fs::write(&partial, serde_json::to_vec(&shown)?)?;
+        Ok(std::fs::rename(partial, path)?)
     }
 
     /// The settings of the process that uses a data directory. Ignores the file of a killed process.

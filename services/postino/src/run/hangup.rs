@@ -35,7 +35,7 @@ pub(super) fn follow(process: &Process, mut hangups: Signal, needs_terminal: boo
                 tls.reload();
             }
             tracing::info!(
-                "SIGHUP: certificate files were read again; changed settings need a restart"
+                "SIGHUP: certificate files were read again; changed settings need a restart, except the log filter and sampling"
             );
         }
     });

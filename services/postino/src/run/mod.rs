@@ -16,6 +16,7 @@ mod queue;
 mod removal;
 mod routing;
 mod store;
+mod telemetry;
 mod tiers;
 mod web;
 
@@ -27,6 +28,7 @@ use postino_telemetry::{Quiet, Role};
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::cli::{RunArgs, ServeArgs};
+use crate::config::watched::Watched;
 use crate::config::{Config, data_directory};
 use crate::demo;
 
@@ -44,7 +46,7 @@ const ADMIN: Duration = Duration::from_secs(30);
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     let needs_terminal = hangup::has_terminal();
     let hangups = hangup::catch().context("signals")?;
-    let config = Config::load_for_dev(&arguments)?;
+    let (config, settings) = Watched::load(arguments, Config::load_for_dev)?;
     // A new store has no mail to log, and the demo's admin actions would precede the greeting.
     let is_new = !data_directory(&config.data).join(store::DIRECTORY).exists();
     let quiet = (is_new && config.has_dev_log_filter()).then(Quiet::begin);
@@ -54,6 +56,7 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     access::bind_for_dev(&mut process, &config.listen)?;
     process.start().await?;
     hangup::follow(&process, hangups, needs_terminal);
+    telemetry::follow(&process, settings);
     // If a task fails meanwhile, `until_stopped` returns its error.
     let stopping = process.tiers.stopping();
     let file = stopping
@@ -95,13 +98,14 @@ async fn set_up_dev(process: &Process, config: &Config, quiet: Option<Quiet>) ->
 /// Some roles of a system.
 pub(crate) async fn serve(arguments: ServeArgs) -> Result<()> {
     let hangups = hangup::catch().context("signals")?;
-    let config = Config::load(&arguments.run)?;
+    let (config, settings) = Watched::load(arguments.run, Config::load)?;
     let mut roles = arguments.roles;
     roles.sort_unstable();
     roles.dedup();
     let mut process = Process::prepare(config, roles).await?;
     process.start().await?;
     hangup::follow(&process, hangups, false);
+    telemetry::follow(&process, settings);
     let file = PortsFile::write(process.data.path(), &process.ports()).context("ports.json")?;
     process.until_stopped(Some(file)).await
 }

@@ -74,7 +74,7 @@ pub(crate) struct Process {
     deliveries: OnceLock<DeliveryMetrics>,
     logins: ExternalLogins,
     tls: OnceLock<TlsAcceptor>,
-    telemetry: Guard,
+    pub(super) telemetry: Guard,
 }
 
 impl Process {
@@ -102,12 +102,7 @@ impl Process {
         let mut views = Views::new(config, &roles);
         let mut config = views.process.take().context("a process needs a role")?;
         let mut telemetry = config.telemetry.clone();
-        telemetry.log = postino_store::raft::quiet_log_filter(&telemetry.log);
-        // object_store logs every retry at this level. The store logs an outage once.
-        let is_info = telemetry.log.split(',').any(|it| it.trim() == "info");
-        if is_info && !telemetry.log.contains("object_store") {
-            telemetry.log.push_str(",object_store=warn");
-        }
+        telemetry.log = super::telemetry::without_noise(&telemetry.log);
         let telemetry = postino_telemetry::init(&roles, &telemetry)?;
         for slip in slips {
             tracing::warn!("{slip}");

@@ -49,7 +49,7 @@ handlers! {
     queue: crate::QueueControlAdmin = queue_control way_out;
     tracking: crate::TrackingAdmin = tracking;
     nodes: crate::NodeAdmin = nodes;
-    nodes.placer: postino_store_placement::Context = growth placement;
+    nodes.placer: postino_store_placement::Context = growth placement telemetry;
     backups: crate::Backups = backup backup_objects backup_reader;
     archiver: postino_store_archive::Archiver = log_archive;
     switchover: crate::SwitchoverAdmin = switchover;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::cluster::v1::{Group, KnownRoles, ShardCount, ShardWeights};
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{NodeState, RecordNodeCommand, RecordReplicasCommand};
+use postino_proto::store::v1::{NodeState, Record, RecordNodeCommand, RecordReplicasCommand};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_raft::CAUGHT_UP;
@@ -36,6 +36,8 @@ pub(super) struct Facts {
     pub(super) weights: (ShardWeights, u64),
     /// The roles that have had a process, and the record's version.
     pub(super) roles: (KnownRoles, u64),
+    /// The records of the telemetry overrides; `None` until the rows were read.
+    pub(super) telemetry: Option<Vec<Record>>,
     /// The epoch of the last restore; 0: none.
     pub(super) epoch: u64,
     /// Nodes that have been down for longer than `balancer.rebuild_after`. Not recorded.
@@ -67,6 +69,7 @@ impl Facts {
             count: layout::find(rows, space, layout::SHARDS)?,
             weights: layout::find(rows, space, layout::WEIGHTS)?.unwrap_or_default(),
             roles: layout::find(rows, space, layout::ROLES)?.unwrap_or_default(),
+            telemetry: Some(super::telemetry::read(rows, space)?),
             epoch: epoch::of(rows, space)?,
             lost: BTreeSet::new(),
         })

@@ -12,7 +12,7 @@
 //! healthy (`verdicts`) get neither leads nor replicas, and `offers` backs off from transfers that fail.
 //!
 //! The processes of the other roles report to the same leader (`processes`), which records the roles that
-//! have had one (`roles`), and compares the `settings` of all.
+//! have had one (`roles`), and compares the `settings` of all. The answers carry the `telemetry` overrides.
 //!
 //! What a shard's members are is decided in its own log alone. A move is one exchange of members
 //! (`raft/exchange`): learner, caught up, one joint change.
@@ -40,6 +40,7 @@ mod reports;
 mod roles;
 mod service;
 mod settings;
+mod telemetry;
 mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -90,6 +90,7 @@ pub(super) fn overview(
         roles,
         probe: None,
         stranded: None,
+        telemetry: super::telemetry::in_force(facts),
         setting_differences: Vec::new(),
         certificates: Vec::new(),
         nodes,

@@ -85,6 +85,7 @@ async fn tell(context: &Context, node: &RaftNode, leaders: &mut Leaders) -> Resu
     if answer.clock_ms > 0 {
         postino_clock::agree(answer.clock_ms);
     }
+    postino_client::follow_overrides(answer.telemetry);
     if let Some(duties) = answer.duties {
         if was_newcomer && !duties.awaits {
             context.shards.cluster().newcomer().end();

@@ -75,6 +75,7 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
         duties,
         rise_pending,
         shards: facts.count.as_ref().map(|(count, _)| count.clone()),
+        telemetry: super::telemetry::in_force(&facts),
     })
 }
 
@@ -173,7 +174,11 @@ impl Placement for Context {
         roles::authorize(&request)?;
         let (_, report) = control_or_forward!(self, request, placement_at.report_process);
         let clock_ms = roles::hear(self, report)?.unwrap_or(0);
-        Ok(Response::new(ReportProcessResponse { clock_ms }))
+        let telemetry = super::telemetry::in_force(&self.placement.facts());
+        Ok(Response::new(ReportProcessResponse {
+            clock_ms,
+            telemetry,
+        }))
     }
 
     async fn forget_role(

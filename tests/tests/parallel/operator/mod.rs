@@ -5,4 +5,5 @@ pub(crate) mod certificates;
 mod names;
 mod provision;
 pub(crate) mod settings;
+pub(crate) mod telemetry;
 mod way_out;

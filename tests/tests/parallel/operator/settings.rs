@@ -97,6 +97,8 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
     let data = directory.path();
     let (ca, file) = (Ca::new().await?, data.join("served.pem"));
     std::fs::copy(ca.issue_dated(&["old.test"], -1..48).await?, &file)?;
+    let settings = data.join("postino.toml");
+    std::fs::write(&settings, "")?;
     let mut serve = Command::new(binary()?);
     serve.args(["serve", "--roles", "access", "--web", "127.0.0.1:0"]);
     serve.args(["--set", "web.jaeger_url=http://ann:horse@jaeger.test"]);
@@ -105,6 +107,7 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
         "--set=tls.reload=1h",
         "--set=store.bodies.erase_within=6m",
     ]);
+    serve.arg("--config").arg(&settings);
     for setting in ["tls.certificate", "tls.key"] {
         serve.arg(format!("--set={setting}={}", file.display()));
     }
@@ -128,7 +131,13 @@ async fn a_process_with_only_a_web_listener_warns_reloads_and_shows_no_secret() 
             .starts_with("HTTP/")
     );
 
+    std::fs::write(&settings, "telemetry.log = 'x=y=z'")?;
+    is_logged("the changed settings file is ignored").await?;
+    std::fs::write(&settings, "telemetry.log = 'info,edited=debug'")?;
+    is_logged("info,edited=debug").await?;
+
     let shown = show(data).await?.success()?;
+    ensure!(shown.contains("log = \"info,edited=debug\""), "{shown}");
     ensure!(shown.contains("\"http://***@jaeger.test\""), "{shown}");
     let ended = process.stop(seconds(60)).await?;
     ensure!(ended.success(), "{}", process.output());

@@ -7,7 +7,7 @@ use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, Cluster};
 use serde_json::Value;
 
-use crate::operator::settings;
+use crate::operator::{settings, telemetry};
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 
@@ -50,6 +50,7 @@ async fn a_role_without_processes_is_named_until_it_returns_or_is_forgotten() ->
     let queue = &status["roles"][1]["processes"][0];
     assert_eq!(queue["pid"], cluster.node("queue-1")?.pid);
     assert_eq!(queue["version"], env!("CARGO_PKG_VERSION"));
+    telemetry::overrides_apply_expire_and_are_audited(&cluster).await?;
     let grant = ["admin", "grant", ALICE, "--global"];
     cluster.command(&grant).await?.success()?;
     let token = cluster.command(&["admin", "token", ALICE, "test"]).await?;

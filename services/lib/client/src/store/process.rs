@@ -1,4 +1,5 @@
-//! This process's reports for `postino cluster status`. Their answers tell it the stores' time.
+//! This process's reports for `postino cluster status`. Their answers tell it the stores' time and the
+//! telemetry overrides.
 //!
 //! Any store forwards a report to the leader of shard 0. Reports avoid the retries of other calls, since
 //! an answer from a leader's memory must not count as proof that the shard is available.
@@ -161,7 +162,9 @@ impl ProcessReporter {
         };
         self.store.channels().count_control_call();
         let answer = self.store.attempt(Lane::Calls, endpoint, limit, &send);
-        let clock_ms = answer.await?.into_inner().clock_ms;
+        let answer = answer.await?.into_inner();
+        crate::follow_overrides(answer.telemetry);
+        let clock_ms = answer.clock_ms;
         // A process that was suspended meanwhile has an outdated answer.
         if postino_clock::uptime().saturating_sub(sent) <= limit && self.store.follows(clock_ms) {
             postino_clock::agree(clock_ms);

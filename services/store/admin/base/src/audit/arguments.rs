@@ -196,6 +196,12 @@ impl Shown for Option<u64> {
     }
 }
 
+impl Shown for Option<f64> {
+    fn shown(&self) -> String {
+        self.map(|number| number.to_string()).unwrap_or_default()
+    }
+}
+
 impl Shown for Vec<String> {
     fn shown(&self) -> String {
         self.join(" ")
