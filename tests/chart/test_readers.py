@@ -16,6 +16,8 @@ import yaml
 Tree = dict[str, Any]
 # A running process learns these from the cluster.
 STORE_LISTS = ("store.join", "store_client.endpoints")
+# A running process takes these from its file.
+LIVE = ("telemetry.log", "telemetry.sampling", "telemetry.read_sampling")
 
 # Gives the name of a role's ConfigMap for each case, in one run of helm. A case has the operator's `config`, and the
 # settings that the chart derives from other values.
@@ -72,7 +74,7 @@ class Readers(unittest.TestCase):
         cases: dict[tuple[str, str], Tree] = {(role, "unread"): {"role": role} for role in chart.ROLES}
         for setting in json.loads(binary.run("config", "reference", "--json")):
             for role in chart.ROLES:
-                restarts = role in setting["readers"] and setting["name"] not in STORE_LISTS
+                restarts = role in setting["readers"] and setting["name"] not in STORE_LISTS + LIVE
                 key = (role, setting["name"] if restarts else "unread")
                 cases[key] = chart.merged(cases.get(key, {"role": role}), change(setting, schema))
         objects = chart.rendered({})
@@ -105,6 +107,21 @@ class Readers(unittest.TestCase):
         ):
             after = pod_templates(chart.rendered({"config": tomllib.loads(setting)}))
             self.assertEqual({role for role in after if after[role] != before[role]}, set(roles.split()), setting)
+
+    def test_the_log_filter_and_sampling_reach_running_pods(self) -> None:
+        values = {"telemetry": {"log": "warn", "sampling": 0.5, "readSampling": 0.25},
+                  "queue": {"telemetry": {"log": "debug", "sampling": None, "readSampling": 0}}}
+        objects = chart.rendered(values)
+        templates = pod_templates(objects)
+        self.assertEqual(templates, pod_templates(chart.rendered({})))
+        for role in chart.ROLES:
+            file = tomllib.loads(chart.settings(objects, role))
+            self.assertEqual([chart.at(file, name) for name in LIVE],
+                             ["debug", 0.5, 0] if role == "queue" else ["warn", 0.5, 0.25], role)
+            container = templates[role]["spec"]["containers"][0]
+            mount, = (one for one in container["volumeMounts"] if one["name"] == "config")
+            self.assertNotIn("subPath", mount)
+            self.assertEqual(container["args"][-1], f"{mount['mountPath']}/postino.toml")
 
 
 class Spellings(unittest.TestCase):

@@ -31,6 +31,8 @@ The lists of stores are not in the name. A process needs them to start, and then
 {{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
 {{- $_ := set $read "store_client" (omit $read.store_client "endpoints") -}}
 {{- with $read.store }}{{- $_ = set $read "store" (omit . "join") }}{{- end -}}
+{{- /* A running process takes these from its file. */ -}}
+{{- $read = set $read "telemetry" (omit $read.telemetry "log" "sampling" "read_sampling") -}}
 {{- $inputs := list
       (include "postino.toml" (dict "path" "" "table" $read))
       (include "postino.image" $)
