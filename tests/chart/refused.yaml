@@ -46,6 +46,9 @@
 - {values: {prometheusRule: {certificateNotice: {grpc: 2d}}}, says: "at '/prometheusRule/certificateNotice/grpc'"}
 - {values: {prometheusRule: {backupAge: 2d}}, says: "at '/prometheusRule/backupAge'"}
 - {values: {patches: [{kind: Pod}]}, says: "at '/patches/0'"}
+- {values: {networkPolicy: {smtp: {except: ["::/0"]}}}, says: "::/0 is both in cidrs and in except"}
+- {values: {networkPolicy: {smtp: {except: [10.0.0/8]}}}, says: "10.0.0/8 is not a network"}
+- {values: {networkPolicy: {smtp: {cidrs: [10.0.0.0/33]}}}, says: "10.0.0.0/33 is not a network"}
 - {values: {telemetry: {sampling: 2}}, says: "at '/telemetry/sampling'"}
 - {values: {telemetry: {readSampling: 2}}, says: "at '/telemetry/readSampling'"}
 - {values: {telemetry: {otlpEndpoint: "collector:4317"}}, says: "at '/telemetry/otlpEndpoint'"}

@@ -3,6 +3,7 @@
 import re
 import unittest
 from collections.abc import Iterator
+from ipaddress import ip_network
 from typing import Any
 
 import chart
@@ -44,6 +45,20 @@ class Names(unittest.TestCase):
 
 
 class Destinations(unittest.TestCase):
+    def test_an_exception_goes_to_the_networks_that_strictly_contain_it(self) -> None:
+        cidrs = ["0.0.0.0/0", "10.0.8.0/24", "172.16.0.0/12", "::/0", "FD00:0:1::/48", "2001:db8::/33", "64:ff9b::/96"]
+        exceptions = ["10.0.0.0/8", "10.0.8.128/25", "172.31.0.0/16", "172.32.0.0/16", "fc00::/7", "fd00:0:1:2::/64"]
+        exceptions += ["2001:db8:8000::/48", "2001:db8:7fff:0:0:0:0:1/128", "64:ff9b::10.0.0.0/104"]
+        for listed in (cidrs, cidrs[1:3]):
+            objects = chart.rendered({"networkPolicy": {"smtp": {"cidrs": listed, "except": exceptions}}})
+            rules = chart.named(objects, "NetworkPolicy", "-queue")["spec"]["egress"]
+            (peers,) = (rule["to"] for rule in rules if {"protocol": "TCP", "port": 25} in rule["ports"])
+            self.assertEqual([peer["ipBlock"]["cidr"] for peer in peers], listed)
+            for block in (peer["ipBlock"] for peer in peers):
+                whole = ip_network(block["cidr"])
+                parts = [one for one in exceptions if ip_network(one).version == whole.version]
+                self.assertEqual(block.get("except", []), [one for one in parts if ip_network(one).subnet_of(whole)])
+
     def test_a_tier_reaches_the_servers_that_its_settings_name(self) -> None:
         routes = ["example.org=old.example.org:25", "a.example=10.0.0.9:2525", "b.example=mx.old.svc.cluster.local:26"]
         hooks = ["http://shop.shop.svc:8080", "http://10.0.0.7", "https://a.b.svc.example.org:8443"]

@@ -23,15 +23,7 @@
 {{- $scans = dict "ingress" (dict "to" "rspamd" "port" 11333) "rspamd" (dict "to" "valkey" "port" 6379) -}}
 {{- if .Values.rspamd.training }}{{- $scans = set $scans "access" (dict "to" "rspamd" "port" 11334) }}{{- end -}}
 {{- end -}}
-{{- /* The Internet. */ -}}
-{{- $internet := list -}}
-{{- range $cidr := $policy.smtp.cidrs -}}
-{{- $except := list -}}
-{{- range $part := $policy.smtp.except -}}
-{{- if eq (contains ":" $part) (contains ":" $cidr) }}{{- $except = append $except $part }}{{- end -}}
-{{- end -}}
-{{- $internet = append $internet (dict "ipBlock" (ternary (dict "cidr" $cidr "except" $except) (dict "cidr" $cidr) (gt (len $except) 0))) -}}
-{{- end -}}
+{{- $internet := include "postino.internet" . | fromJsonArray -}}
 {{- /* The name server that the settings name. */ -}}
 {{- $resolver := list -}}
 {{- with include "postino.resolver" . -}}
