@@ -26,6 +26,10 @@ OWNED = {
 }
 
 
+# `--set x=0.5` passes a string, which templates/_defaults.tpl turns into a number.
+FRACTION = {"type": ["number", "string"], "minimum": 0, "maximum": 1,
+            "pattern": r"^(0|1|0?\.[0-9]+|1\.0+|[1-9](\.[0-9]+)?[eE]-0?[1-9][0-9]?)$"}
+
 # Settings whose shape is not derived from their defaults. The binary checks the rest.
 SHAPES = {
     "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
@@ -61,7 +65,7 @@ def setting(value, path):
     if isinstance(value, int):
         return {"type": "integer", "minimum": 0}
     if isinstance(value, float):
-        return {"type": "number"}
+        return FRACTION
     if isinstance(value, list):
         return {"type": "array", "items": {"type": "string"}}
     return {"type": "string"}
@@ -275,8 +279,8 @@ RULES = {
     "identity.*.ports": {"type": "array", "items": PORT, "minItems": 1},
     "identity.*.to": OBJECTS,
     "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^(http://[^/:]+:[0-9]+|https://[^/:]+(:[0-9]+)?)(/\S*)?$"},
-    "telemetry.readSampling": {"type": ["number", "null"], "minimum": 0, "maximum": 1},
-    "telemetry.sampling": {"type": "number", "minimum": 0, "maximum": 1},
+    "telemetry.readSampling": FRACTION | {"type": ["number", "string", "null"]},
+    "telemetry.sampling": FRACTION,
     "telemetry.logFormat": one_of("text", "json"),
     "jaeger.maxTraces": {"type": ["integer", "null"], "minimum": 1},
     "jaeger.persistence.existingClaim": OBJECT_NAME,

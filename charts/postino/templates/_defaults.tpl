@@ -5,6 +5,18 @@ which may be older than a value. Each template that Helm renders calls this firs
 {{- define "postino.defaults" -}}
 {{- $added := .Files.Get "files/added-values.yaml" | fromYaml -}}
 {{- include "postino.defaults.fill" (list .Values $added.values "" $added.removable false) -}}
+{{- include "postino.defaults.fractions" .Values -}}
+{{- end -}}
+
+{{/* `--set` passes a fraction as a string. This turns each into a number, in place. A test holds the list against the schema. */}}
+{{- define "postino.defaults.fractions" -}}
+{{- range $path := list "telemetry.sampling" "telemetry.readSampling" "config.queue.jitter" "config.objective.target" -}}
+{{- $keys := splitList "." $path -}}
+{{- $section := $ -}}
+{{- range initial $keys }}{{- $section = get $section . | default dict }}{{- end -}}
+{{- $value := index $section (last $keys) -}}
+{{- if kindIs "string" $value }}{{- $_ := set $section (last $keys) (float64 $value) }}{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/*
