@@ -73,7 +73,7 @@ PYTHON
 [ "${1:-}" != --install ] || exit 0
 
 # The programs of Kubernetes, whole or not at all. Where they cannot be had, others run the pods, and say so.
-programs=(kubernetes-{server,client}=1.34.3 etcd=3.4.16 coredns=1.8.4 cni-plugins=1.3.0)
+programs=(kubernetes-{server,client}=1.34.3 etcd=3.4.16 coredns=1.8.4 cni-plugins=1.3.0 kubernetes-helm=3.19.0)
 kubernetes=${POSTINO_KUBERNETES:-${HOME:-/tmp}/.cache/postino-kubernetes}/$(cksum <<<"${programs[*]}" | cut -d ' ' -f 1)
 if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespaces ]] && [ ! -e "$kubernetes" ] &&
     command -v micromamba >/dev/null; then
@@ -97,7 +97,7 @@ if [ "$what" = tests/pods/run.py ] && [[ ${2:-} != podman && ${2:-} != namespace
 fi
 
 export UPDATE=$update
-export HELM=$tools/helm
+export HELM=$tools/helm HELM3=$kubernetes/bin/helm
 # No cluster is meant, whichever the user has.
 export KUBECONFIG=/dev/null HELM_CACHE_HOME=$tools/cache HELM_CONFIG_HOME=$tools/config HELM_DATA_HOME=$tools/data
 target=${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/postino-target}

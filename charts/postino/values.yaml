@@ -196,6 +196,10 @@ cluster:
 # A hook checks the settings with the new image before an install or upgrade changes anything.
 checkSettings: true
 
+# A hook lets upgrades and rollbacks work after an autoscaler or `kubectl scale` has set a number of pods. It uses the
+# API server, with a temporary Role. Turn it off if you may not create Roles. See deploy/reference/helm.md.
+replicasHook: true
+
 jobs:
   # Of each container of the hooks, tests and Jobs. Those that read or write backups have backup.resources. The check
   # of the settings has five containers. Add limits.cpu if a ResourceQuota requires it.
@@ -728,6 +732,7 @@ networkPolicy:
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]
+    # Each closes a part of the networks that contain it. A network in cidrs that lies inside an exception stays open.
     except: []
   # Peers that may read /metrics. Empty: all pods if podMonitor is enabled, otherwise none.
   metricsFrom: []

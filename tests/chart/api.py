@@ -20,6 +20,7 @@ RESOURCES = {
     "apiregistration.k8s.io/v1": [("apiservices", "APIService")],
     "cert-manager.io/v1": [("certificates", "Certificate"), ("issuers", "Issuer")],
     "networking.k8s.io/v1": [("ingresses", "Ingress"), ("networkpolicies", "NetworkPolicy")],
+    "rbac.authorization.k8s.io/v1": [("roles", "Role"), ("rolebindings", "RoleBinding")],
     "policy/v1": [("poddisruptionbudgets", "PodDisruptionBudget")],
 }
 

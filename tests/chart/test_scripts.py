@@ -238,7 +238,8 @@ class Guard(Played):
 
     def test_the_binary_judges_a_rollback(self):
         for more, code, flag in (({}, 0, ""), ({"FAILING": "check-rollback"}, 1, ""), ({"WHEN_SCALED": "Delete"}, 0, " --require-quorum")):
-            done, calls = self.run_script("guard", {"a": "", "b": ""}, BACK="yes", **more)
+            done, calls = self.run_script("guard", {"a": "", "b": ""}, BACK="yes", REFUSED_ROLLBACK="the remedy", **more)
+            self.assertEqual("the remedy" in done.stdout, bool(code))
             self.assertEqual((done.returncode, calls.splitlines()[-1]), (code, f"upgrade check-rollback a b{flag}"))
 
     def test_no_node_is_taken_away_that_belongs_to_the_cluster(self):

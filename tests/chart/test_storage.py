@@ -18,7 +18,8 @@ RESTORE = {"restore": "20260102T021700Z"}
 
 def pods(objects):
     """The pods by component."""
-    components = (*chart.ROLES, "cluster-init", "provision", "check-settings", "check", "guard", "backup", "verify")
+    components = (*chart.ROLES, "cluster-init", "provision", "check-settings", "check", "guard", "backup", "verify",
+                  "replicas")
     return {next(one for one in components if f"-{one}" in name): pod for name, pod in chart.pods(objects)}
 
 

@@ -303,34 +303,6 @@ class Hook(unittest.TestCase):
             self.assertEqual(back == "yes", event == "pre-rollback")
 
 
-class Autoscaling(unittest.TestCase):
-    """No tier falls back to one pod because its number is not said any more."""
-
-    def replicas(self, cluster):
-        tier = {"autoscaling": {"enabled": True}}
-        return chart.named(upgrade(cluster, {"ingress": tier}), "Deployment", "-ingress")["spec"].get("replicas")
-
-    def test_a_tier_keeps_its_pods_when_it_is_switched_on(self):
-        cluster = installed({"ingress": {"replicas": 6}})
-        self.assertEqual(self.replicas(cluster), 6)
-        ingress = chart.named(cluster, "Deployment", "-ingress")
-        apply = {"manager": "helm", "operation": "Apply"}
-        scale = {"manager": "kube-controller-manager", "operation": "Update", "subresource": "scale"}
-        for fields, wanted in (
-            ([apply], 6),
-            # The number is the autoscaler's: leaving it out changes nothing, and saying another is a conflict.
-            ([apply, scale], None),
-            # Without server-side apply, what is left out falls back whoever has set it.
-            ([{"manager": "helm", "operation": "Update"}, scale], 6),
-        ):
-            with self.subTest(fields=fields):
-                ingress["metadata"]["managedFields"] = fields
-                self.assertEqual(self.replicas(cluster), wanted)
-
-    def test_a_new_tier_is_the_autoscaler_s(self):
-        self.assertIsNone(self.replicas([]))
-
-
 class Backups(unittest.TestCase):
     def test_a_pod_wants_their_volume_before_the_first_is_taken(self):
         """Many classes make it only then, and `helm --wait` waits for it."""

@@ -28,6 +28,7 @@ import rollback
 import scaling
 import sink
 import snapshots
+import transitions
 import trial
 import tutorial
 from cluster import Cluster
@@ -197,10 +198,7 @@ def autoscale(cluster, load):
     until("Kubernetes has added pods", lambda: len(pods_of(cluster, "ingress")) == 4)
     cluster.ready()
     say(f"Kubernetes made four ingress pods of one in {time.monotonic() - before:.0f} s: {cluster.measured('-ingress')}")
-    # Helm takes back what it has given away only if it is told to. The autoscaler may set the number once more before
-    # Helm removes it: then the next upgrade has to take it back again.
-    for _ in range(2):
-        deploy(cluster, "--force-conflicts")
+    deploy(cluster)
 
 
 def summary(load, before, limit):
@@ -337,6 +335,7 @@ def from_release(cluster: genuine.Kubernetes) -> None:
 ALONE = (trial.trial, tutorial.tutorial, tutorial.tutorial_k3s, from_release)
 ALONE += (founding.failed_installs, founding.lost_volumes, snapshots.restored_volumes)
 ALONE += (examples.relay, examples.eks, examples.argocd)
+ALONE += (transitions.transitions,)
 
 
 STORY = (kill_each, roll_degraded, back_up, scale, autoscale, resize, upgrade, rollback.mistype, rollback.roll_back, maintain, lose)

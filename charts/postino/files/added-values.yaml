@@ -157,6 +157,7 @@ values:
     port: 25
     senderDomains: []
     starttls: true
+  replicasHook: true
   rspamd:
     config:
       classifier-bayes.conf: expire = 8640000;

@@ -4,10 +4,14 @@
 # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
 set -uo pipefail
 role=$1
+refuse() {
+    printf '%s\n' "REFUSED: $1" "${@:2}"
+    cat "${0%/*}/refused-rollback.txt" 2>/dev/null
+    exit 1
+}
 version=$(postino --version)
 if [[ $version == "postino 0."[1-5].* ]]; then
-    echo "REFUSED: the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
-    exit 1
+    refuse "the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
 fi
 if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
     printf '%s\n' "$answer" | while IFS= read -r line; do
@@ -24,6 +28,5 @@ for prefix in "${@:2}"; do
         exit 0
     fi
 done
-echo "REFUSED: $role would not start: $answer"
-echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
-exit 1
+refuse "$role would not start: $answer" \
+    "Nothing has changed. Correct the value under config in your values, or roll back to another revision."

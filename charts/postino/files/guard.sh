@@ -5,13 +5,14 @@
 # STORES   the gRPC endpoints of that revision's stores, separated by spaces
 # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
 # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+# REFUSED_ROLLBACK  what to print after refusing a rollback
 # WHEN_SCALED  Delete: a store pod that is removed loses its volume
 # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
 set -uo pipefail
 refuse() {
     echo "REFUSED: $*"
     if [ "${BACK:-}" = yes ]; then
-        echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+        echo "${REFUSED_ROLLBACK:-}"
     elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
         echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
     fi

@@ -25,7 +25,7 @@ revision stays in Helm's history, so a rollback is checked too.
 {{- end -}}
 {{- end -}}
 {{- if $runs }}
-{{- $files := dict }}
+{{- $files := dict "refused-rollback.txt" (print (include "postino.refusedRollback" .) "\n") }}
 apiVersion: v1
 kind: Pod
 metadata:

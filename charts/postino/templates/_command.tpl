@@ -144,6 +144,12 @@ once. That fails if the first is still terminating, as one with a missing image 
 terminationGracePeriodSeconds: 0
 {{- end -}}
 
+{{/* What a hook prints when it refuses a rollback. It cannot know the number of the pending revision, so labels select it. */}}
+{{- define "postino.refusedRollback" -}}
+A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:
+  kubectl -n {{ .Release.Namespace }} delete secret -l owner=helm,name={{ .Release.Name }},status=pending-rollback
+{{- end -}}
+
 {{/* A script in files/, with member.sh in place of the line that sources it: (list $ "guard.sh") */}}
 {{- define "postino.script" -}}
 {{- $files := (index . 0).Files -}}

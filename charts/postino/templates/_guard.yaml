@@ -26,6 +26,7 @@ spec:
   {{- include "postino.command" (dict "at" $ "name" "guard" "restart" "Never" "inline" true "env" (dict
         "STORES" (include "postino.storeEndpoints" $ | fromJsonArray | join " ")
         "REPAIR" (add1 $.Release.Revision)
+        "REFUSED_ROLLBACK" (include "postino.refusedRollback" $)
         "WHEN_SCALED" $.Values.store.persistence.whenScaled
         "BACK" (ternary "yes" "no" (eq $event "rollback")))) | nindent 2 }}
 {{- end }}

@@ -1,28 +1,3 @@
-{{/*
-How many pods a tier is given: (list $ "ingress"). Empty: as many as there are, which is the autoscaler's
-business. But a number that Helm has set falls back to one pod when it is left out, until the autoscaler
-comes round to it: such a number is said again, as it is now. With Helm's server-side apply that ends once
-the autoscaler has set one, which Helm must not contest then.
-*/}}
-{{- define "postino.replicas" -}}
-{{- $ := index . 0 -}}
-{{- $tier := index $.Values (index . 1) -}}
-{{- if not $tier.autoscaling.enabled -}}
-{{- int $tier.replicas -}}
-{{- else -}}
-{{- $running := lookup "apps/v1" "Deployment" $.Release.Namespace (printf "%s-%s" (include "postino.fullname" $) (index . 1)) | default dict -}}
-{{- $applied := false -}}
-{{- $scaled := false -}}
-{{- range dig "metadata" "managedFields" list $running -}}
-{{- if eq .operation "Apply" }}{{- $applied = true }}{{- end -}}
-{{- if eq (get . "subresource") "scale" }}{{- $scaled = true }}{{- end -}}
-{{- end -}}
-{{- if not (and $applied $scaled) -}}
-{{- with dig "spec" "replicas" 0 $running }}{{ int . }}{{ end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-
 {{/* The gauges that tell how much a pod of this tier has to do, as a pattern: a|b. */}}
 {{- define "postino.gauges" -}}
 {{- get (dict

@@ -1,16 +1,17 @@
 {{- range $name := list "routing" "queue" "ingress" "access" }}
 {{- $tier := include "postino.tier" (list $ $name) | fromJson }}
+{{- $replicas := include "postino.replicas" (list $ $name) }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "postino.metadata" (list $ (printf "%s-%s" (include "postino.fullname" $) $name) $name $tier.labels) | nindent 2 }}
-  {{- with $tier.annotations }}
+  {{- with merge (ternary (dict "postino/replicas" "autoscaled") dict (empty $replicas)) ($tier.annotations | default dict) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- with include "postino.replicas" (list $ $name) }}
+  {{- with $replicas }}
   replicas: {{ . }}
   {{- end }}
   strategy:
