@@ -178,10 +178,13 @@ class Rendered(unittest.TestCase):
                 "cluster": RESTORE,
             }
         )
+        hook = chart.named(objects, "Role", "-replicas")["metadata"]["annotations"]
+        self.assertEqual(hook.keys(), {"helm.sh/hook", "helm.sh/hook-delete-policy"})
         accounts = {name: pod["serviceAccountName"] for name, pod in pods(objects).items()}
         self.assertEqual(
             {name: account for name, account in accounts.items() if account != "mail-postino"},
-            {"store": "mail-postino-store", "backup": "theirs", "cluster-init": "theirs", "check-settings": "default"},
+            {"store": "mail-postino-store", "backup": "theirs", "cluster-init": "theirs", "check-settings": "default"}
+            | {"replicas": "mail-postino-replicas"},
         )
         self.assertEqual(
             {
@@ -189,7 +192,7 @@ class Rendered(unittest.TestCase):
                 for one in objects
                 if one["kind"] == "ServiceAccount"
             },
-            {"mail-postino": None, "mail-postino-store": role},
+            {"mail-postino": None, "mail-postino-store": role, "mail-postino-replicas": hook},
         )
         self.assertNotIn("access_key", chart.settings(objects, "store"))
 
