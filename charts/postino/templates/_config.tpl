@@ -103,7 +103,7 @@ every process checks how they fit together.
 {{- if not (kindIs "invalid" $.Values.telemetry.readSampling) }}{{- $telemetry = set $telemetry "read_sampling" $.Values.telemetry.readSampling }}{{- end -}}
 {{- with include "postino.otlpEndpoint" $ }}{{- $telemetry = set $telemetry "otlp_endpoint" . }}{{- end -}}
 {{- range $key, $value := (index $.Values $role).telemetry -}}
-{{- if not (kindIs "invalid" $value) }}{{- $_ := set $telemetry (snakecase $key) (ternary $value (float64 $value) (eq $key "log")) }}{{- end -}}
+{{- if not (kindIs "invalid" $value) }}{{- $_ := set $telemetry (snakecase $key) $value }}{{- end -}}
 {{- end -}}
 {{- $grpc := dict "insecure" $.Values.grpc.insecure -}}
 {{- if not $.Values.grpc.insecure -}}
