@@ -15,6 +15,8 @@ from shell import run, say, until
 RELEASED_LEVEL = 13
 # Only stores read this setting.
 MISTYPED = "config.recovery.size_limit=20 gigs"
+# After this error of Helm 3, a rollback must be repeated: see "Failed rollbacks" in deploy/reference/helm.md.
+REPEAT = "no ConfigMap with the name"
 
 
 def upgrade(cluster: Kubernetes, values: str, *options: str) -> None:

@@ -17,8 +17,8 @@ from letters import Letters
 from shell import run, say, until
 from steps import Step, Values
 
-# Seconds within which a changed log filter must apply.
-FILTER_DELAY = 60
+# Seconds within which a changed log filter must apply. The kubelet takes up to 90, and the process two.
+FILTER_DELAY = 100
 PROBES = {
     "name": "postino",
     "startupProbe": {"periodSeconds": 1, "failureThreshold": 180},
@@ -52,7 +52,7 @@ class Sequence:
     def __init__(self, cluster: Kubernetes, load: Letters, seed: int) -> None:
         self.cluster, self.load, self.seed = cluster, load, seed
         self.values = self.values_of()
-        # The tiers whose count is that of `kubectl scale`, until the next upgrade.
+        # The tiers whose count is that of `kubectl scale`, until the next upgrade or rollback.
         self.by_hand: set[str] = set()
         # Whether the last change was a successful upgrade.
         self.is_upgraded = True
@@ -115,7 +115,7 @@ class Sequence:
             target -= 1
         self.is_upgraded = False
         try:
-            self.cluster.helm("rollback", self.cluster.release, str(target))
+            self.roll_back_to(target)
         except RuntimeError as error:
             expect_none(f"the rollback failed half-way: {error}", drift.differences(self.objects(), before))
             say(f"the rollback to revision {target} was refused: {str(error)[-400:]}")
@@ -127,6 +127,16 @@ class Sequence:
         changed = (line for line in drift.differences(self.objects(), earlier[-1]) if ".spec.replicas:" not in line)
         expect_none(f"the objects are not those of revision {target}", changed)
         self.values = chart.merged(values, {"store": {"replicas": self.values["store"]["replicas"]}})
+        self.by_hand = set()
+
+    def roll_back_to(self, revision: int) -> None:
+        command = ("rollback", self.cluster.release, str(revision))
+        try:
+            self.cluster.helm(*command)
+        except RuntimeError as error:
+            if os.environ["HELM"] != os.environ["HELM3"] or rollback.REPEAT not in str(error):
+                raise
+            self.cluster.helm(*command)
 
     def follow_advice(self, refusal: str) -> None:
         """If Helm leaves the release pending, the refusal must have printed the command that ends this."""

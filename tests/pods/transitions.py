@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import chart
+import rollback
 from control import ControlPlane, Object, control_plane
 from shell import run, say
 
@@ -87,8 +88,7 @@ class Release:
         try:
             self.helm("rollback", chart.RELEASE, previous)
         except RuntimeError as error:
-            # Undoing a rollback with Helm 3: see "Failed rollbacks" in deploy/reference/helm.md.
-            if "no ConfigMap with the name" not in str(error):
+            if rollback.REPEAT not in str(error):
                 raise
             assert self.specs() == before, "a failed rollback has changed a workload"
             self.helm("rollback", chart.RELEASE, previous)
