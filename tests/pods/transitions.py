@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import urllib.error
@@ -19,7 +20,6 @@ import rollback
 from control import ControlPlane, Object, control_plane
 from shell import run, say
 
-RELEASED = "85f846ef"
 ON = "ingress.autoscaling.enabled=true"
 OFF = "ingress.autoscaling.enabled=false"
 OTHER = "drainSeconds=21"
@@ -80,7 +80,7 @@ class Release:
         self.helm("upgrade", "--install", chart.RELEASE, directory, *flags)
 
     def old(self, values: str) -> None:
-        self.up(values, f"{self.plane.scratch}/charts/postino")
+        self.up(values, f"{self.plane.scratch}/released")
 
     def back(self) -> None:
         previous = str(json.loads(self.helm("history", chart.RELEASE, "-o", "json"))[-2]["revision"])
@@ -157,7 +157,7 @@ def no_rights(release: Release) -> None:
     release.up(OTHER)
     release.kubectl(5)
     release.plane.variables[release.namespace] = {"WORKLOADS": "deployments/another", "PATIENCE": "0"}
-    if release.program == os.environ["HELM"]:
+    if release.program != os.environ["HELM3"]:
         release.refused(release.back)
         release.leaves_no_rights()
         release.follow(release.plane.printed[release.namespace])
@@ -210,10 +210,8 @@ def passes(plane: ControlPlane, row: str, helm: str) -> bool:
 
 
 def transitions(_cluster: object = None, only: list[str] | None = None) -> None:
-    with control_plane() as plane, ThreadPoolExecutor(3) as pool:
-        archive = f"{plane.scratch}/released.tar"
-        run("git", "-C", chart.TOP, "archive", "-o", archive, RELEASED, "charts/postino")
-        run("tar", "-xf", archive, "-C", plane.scratch)
+    with rollback.released_chart() as released, control_plane() as plane, ThreadPoolExecutor(3) as pool:
+        shutil.copytree(released, f"{plane.scratch}/released")
         plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", KEDA)
         cases = itertools.product(only or [*ROWS, *CHECKS], ("HELM", "HELM3"))
         results = {case: pool.submit(passes, plane, *case) for case in cases}
