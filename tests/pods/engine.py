@@ -148,7 +148,7 @@ def convert(name, template, files, address):
     """A pod of a template as podman 4.3 takes it: (documents, volumes that must be there).
 
     `files` gives the contents of a ConfigMap or Secret. What podman would misunderstand is put in other words:
-    it gives all volumes of one name to all pods, knows neither subPath nor the pod's address, and publishes
+    it gives all volumes of one name to all pods, does not know the pod's address, and publishes
     ports. Probes and preStop are not its business here.
     """
     spec = copy.deepcopy(template["spec"])
@@ -199,10 +199,5 @@ def convert_variables(entries, known):
 
 
 def convert_mounts(name, container):
-    """Instead of one file of a volume, the whole one is mounted beside its place, and the arguments say so."""
     for mount in container["volumeMounts"]:
         mount["name"] = f"{name}-{mount['name']}"
-        if path := mount.pop("subPath", None):
-            place = mount["mountPath"]
-            mount["mountPath"] = f"{place}.d"
-            container["args"] = [argument.replace(place, f"{place}.d/{path}") for argument in container["args"]]
