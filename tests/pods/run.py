@@ -340,6 +340,7 @@ def sequences(cluster: genuine.Kubernetes) -> None:
     """Each sequence of random steps gets a new release, and a light load."""
     own = cluster.beside("steps")
     own.chart = os.environ.get("POSTINO_CHART") or chart.CHART
+    late: list[str] = []
     for seed in sequence.seeds():
         began = time.monotonic()
         say(f"seed {seed}: installing {own.chart} with Helm {own.helm('version', '--short').strip()}")
@@ -356,7 +357,9 @@ def sequences(cluster: genuine.Kubernetes) -> None:
             load.stop()
             judge(own, load, far)
         steps.compare_with_clean_install()
-        say(f"seed {seed}: passed in {time.monotonic() - began:.0f} s, with the objects of a clean install")
+        say(f"seed {seed}: ended in {time.monotonic() - began:.0f} s, with the objects of a clean install")
+        late += steps.late_filters
+    sequence.expect_none(f"a log filter took over {sequence.FILTER_DELAY} s", iter(late))
 
 
 # The parts that install a release of their own.

@@ -17,8 +17,10 @@ from letters import Letters
 from shell import run, say, until
 from steps import Step, Values
 
-# Seconds within which a changed log filter must apply. The kubelet takes up to 90, and the process two.
-FILTER_DELAY = 100
+# Seconds within which a changed log filter must apply. A later one fails the run at its end.
+FILTER_DELAY = 60
+# Seconds after which it fails at once. The kubelet takes up to 90.
+FILTER_TIMEOUT = 120
 PROBES = {
     "name": "postino",
     "startupProbe": {"periodSeconds": 1, "failureThreshold": 180},
@@ -59,6 +61,7 @@ class Sequence:
         # The values and objects of each successful revision.
         self.revisions = [(self.values, self.objects())]
         self.taken: list[Step] = []
+        self.late_filters: list[str] = []
 
     def run(self) -> None:
         draws = random.Random(self.seed)
@@ -183,9 +186,12 @@ class Sequence:
             if self.logs_bad_request(waiting[0]) == is_verbose:
                 waiting.pop(0)
             else:
-                assert asked < FILTER_DELAY, f"{waiting[0].name} has the old log filter after {asked:.0f} s"
+                assert asked < FILTER_TIMEOUT, f"{waiting[0].name} has the old log filter after {asked:.0f} s"
                 time.sleep(1)
-        say(f"all pods had the new log filter within {time.monotonic() - since:.0f} s")
+        took = time.monotonic() - since
+        say(f"all pods had the new log filter within {took:.0f} s")
+        if took > FILTER_DELAY:
+            self.late_filters.append(f"seed {self.seed}, step {len(self.taken)}: {took:.0f} s")
 
     def logs_bad_request(self, pod: Pod) -> bool:
         """Sends a TLS handshake to the plain HTTP port, from the pod's node."""
