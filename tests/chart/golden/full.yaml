@@ -1307,7 +1307,7 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-store-d78e5f14f8
+  name: mail-postino-store-53b02ee17f
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1453,7 +1453,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-routing-e37073f8ea
+  name: mail-postino-routing-a07bfb5692
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1588,7 +1588,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-queue-6163bdb6d3
+  name: mail-postino-queue-53cbe40125
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1724,7 +1724,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-ingress-a918021497
+  name: mail-postino-ingress-f38430b6e0
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1868,7 +1868,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-access-47cda3bd85
+  name: mail-postino-access-9ff3125e1b
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -3411,6 +3411,8 @@ metadata:
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
+  annotations:
+    postino/replicas: autoscaled
 spec:
   strategy:
     type: RollingUpdate
@@ -3431,7 +3433,7 @@ spec:
         app.kubernetes.io/version: 0.7.0
         team: mail
       annotations:
-        checksum/config: ef81cea343514d93f9c9edc838ed3a1c1fe9f60b6cb120056c6b3265d54a1804
+        checksum/config: 5132da8277f027191f9a1ef4fa8c0e9eaf86e89dd0ffab578d275fe40efe1e60
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
         example.org/team: mail
     spec:
@@ -3482,7 +3484,7 @@ spec:
         - name: postino
           image: "registry.example/postino:1.2.3"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, routing, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -3537,8 +3539,7 @@ spec:
               memory: 128Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -3548,7 +3549,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-routing-e37073f8ea
+            name: mail-postino-routing-a07bfb5692
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3576,6 +3577,8 @@ metadata:
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
+  annotations:
+    postino/replicas: autoscaled
 spec:
   strategy:
     type: RollingUpdate
@@ -3596,7 +3599,7 @@ spec:
         app.kubernetes.io/version: 0.7.0
         team: mail
       annotations:
-        checksum/config: ba1ed873236ce3b7f84758dbb0ba2744ab28fe114944fe2e1e19c1aead1b5dca
+        checksum/config: 53a780e52cc498ff590576038a5817d9bdc563150ad666cae0e7a03f50c18bac
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
         example.org/team: mail
     spec:
@@ -3647,7 +3650,7 @@ spec:
         - name: postino
           image: "registry.example/postino:1.2.3"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, queue, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -3702,8 +3705,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -3713,7 +3715,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-queue-6163bdb6d3
+            name: mail-postino-queue-53cbe40125
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3744,6 +3746,7 @@ metadata:
     helm.sh/chart: postino-0.7.0
   annotations:
     example.org/owner: edge
+    postino/replicas: autoscaled
 spec:
   strategy:
     type: RollingUpdate
@@ -3764,7 +3767,7 @@ spec:
         app.kubernetes.io/version: 0.7.0
         team: mail
       annotations:
-        checksum/config: cf7e3b85950f164471679f747da64c63463505d5894db9a4375d584d864e74bf
+        checksum/config: 257457b11f222002666c746c690c2475027fb1cfcbd130c3acbca47f01b63b9d
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
         example.org/team: mail
     spec:
@@ -3813,7 +3816,7 @@ spec:
         - name: postino
           image: "registry.example/postino:1.2.3"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, ingress, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -3875,8 +3878,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -3891,7 +3893,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-ingress-a918021497
+            name: mail-postino-ingress-f38430b6e0
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -3926,6 +3928,8 @@ metadata:
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
+  annotations:
+    postino/replicas: autoscaled
 spec:
   strategy:
     type: RollingUpdate
@@ -3946,7 +3950,7 @@ spec:
         app.kubernetes.io/version: 0.7.0
         team: mail
       annotations:
-        checksum/config: 0f4e37c8ff8b9caaa63df22d6318bb5fa0beac9b1842b46c782deca8072aa56a
+        checksum/config: d6f645b4f40514983cb8ed0f1400f10c36c43eb0ecb2b4a3e0caa2d2de134dde
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
         example.org/team: mail
     spec:
@@ -3997,7 +4001,7 @@ spec:
         - name: postino
           image: "registry.example/postino:1.2.3"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, access, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, access, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -4053,8 +4057,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -4068,7 +4071,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-access-47cda3bd85
+            name: mail-postino-access-9ff3125e1b
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -4441,7 +4444,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: 09c03bd14889409592c6f56381a6badf9d1c1e9cd289b112e637c84191f2400b
+        checksum/config: a003ab6cef54d81446cbeb908f765b676fc2dbbc403f166602d58463df0d8e87
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
         example.org/team: mail
       labels:
@@ -4469,7 +4472,7 @@ spec:
         - --roles
         - store
         - --config
-        - /etc/postino/postino.toml
+        - /etc/postino/settings/postino.toml
         env:
         - name: POD_IP
           valueFrom:
@@ -4698,7 +4701,7 @@ spec:
               ((serving == 0 || stores - 1 - serving >= 2))
             - ready.sh
             - "2080"
-            - /etc/postino/rollback/mail-postino-store-d78e5f14f8
+            - /etc/postino/rollback/mail-postino-store-53b02ee17f
             - /var/lib/postino/postino-data/store/identity
             - mail-postino-store-ready.post.svc.cluster.example.
           failureThreshold: 2
@@ -4725,10 +4728,9 @@ spec:
           terminationGracePeriodSeconds: 80
           timeoutSeconds: 3
         volumeMounts:
-        - mountPath: /etc/postino/postino.toml
+        - mountPath: /etc/postino/settings
           name: config
           readOnly: true
-          subPath: postino.toml
         - mountPath: /var/lib/postino/postino-data
           name: data
         - mountPath: /etc/postino/rollback
@@ -4782,7 +4784,7 @@ spec:
           items:
           - key: store.toml
             path: postino.toml
-          name: mail-postino-store-d78e5f14f8
+          name: mail-postino-store-53b02ee17f
         name: config
       - configMap:
           name: mail-postino-rollback
@@ -6603,6 +6605,58 @@ spec:
         - {name: mail-postino-submission, port: 465}
 ---
 # Source: postino/templates/objects.yaml
+# _replicas.yaml
+# The API server's address and port differ between clusters, and some network plugins match it by no ipBlock.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: replicas
+  policyTypes: [Egress]
+  egress: [{}]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+automountServiceAccountToken: false
+imagePullSecrets:
+  - name: pull
+
+---
+# Source: postino/templates/objects.yaml
 # _check-settings.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -6774,10 +6828,14 @@ data:
     # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
     set -uo pipefail
     role=$1
+    refuse() {
+        printf '%s\n' "REFUSED: $1" "${@:2}"
+        cat "${0%/*}/refused-rollback.txt" 2>/dev/null
+        exit 1
+    }
     version=$(postino --version)
     if [[ $version == "postino 0."[1-5].* ]]; then
-        echo "REFUSED: the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
-        exit 1
+        refuse "the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
     fi
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
         printf '%s\n' "$answer" | while IFS= read -r line; do
@@ -6794,9 +6852,8 @@ data:
             exit 0
         fi
     done
-    echo "REFUSED: $role would not start: $answer"
-    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
-    exit 1
+    refuse "$role would not start: $answer" \
+        "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
   ingress.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -7033,6 +7090,9 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://mail-postino-jaeger.post.svc.cluster.example:4317"
     sampling = 0.1
+  refused-rollback.txt: |
+    A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:
+      kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback
   routing.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -7291,7 +7351,59 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:
-  mail-postino-store-d78e5f14f8: "5"
+  mail-postino-store-53b02ee17f: "5"
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+rules:
+  - apiGroups: [apps]
+    resources: [deployments, deployments/scale]
+    resourceNames: ["mail-postino-routing","mail-postino-queue","mail-postino-ingress","mail-postino-access"]
+    verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: ["mail-postino-store"]
+    verbs: [get, patch]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-postino-replicas}
+subjects:
+  - {kind: ServiceAccount, name: mail-postino-replicas, namespace: "post"}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -7707,13 +7819,14 @@ spec:
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
           # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
           # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # REFUSED_ROLLBACK  what to print after refusing a rollback
           # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
               if [ "${BACK:-}" = yes ]; then
-                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+                  echo "${REFUSED_ROLLBACK:-}"
               elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
                   echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
               fi
@@ -7803,6 +7916,8 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REFUSED_ROLLBACK
+          value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback"
         - name: REPAIR
           value: "2"
         - name: STORES
@@ -7834,4 +7949,362 @@ spec:
       secret:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-replicas-post-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+    team: mail
+  annotations:
+    helm.sh/hook: post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-postino-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  imagePullSecrets:
+    - name: pull
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  nodeSelector:
+    disk: nvme
+  tolerations:
+    - key: mail
+      operator: Exists
+    - key: store
+      operator: Exists
+  containers:
+    - name: replicas
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: post-rollback}
+        - {name: WORKLOADS, value: "deployments/mail-postino-routing=1 deployments/mail-postino-queue=1 deployments/mail-postino-ingress=1 deployments/mail-postino-access=1"}
+        - {name: REMEDY, value: ""}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-replicas-pre-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+    team: mail
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-postino-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  imagePullSecrets:
+    - name: pull
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  nodeSelector:
+    disk: nvme
+  tolerations:
+    - key: mail
+      operator: Exists
+    - key: store
+      operator: Exists
+  containers:
+    - name: replicas
+      image: "registry.example/postino:1.2.3"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: pre-rollback}
+        - {name: WORKLOADS, value: "statefulsets/mail-postino-store deployments/mail-postino-routing=1 deployments/mail-postino-queue=1 deployments/mail-postino-ingress=1 deployments/mail-postino-access=1"}
+        - {name: REMEDY, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 

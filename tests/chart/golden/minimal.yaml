@@ -819,7 +819,7 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-store-8c9b680034
+  name: mail-postino-store-6fdbae8fda
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -923,7 +923,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-routing-6effc79ea5
+  name: mail-postino-routing-f1c7ee0208
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1011,7 +1011,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-queue-151fb5364b
+  name: mail-postino-queue-30f30ee16d
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1103,7 +1103,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-ingress-2532ab0be4
+  name: mail-postino-ingress-d0be4f6437
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1202,7 +1202,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-postino-access-c489410a94
+  name: mail-postino-access-cc0f708e6d
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -1820,7 +1820,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 2c686e852e3438c775f913ad2c2c020633457aa02204e572d8d85482d43374cb
+        checksum/config: fd426d584b139b3d9053ec27e8e4ca0b28780b19090b285feeef6629180893d5
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-postino
@@ -1864,7 +1864,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, routing, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1917,8 +1917,7 @@ spec:
               memory: 128Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -1928,7 +1927,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-routing-6effc79ea5
+            name: mail-postino-routing-f1c7ee0208
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1976,7 +1975,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: fbec9d62c9b165313e9ec89ad3f335990dbd2b28a6fd5b10143537b20a26c2f7
+        checksum/config: 5143723e592fa68cec9f4cb327e1d0838b1557dc4f514500b47f832f66eb889b
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-postino
@@ -2020,7 +2019,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, queue, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2073,8 +2072,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2084,7 +2082,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-queue-151fb5364b
+            name: mail-postino-queue-30f30ee16d
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2132,7 +2130,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 95cc1c540a0d4b4050fd97d24495308376d6b0f81912c6f2709f885cc98f769d
+        checksum/config: b23695d1414f7348345dd6d05b02c3b4058baf3614299a7f6258db76d0d217f3
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-postino
@@ -2176,7 +2174,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, ingress, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2225,8 +2223,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2236,7 +2233,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-ingress-2532ab0be4
+            name: mail-postino-ingress-d0be4f6437
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2284,7 +2281,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 7735c2dc5124a5f86d6d57dc3b09419f1e8f569754e15c590cdd230dfb43c77a
+        checksum/config: 172c61a23f437ec763c7778c92df865aba8065434912b9885873e738bebfb537
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-postino
@@ -2328,7 +2325,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, access, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, access, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2378,8 +2375,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2389,7 +2385,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-access-c489410a94
+            name: mail-postino-access-cc0f708e6d
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2447,7 +2443,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 588b555dff7a75f8aa26470bdd55fea5e816bf099649a4a3488100ed28a53bee
+        checksum/config: 8d568383098423122d1f6de96220a0c2cf89b74552e47fbc7001a14ad33f0c74
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-postino
@@ -2489,7 +2485,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, store, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, store, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2588,7 +2584,7 @@ spec:
                   ((serving == 0 || stores - 1 - serving >= 2))
                 - ready.sh
                 - "2080"
-                - /etc/postino/rollback/mail-postino-store-8c9b680034
+                - /etc/postino/rollback/mail-postino-store-6fdbae8fda
                 - /var/lib/postino/postino-data/store/identity
                 - mail-postino-store-ready.post.svc.cluster.local.
             periodSeconds: 5
@@ -2728,8 +2724,7 @@ spec:
               memory: 1Gi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2744,7 +2739,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-postino-store-8c9b680034
+            name: mail-postino-store-6fdbae8fda
             items:
               - {key: store.toml, path: postino.toml}
         - {name: postino-rollback, configMap: {name: mail-postino-rollback, optional: true}}
@@ -3142,6 +3137,56 @@ spec:
     secretName: mail-postino-grpc-authority
 ---
 # Source: postino/templates/objects.yaml
+# _replicas.yaml
+# The API server's address and port differ between clusters, and some network plugins match it by no ipBlock.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: replicas
+  policyTypes: [Egress]
+  egress: [{}]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+automountServiceAccountToken: false
+
+---
+# Source: postino/templates/objects.yaml
 # _check-settings.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -3249,10 +3294,14 @@ data:
     # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
     set -uo pipefail
     role=$1
+    refuse() {
+        printf '%s\n' "REFUSED: $1" "${@:2}"
+        cat "${0%/*}/refused-rollback.txt" 2>/dev/null
+        exit 1
+    }
     version=$(postino --version)
     if [[ $version == "postino 0."[1-5].* ]]; then
-        echo "REFUSED: the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
-        exit 1
+        refuse "the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
     fi
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
         printf '%s\n' "$answer" | while IFS= read -r line; do
@@ -3269,9 +3318,8 @@ data:
             exit 0
         fi
     done
-    echo "REFUSED: $role would not start: $answer"
-    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
-    exit 1
+    refuse "$role would not start: $answer" \
+        "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
   ingress.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -3419,6 +3467,9 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+  refused-rollback.txt: |
+    A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:
+      kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback
   routing.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -3588,7 +3639,60 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:
-  mail-postino-store-8c9b680034: "3"
+  mail-postino-store-6fdbae8fda: "3"
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+rules:
+  - apiGroups: [apps]
+    resources: [deployments, deployments/scale]
+    resourceNames: ["mail-postino-routing","mail-postino-queue","mail-postino-ingress","mail-postino-access"]
+    verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: ["mail-postino-store"]
+    verbs: [get, patch]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-postino-replicas
+  namespace: post
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-postino-replicas}
+subjects:
+  - {kind: ServiceAccount, name: mail-postino-replicas, namespace: "post"}
+
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -3949,13 +4053,14 @@ spec:
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
           # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
           # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # REFUSED_ROLLBACK  what to print after refusing a rollback
           # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
               if [ "${BACK:-}" = yes ]; then
-                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+                  echo "${REFUSED_ROLLBACK:-}"
               elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
                   echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
               fi
@@ -4045,6 +4150,8 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REFUSED_ROLLBACK
+          value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback"
         - name: REPAIR
           value: "2"
         - name: STORES
@@ -4077,3 +4184,171 @@ spec:
         secretName: mail-postino-grpc-admin
         defaultMode: 0440
 
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-replicas-pre-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-postino-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: replicas
+      image: "localhost/postino:0.7.0"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: pre-rollback}
+        - {name: WORKLOADS, value: "statefulsets/mail-postino-store deployments/mail-postino-routing deployments/mail-postino-queue deployments/mail-postino-ingress deployments/mail-postino-access"}
+        - {name: REMEDY, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

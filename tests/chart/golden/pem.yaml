@@ -837,7 +837,7 @@ stringData:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-mta-store-89558db538
+  name: mail-mta-store-5bd18fa207
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -942,7 +942,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-mta-routing-9d3362a348
+  name: mail-mta-routing-6666b4296f
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -1031,7 +1031,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-mta-queue-0660159fcb
+  name: mail-mta-queue-391f0ec65c
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -1124,7 +1124,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-mta-ingress-547802f8b8
+  name: mail-mta-ingress-4882b474d2
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -1225,7 +1225,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-mta-access-58afeda898
+  name: mail-mta-access-9c0da3557c
   namespace: post
   labels:
     app.kubernetes.io/name: mta
@@ -1846,7 +1846,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 73a2cb5385cb2327018d76495976fd8566eb410e60b6411ec10fbf4bf6b18d41
+        checksum/config: 3f5fa1c376ece5d9bacbb14720fdf7ba38c8c0283e563a47fa58a31ad1e469fc
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-mta
@@ -1890,7 +1890,7 @@ spec:
         - name: postino
           image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
           imagePullPolicy: Always
-          args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, routing, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1943,8 +1943,7 @@ spec:
               memory: 128Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -1954,7 +1953,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-routing-9d3362a348
+            name: mail-mta-routing-6666b4296f
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1982,6 +1981,8 @@ metadata:
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
+  annotations:
+    postino/replicas: autoscaled
 spec:
   strategy:
     type: RollingUpdate
@@ -2001,7 +2002,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: d8beea91413cfbf4c910d9f482c1daa6872672a3c94c0f3abe6db246928f2a44
+        checksum/config: 15b1a4d47204f4cf3d3f8a540187ae7c29b68770ee4136ea34aec12018382a7e
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: mail-mta
@@ -2045,7 +2046,7 @@ spec:
         - name: postino
           image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
           imagePullPolicy: Always
-          args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, queue, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2098,8 +2099,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2109,7 +2109,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-queue-0660159fcb
+            name: mail-mta-queue-391f0ec65c
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2157,7 +2157,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 38375af215c155fdadf5ca8cbf953d05a302dfea1ab1e6e8134e0912bfae796f
+        checksum/config: a305526c6a38c021707ab82544858f73a627c73046abbc50757fa05f82bd9521
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
@@ -2202,7 +2202,7 @@ spec:
         - name: postino
           image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
           imagePullPolicy: Always
-          args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, ingress, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2251,8 +2251,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2265,7 +2264,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-ingress-547802f8b8
+            name: mail-mta-ingress-4882b474d2
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2317,7 +2316,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 9a54e50c28b4d289d37aa855a4889229a59fd773277a00ef24a2a0151008a92b
+        checksum/config: 64f7e70564f16c9db0634c165a50750166868e0e6f881d7586f02b492531d7c3
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
@@ -2362,7 +2361,7 @@ spec:
         - name: postino
           image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
           imagePullPolicy: Always
-          args: [serve, --roles, access, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, access, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2412,8 +2411,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2426,7 +2424,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-access-58afeda898
+            name: mail-mta-access-9c0da3557c
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -2535,7 +2533,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: c05ba7bfdc2873c84b4cd48489d3eb9d68c03ea159daa04764200f0a8a78f23d
+        checksum/config: 73d48530221237e1952f53a532d2ee3adecb7a03cd6679a467d99a731bb52028
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-mta
@@ -2577,7 +2575,7 @@ spec:
         - name: postino
           image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
           imagePullPolicy: Always
-          args: [serve, --roles, store, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, store, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -2676,7 +2674,7 @@ spec:
                   ((serving == 0 || stores - 1 - serving >= 2))
                 - ready.sh
                 - "2080"
-                - /etc/postino/rollback/mail-mta-store-89558db538
+                - /etc/postino/rollback/mail-mta-store-5bd18fa207
                 - /var/lib/postino/postino-data/store/identity
                 - mail-mta-store-ready.post.svc.cluster.local.
             periodSeconds: 5
@@ -2816,8 +2814,7 @@ spec:
               memory: 1Gi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -2832,7 +2829,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-mta-store-89558db538
+            name: mail-mta-store-5bd18fa207
             items:
               - {key: store.toml, path: postino.toml}
         - {name: postino-rollback, configMap: {name: mail-mta-rollback, optional: true}}
@@ -3082,6 +3079,56 @@ spec:
                 claimName: old-backups
 ---
 # Source: postino/templates/objects.yaml
+# _replicas.yaml
+# The API server's address and port differ between clusters, and some network plugins match it by no ipBlock.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-mta-replicas
+  namespace: post
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: mta
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: replicas
+  policyTypes: [Egress]
+  egress: [{}]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-mta-replicas
+  namespace: post
+automountServiceAccountToken: false
+
+---
+# Source: postino/templates/objects.yaml
 # _check-settings.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -3191,10 +3238,14 @@ data:
     # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
     set -uo pipefail
     role=$1
+    refuse() {
+        printf '%s\n' "REFUSED: $1" "${@:2}"
+        cat "${0%/*}/refused-rollback.txt" 2>/dev/null
+        exit 1
+    }
     version=$(postino --version)
     if [[ $version == "postino 0."[1-5].* ]]; then
-        echo "REFUSED: the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
-        exit 1
+        refuse "the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
     fi
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
         printf '%s\n' "$answer" | while IFS= read -r line; do
@@ -3211,9 +3262,8 @@ data:
             exit 0
         fi
     done
-    echo "REFUSED: $role would not start: $answer"
-    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
-    exit 1
+    refuse "$role would not start: $answer" \
+        "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
   ingress.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mx.example.net"
@@ -3364,6 +3414,9 @@ data:
     log = "info,openraft=error"
     otlp_endpoint = "http://collector.tracing:4317"
     sampling = 1
+  refused-rollback.txt: |
+    A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:
+      kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback
   routing.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mx.example.net"
@@ -3535,7 +3588,60 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:
-  mail-mta-store-89558db538: "3"
+  mail-mta-store-5bd18fa207: "3"
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-mta-replicas
+  namespace: post
+rules:
+  - apiGroups: [apps]
+    resources: [deployments, deployments/scale]
+    resourceNames: ["mail-mta-routing","mail-mta-queue","mail-mta-ingress","mail-mta-access"]
+    verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: ["mail-mta-store"]
+    verbs: [get, patch]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    helm.sh/hook: post-rollback,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-mta-replicas
+  namespace: post
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-mta-replicas}
+subjects:
+  - {kind: ServiceAccount, name: mail-mta-replicas, namespace: "post"}
+
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -3896,13 +4002,14 @@ spec:
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
           # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
           # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # REFUSED_ROLLBACK  what to print after refusing a rollback
           # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
               if [ "${BACK:-}" = yes ]; then
-                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+                  echo "${REFUSED_ROLLBACK:-}"
               elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
                   echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
               fi
@@ -3992,6 +4099,8 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REFUSED_ROLLBACK
+          value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback"
         - name: REPAIR
           value: "2"
         - name: STORES
@@ -4024,3 +4133,340 @@ spec:
         secretName: mail-grpc-admin
         defaultMode: 0440
 
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-mta-replicas-post-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  annotations:
+    helm.sh/hook: post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-mta-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: replicas
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: post-rollback}
+        - {name: WORKLOADS, value: "deployments/mail-mta-queue=1"}
+        - {name: REMEDY, value: ""}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-mta-replicas-pre-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mta
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-mta-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: replicas
+      image: "registry.example/postino@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      imagePullPolicy: Always
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: pre-rollback}
+        - {name: WORKLOADS, value: "statefulsets/mail-mta-store deployments/mail-mta-routing deployments/mail-mta-queue=1 deployments/mail-mta-ingress deployments/mail-mta-access"}
+        - {name: REMEDY, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

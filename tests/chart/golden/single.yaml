@@ -4,7 +4,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-store-933bf3c3ee
+  name: mail-store-eca37376e9
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -102,7 +102,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-routing-2d2ffb561d
+  name: mail-routing-0f23659a36
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -184,7 +184,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-queue-aa15393b82
+  name: mail-queue-9f2b2a264a
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -270,7 +270,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-ingress-f280c1f720
+  name: mail-ingress-82855d92bb
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -364,7 +364,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: mail-access-1737a3cb5d
+  name: mail-access-c70545c8b1
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -968,7 +968,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 0ba88353849c400a09ce1a40fe3d3a28da53fe4dc48ab467c140115ef45cefa2
+        checksum/config: 18ad77ed26055a266bc123e4039fd0a008276e12c13cfffcdf64febb64886fa1
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: default
@@ -1012,7 +1012,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, routing, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1062,15 +1062,14 @@ spec:
               memory: 128Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
       volumes:
         - name: config
           configMap:
-            name: mail-routing-2d2ffb561d
+            name: mail-routing-0f23659a36
             items:
               - {key: routing.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1114,7 +1113,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: dc2f460a59ac5638bbaf824ca49d655759c58854ed4b65b31e879aca899d8bfc
+        checksum/config: ad53bed8463ebf95c187e34b3e346262430acc92d97ef00f01fb49c498fe8a03
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: default
@@ -1158,7 +1157,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, queue, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1208,15 +1207,14 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
       volumes:
         - name: config
           configMap:
-            name: mail-queue-aa15393b82
+            name: mail-queue-9f2b2a264a
             items:
               - {key: queue.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1260,7 +1258,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: 7a7ab75f65ea39d5d2909229842c2889ef455c508238d3a82049395100dcd720
+        checksum/config: 9949d8d4b91664551fddbb413399c3cea7e5ff0dbd3966aff574a5264ff111c8
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: default
@@ -1304,7 +1302,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, ingress, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1350,8 +1348,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -1361,7 +1358,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-ingress-f280c1f720
+            name: mail-ingress-82855d92bb
             items:
               - {key: ingress.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1409,7 +1406,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: a84d3fa97208a3550109142104c0141e6a63ee424be35e15faf205343af24006
+        checksum/config: 1c6aeae0c2f5109c547ad6b7af886e311f48c8a488b704ae4edc0f29491bb4d5
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
     spec:
       serviceAccountName: default
@@ -1453,7 +1450,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, access, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, access, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1501,8 +1498,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -1512,7 +1508,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-access-1737a3cb5d
+            name: mail-access-c70545c8b1
             items:
               - {key: access.toml, path: postino.toml}
         # The addresses of the listeners, and the certificate if the pod makes its own: no state.
@@ -1570,7 +1566,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.7.0
       annotations:
-        checksum/config: f0f46ebdce0d562bb47eccceb1ceace5f0442d75b590a9b6986be8bee00e4d16
+        checksum/config: 600b495dfbe85fdcf503b48227b69017d0e4fbd57ea42a899ddb845d68265b87
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: default
@@ -1589,7 +1585,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       # What comes in is drained first, then gRPC and the rest; each may take the drain time.
-      terminationGracePeriodSeconds: 55
+      terminationGracePeriodSeconds: 7255
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -1612,7 +1608,7 @@ spec:
         - name: postino
           image: "localhost/postino:0.7.0"
           imagePullPolicy: IfNotPresent
-          args: [serve, --roles, store, --config, /etc/postino/postino.toml]
+          args: [serve, --roles, store, --config, /etc/postino/settings/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
           workingDir: /var/lib/postino
           securityContext:
@@ -1653,12 +1649,14 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 120
+            terminationGracePeriodSeconds: 55
           # Alive is who answers, whether or not the store has a majority: a restart would not help.
           livenessProbe:
             grpc: {port: 2080, service: live}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 55
           # Ready is a store that knows leaders of all shards, and any other that has reached the store.
           readinessProbe:
             exec:
@@ -1705,12 +1703,138 @@ spec:
                   ((serving == 0 || stores - 1 - serving >= 2))
                 - ready.sh
                 - "2080"
-                - /etc/postino/rollback/mail-store-933bf3c3ee
+                - /etc/postino/rollback/mail-store-eca37376e9
                 - /var/lib/postino/postino-data/store/identity
                 - mail-store-ready.post.svc.cluster.local.
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -c
+                  - |
+                    #!/usr/bin/env bash
+                    # The preStop hook of a store pod: waits until no shard needs this node for its quorum. With podManagementPolicy
+                    # Parallel, Kubernetes deletes a pod for a rollout even while another one is down (kubernetes#96218).
+                    #
+                    # usage: quorum.sh SETTLE LIMIT READY LOG [TIMEOUT]
+                    #   SETTLE   seconds for which stopping must have been safe: another pod may be about to stop
+                    #   LIMIT    seconds after which the node stops anyway
+                    #   READY    the DNS name of the store pods that are ready and not terminating
+                    #   LOG      where to report; Kubernetes discards the output of a hook
+                    #   TIMEOUT  seconds after which the node stops if the cluster does not answer, or if READY has no pods [30]
+                    set -uo pipefail
+                    settle=$1 limit=$2 ready=$3 log=$4 timeout=${5:-30}
+                    
+                    say() { echo "preStop: $*" >>"$log"; }
+                    
+                    # Reads `cluster status --json`. Prints the number of shards that need this node, and then what is wrong with their
+                    # other voters. Prints nothing without an overview.
+                    needed() {
+                        awk '
+                            function is_well(id) { return health[id] == "up" || health[id] == "full" }
+                            # The replica acknowledges writes now, however badly.
+                            function works(shard, n) {
+                                return !fault[shard, n] && health[node[shard, n]] !~ /^(down|stopping|hung_disk|old_volume|unreachable)?$/
+                            }
+                            function blame(id, what) {
+                                if (!(id in blamed)) blamed[id] = "; node " id (name[id] == "" ? "" : " (" name[id] ")") ": " what
+                            }
+                            /^  "/ { section = $1 }
+                            # Strings keep their JSON escapes, so they contain no line break.
+                            {
+                                key = $1; gsub(/[":,]/, "", key)
+                                value = $0; sub(/^[^:]*: "?/, "", value); sub(/"?,?$/, "", value)
+                                field[key] = value
+                            }
+                            section ~ /identity/ && key == "node" { self = value }
+                            section ~ /nodes/ && /^    [}]/ {
+                                id = ids[++nodes] = field["node"]
+                                health[id] = field["health"]; name[id] = field["name"]; cause[id] = field["cause"]
+                            }
+                            section ~ /shards/ && /^    [{]/ { shards++ }
+                            section ~ /shards/ && /^        [}]/ && field["voter"] == "true" {
+                                n = ++voters[shards]
+                                node[shards, n] = field["node"]
+                                fault[shards, n] = field["halted"] != "" ? "halted" : field["stalled"] == "true" ? "stalled" : ""
+                                # The same limit as in `postino upgrade check`.
+                                current[shards, n] = (field["lag"] + 0 <= 1000)
+                            }
+                            END {
+                                if (!shards) exit
+                                for (shard = 1; shard <= shards; shard++) {
+                                    own = alive = others = cut = 0
+                                    for (n = 1; n <= voters[shard]; n++) {
+                                        id = node[shard, n]
+                                        alive += works(shard, n)
+                                        fit = works(shard, n) && current[shard, n]
+                                        if (id == self) own = works(shard, n)
+                                        else if (is_well(self) || is_well(id)) others += (fit && is_well(id))
+                                        # A restart is the cure for an unhealthy node, so two of them must not wait for each other.
+                                        # The other end of a broken link catches up once this node has given up its leadership.
+                                        else if (health[self] == "link_down" && health[id] == "link_down") cut += (fault[shard, n] != "halted")
+                                        else if (health[id] ~ /^(link_down|clients_cut_off)$/) cut += fit
+                                        else others += fit
+                                    }
+                                    # Two nodes that are cut off may not reach each other, or leave no leader that clients reach.
+                                    others += (cut > 0)
+                                    quorum = int(voters[shard] / 2) + 1
+                                    # Waiting helps neither a shard without a quorum, nor one that needs all of its voters.
+                                    if (!own || voters[shard] <= quorum || alive < quorum || others >= quorum) continue
+                                    count++
+                                    for (n = 1; n <= voters[shard]; n++) {
+                                        id = node[shard, n]
+                                        if (id == self) continue
+                                        if (!is_well(id)) blame(id, health[id] (cause[id] == "" ? "" : ", " cause[id]))
+                                        else if (fault[shard, n]) blame(id, "a replica is " fault[shard, n])
+                                        else if (!current[shard, n]) blame(id, "a replica lags")
+                                    }
+                                }
+                                for (n = 1; n <= nodes; n++) why = why blamed[ids[n]]
+                                print count + 0, why
+                            }'
+                    }
+                    
+                    # The last times at which stopping was unsafe, the cluster answered, and another store pod was staying.
+                    unsafe=0 answered=0 staying=0 reported=
+                    while :; do
+                        answer=$(postino cluster status --json | needed)
+                        shards=${answer%% *} why=${answer#* }
+                        case $shards in
+                            "")
+                                unsafe=$SECONDS
+                                if [ $((SECONDS - answered)) -ge "$timeout" ]; then
+                                    say "stopping: the cluster does not answer"
+                                    exit 0
+                                fi ;;
+                            0)
+                                answered=$SECONDS staying=$SECONDS
+                                [ $((SECONDS - unsafe)) -lt "$settle" ] || exit 0 ;;
+                            *)
+                                [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node$why"
+                                answered=$SECONDS unsafe=$SECONDS reported=yes
+                                # As after `helm uninstall`, or scaling to zero. A DNS outage gives no NXDOMAIN.
+                                if [[ $(nslookup "$ready" 2>&1) != *NXDOMAIN* ]]; then
+                                    staying=$SECONDS
+                                elif [ $((SECONDS - staying)) -ge "$timeout" ]; then
+                                    say "stopping: no other store pod keeps running"
+                                    exit 0
+                                fi ;;
+                        esac
+                        if [ $SECONDS -ge "$limit" ]; then
+                            say "stopping: store.quorumWaitSeconds has passed"
+                            exit 0
+                        fi
+                        sleep 1
+                    done
+                  - quorum.sh
+                  - "0"
+                  - "7200"
+                  - mail-store-ready.post.svc.cluster.local.
+                  - /proc/1/fd/2
           resources:
             limits:
               memory: 2Gi
@@ -1719,8 +1843,7 @@ spec:
               memory: 1Gi
           volumeMounts:
             - name: config
-              mountPath: /etc/postino/postino.toml
-              subPath: postino.toml
+              mountPath: /etc/postino/settings
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
@@ -1729,7 +1852,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: mail-store-933bf3c3ee
+            name: mail-store-eca37376e9
             items:
               - {key: store.toml, path: postino.toml}
         - {name: postino-rollback, configMap: {name: mail-rollback, optional: true}}
@@ -1750,6 +1873,27 @@ spec:
         resources:
           requests:
             storage: 5Gi
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-replicas
+  namespace: post
+automountServiceAccountToken: false
+
 ---
 # Source: postino/templates/objects.yaml
 # _check-settings.yaml
@@ -1855,10 +1999,14 @@ data:
     # Each PREFIX begins the name of a variable from a Secret or ConfigMap. If one is missing, a failure proves nothing.
     set -uo pipefail
     role=$1
+    refuse() {
+        printf '%s\n' "REFUSED: $1" "${@:2}"
+        cat "${0%/*}/refused-rollback.txt" 2>/dev/null
+        exit 1
+    }
     version=$(postino --version)
     if [[ $version == "postino 0."[1-5].* ]]; then
-        echo "REFUSED: the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
-        exit 1
+        refuse "the image has $version, but this chart needs 0.6.0 or later. Use the chart and the image of one release."
     fi
     if answer=$(POSTINO_CHECK_ROLES=$role postino config check --no-files "${0%/*}/$role.toml" 2>&1); then
         printf '%s\n' "$answer" | while IFS= read -r line; do
@@ -1875,9 +2023,8 @@ data:
             exit 0
         fi
     done
-    echo "REFUSED: $role would not start: $answer"
-    echo "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
-    exit 1
+    refuse "$role would not start: $answer" \
+        "Nothing has changed. Correct the value under config in your values, or roll back to another revision."
   ingress.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -2014,6 +2161,9 @@ data:
     format = "json"
     log = "info,openraft=error"
     sampling = 1
+  refused-rollback.txt: |
+    A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:
+      kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback
   routing.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
@@ -2171,7 +2321,60 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:
-  mail-store-933bf3c3ee: "1"
+  mail-store-eca37376e9: "1"
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-replicas
+  namespace: post
+rules:
+  - apiGroups: [apps]
+    resources: [deployments, deployments/scale]
+    resourceNames: ["mail-routing","mail-queue","mail-ingress","mail-access"]
+    verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: ["mail-store"]
+    verbs: [get, patch]
+
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  name: mail-replicas
+  namespace: post
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-replicas}
+subjects:
+  - {kind: ServiceAccount, name: mail-replicas, namespace: "post"}
+
 ---
 # Source: postino/templates/objects.yaml
 # _check.yaml
@@ -2513,13 +2716,14 @@ spec:
           # STORES   the gRPC endpoints of that revision's stores, separated by spaces
           # BACK     yes: it is an earlier revision. That is often the repair, so only a known harm stops it.
           # REPAIR   the number of the next revision. A refused upgrade uses up its own.
+          # REFUSED_ROLLBACK  what to print after refusing a rollback
           # WHEN_SCALED  Delete: a store pod that is removed loses its volume
           # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
           set -uo pipefail
           refuse() {
               echo "REFUSED: $*"
               if [ "${BACK:-}" = yes ]; then
-                  echo "The release may now be pending-rollback: see Troubleshooting in the chart's README."
+                  echo "${REFUSED_ROLLBACK:-}"
               elif (BACK=yes WHEN_SCALED='' refuse_known_harm) >/dev/null; then
                   echo "If this upgrade is the repair, repeat it with --set store.repairRevision=${REPAIR:?}"
               fi
@@ -2609,6 +2813,8 @@ spec:
       env:
         - name: BACK
           value: "yes"
+        - name: REFUSED_ROLLBACK
+          value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback"
         - name: REPAIR
           value: "2"
         - name: STORES
@@ -2630,3 +2836,171 @@ spec:
       emptyDir:
         sizeLimit: 64Mi
 
+---
+# Source: postino/templates/objects.yaml
+# _replicas.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-replicas-pre-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: replicas
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-replicas
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: replicas
+      image: "localhost/postino:0.7.0"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
+          #
+          # EVENT      pre-upgrade, pre-rollback or post-rollback
+          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
+          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
+          # ACCOUNT    the directory with the files token, ca.crt and namespace
+          # PATIENCE   seconds for a new network policy and role to take effect [60]
+          set -uo pipefail
+          note=postino/replicas-before-rollback
+          
+          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
+          request() {
+              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
+              [[ $host != *:* ]] || host="[$host]"
+              [[ $body != \[* ]] || type=json-patch
+              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
+                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
+                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
+                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
+                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
+                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
+              [[ $answer == HTTP/1.?\ 200* ]]
+          }
+          
+          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
+          
+          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
+          owner() {
+              local index=0 rest=$answer entry
+              while [[ $rest == *'"operation":"'* ]]; do
+                  rest=${rest#*'"operation":"'}
+                  entry=${rest%%'"operation":"'*}
+                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
+                  index=$((index + 1))
+              done
+              return 1
+          }
+          
+          # Leaves spec.replicas as it is, but without an owner.
+          disown_count() {
+              local index
+              request GET "$1" || { missing; return; }
+              while index=$(owner); do
+                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
+              done
+          }
+          
+          # Sets "count". A Scale omits a count of zero.
+          read_count() {
+              request GET "$1/scale" || return
+              count=0
+              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
+          }
+          
+          note_count() {
+              read_count "$1" || { missing; return; }
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
+          }
+          
+          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
+          restore_count() {
+              local before
+              request GET "$1" || return
+              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
+              before=${BASH_REMATCH[1]}
+              read_count "$1" || return
+              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
+                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
+              fi
+              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
+          }
+          
+          # handle WORKLOAD [WRITTEN]
+          handle() {
+              case ${EVENT:?} in
+                  pre-upgrade) disown_count "$1" ;;
+                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
+                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
+              esac
+          }
+          
+          give_up() {
+              if [ -z "${REMEDY:-}" ]; then
+                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
+                  exit 0
+              fi
+              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
+              exit 1
+          }
+          
+          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
+          for workload in ${WORKLOADS:?}; do
+              IFS='=' read -r path written <<<"$workload"
+              until handle "$path" "$written"; do
+                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
+                  sleep 1
+              done
+          done
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: EVENT, value: pre-rollback}
+        - {name: WORKLOADS, value: "statefulsets/mail-store deployments/mail-routing deployments/mail-queue deployments/mail-ingress deployments/mail-access"}
+        - {name: REMEDY, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
