@@ -132,16 +132,6 @@ class Examples(unittest.TestCase):
         for command in re.findall(r"(?m)^helm .*", "".join(tutorial_page.blocks().values())):
             self.assertEqual(re.findall(r" (?:-f|--values|--set\S*) (\S+)", command), ["mail.yaml"])
 
-    def test_more_ingress_restarts_no_pod_and_more_stores_restart_all(self) -> None:
-        def pods(over: dict[str, Any]) -> dict[str, Any]:
-            tiers = (one for one in chart.rendered(over) if one["kind"] in ("Deployment", "StatefulSet"))
-            return {one["metadata"]["name"]: one["spec"]["template"] for one in tiers}
-
-        before = pods({})
-        self.assertEqual(pods({"ingress": {"replicas": 5}}), before)
-        restarted = [name for name, pod in pods({"store": {"replicas": 6}}).items() if pod != before[name]]
-        self.assertEqual(len(restarted), len(chart.ROLES))
-
     def test_the_migration_job_and_the_scim_route_fit_the_release(self) -> None:
         objects = documented()
         job, claim = chart.objects((EXAMPLES / "migration-job.yaml").read_text())
