@@ -56,9 +56,9 @@ def get(url):
 
 def is_up(jaeger):
     try:
-        return get(f"{jaeger}/api/v3/services")
+        return get(f"{jaeger}/api/v3/services") is not None
     except OSError:
-        return None
+        return False
 
 
 def search(jaeger: str, service: str) -> dict[str, list[dict[str, Any]]]:
