@@ -359,7 +359,7 @@ def sequences(cluster: genuine.Kubernetes) -> None:
         steps.compare_with_clean_install()
         say(f"seed {seed}: ended in {time.monotonic() - began:.0f} s, with the objects of a clean install")
         late += steps.late_filters
-    sequence.expect_none(f"a log filter took over {sequence.FILTER_DELAY} s", iter(late))
+    sequence.expect_none(f"a log filter took over {sequence.FILTER_DELAY} s", late)
 
 
 # The parts that install a release of their own.

@@ -5,7 +5,7 @@ import os
 import random
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable
 
 import chart
 import drift
@@ -247,6 +247,6 @@ class Sequence:
         return found
 
 
-def expect_none(problem: str, differences: Iterator[str]) -> None:
+def expect_none(problem: str, differences: Iterable[str]) -> None:
     lines = list(differences)
     assert not lines, "\n  ".join([problem, *lines[:30]])
