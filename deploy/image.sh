@@ -25,12 +25,10 @@ packages=(
     libc6 libgcc-s1 libstdc++6 gcc-12-base
     # For scripts, and for people who look around.
     bash libtinfo6 busybox-static
-    # For the chart's hook that calls the API server: busybox verifies no certificate.
-    openssl libssl3
     ca-certificates tzdata
 )
 applets=(awk cat cp date df du env false grep head hostname id kill ls mkdir mv nslookup od ps rm sed sleep
-    sort stat tail tar tee test timeout touch tr true uname wc wget xargs)
+    sort stat tail tar tee test touch tr true uname wc wget xargs)
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -196,9 +196,10 @@ cluster:
 # A hook checks the settings with the new image before an install or upgrade changes anything.
 checkSettings: true
 
-# A hook lets upgrades and rollbacks work after an autoscaler or `kubectl scale` has set a number of pods. It uses the
-# API server, with a temporary Role. Turn it off if you may not create Roles. See deploy/reference/helm.md.
-replicasHook: true
+# A hook lets upgrades and rollbacks work after an autoscaler or `kubectl scale` has set a number of pods, and applies a
+# new log filter in seconds. It uses the API server, with a temporary Role. Turn it off if you may not create Roles.
+# See deploy/reference/helm.md.
+workloadsHook: true
 
 jobs:
   # Of each container of the hooks, tests and Jobs. Those that read or write backups have backup.resources. The check

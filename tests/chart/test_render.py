@@ -341,7 +341,7 @@ class Render(unittest.TestCase):
         """On the node or in the cloud, where no selector finds them; as pods, at the ports that these have."""
         peers = {"k8s-app": "kube-dns", "kubernetes.io/metadata.name": "openshift-dns"}
         for policy in self.objects["minimal"]:
-            if policy["kind"] != "NetworkPolicy" or policy["metadata"]["name"].endswith(("-deny", "-replicas")):
+            if policy["kind"] != "NetworkPolicy" or policy["metadata"]["name"].endswith(("-deny", "-workloads")):
                 continue
             rules = [({(port["protocol"], port["port"]) for port in rule["ports"]}, json.dumps(rule.get("to")))
                      for rule in policy["spec"]["egress"]]
@@ -361,8 +361,8 @@ class Render(unittest.TestCase):
                 if name.endswith("-check-settings"):
                     self.assertEqual([one["name"] for one in pod["volumes"]], ["settings"])
                     continue
-                if "-replicas-" in name:
-                    self.assertEqual([one["name"] for one in pod["volumes"]], ["account", "tmp"])
+                if "-workloads-" in name:
+                    self.assertEqual([one["name"] for one in pod["volumes"]], ["account"])
                     continue
                 role = next(role for role in (*chart.ROLES, "cluster-init", "check", "guard", "backup-claim", "backup") if f"-{role}" in name)
                 wanted = set()

@@ -9,6 +9,10 @@ from test_upgrade import installed, upgrade
 Object = dict[str, Any]
 AUTOSCALED = {"ingress": {"autoscaling": {"enabled": True}}}
 INGRESS = "deployments/mail-postino-ingress"
+REFRESH = (
+    "--refresh=app.kubernetes.io/component in (store,routing,queue,ingress,access),"
+    "app.kubernetes.io/instance=mail,app.kubernetes.io/name=postino"
+)
 
 
 def entry(operation: str, *fields: str) -> Object:
@@ -19,11 +23,10 @@ APPLIED, APPLIED_COUNT = entry("Apply", "selector"), entry("Apply", "selector", 
 MERGED, SCALED = entry("Update", "selector"), entry("Update", "replicas")
 
 
-def hooks(objects: list[Object]) -> dict[str, dict[str, str]]:
-    """The variables of each hook, by its event."""
-    pods = [one for one in objects if one["kind"] == "Pod" and "-replicas-" in one["metadata"]["name"]]
-    found = [{one["name"]: one["value"] for one in pod["spec"]["containers"][0]["env"]} for pod in pods]
-    return {variables["EVENT"]: variables for variables in found}
+def hooks(objects: list[Object]) -> dict[str, Object]:
+    """The container of each hook, by its event."""
+    pods = [one for one in objects if one["kind"] == "Pod" and "-workloads-" in one["metadata"]["name"]]
+    return {pod["metadata"]["annotations"]["helm.sh/hook"]: pod["spec"]["containers"][0] for pod in pods}
 
 
 def count(objects: list[Object]) -> int | None:
@@ -36,7 +39,7 @@ class Replicas(unittest.TestCase):
         for before, owners, after, stated, needs_hook in (
             (fixed, [APPLIED_COUNT], fixed, 3, False),
             (fixed, [APPLIED_COUNT], AUTOSCALED, None, True),
-            (fixed, [APPLIED_COUNT], AUTOSCALED | {"replicasHook": False}, 6, False),
+            (fixed, [APPLIED_COUNT], AUTOSCALED | {"workloadsHook": False}, 6, False),
             (AUTOSCALED, [APPLIED], AUTOSCALED, None, False),
             (AUTOSCALED, [APPLIED, SCALED], AUTOSCALED, None, True),
             (AUTOSCALED, [APPLIED, SCALED], fixed, 3, True),
@@ -56,23 +59,36 @@ class Replicas(unittest.TestCase):
         self.assertIsNone(count(objects))
         found = hooks(objects)
         self.assertEqual(found.keys(), {"pre-rollback", "post-rollback"})
-        self.assertEqual(len(found["pre-rollback"]["WORKLOADS"].split()), len(chart.ROLES))
-        self.assertEqual(found["post-rollback"]["WORKLOADS"], f"{INGRESS}=1")
+        before = [one.partition("=")[0] for one in found["pre-rollback"]["args"]]
+        self.assertEqual(sorted(before), ["--disown"] * len(chart.ROLES) + ["--record"])
+        self.assertEqual(found["post-rollback"]["args"], [REFRESH, f"--restore={INGRESS}=1"])
+
+    def test_only_a_new_filter_or_sampling_refreshes_the_running_pods(self) -> None:
+        cluster = installed({})
+        for values, arguments in (
+            ({"queue": {"telemetry": {"log": "debug"}}}, [REFRESH]),
+            ({"telemetry": {"readSampling": 0.5}}, [REFRESH]),
+            ({"store": {"replicas": 5}}, None),
+        ):
+            with self.subTest(values=values):
+                self.assertEqual(hooks(upgrade(cluster, values)).get("post-upgrade", {}).get("args"), arguments)
 
     def test_the_hook_s_rights_are_temporary_and_name_the_workloads(self) -> None:
         objects = chart.rendered({})
         for kind in ("ServiceAccount", "Role", "RoleBinding", "NetworkPolicy"):
-            policy = chart.named(objects, kind, "-replicas")["metadata"]["annotations"]["helm.sh/hook-delete-policy"]
+            policy = chart.named(objects, kind, "-workloads")["metadata"]["annotations"]["helm.sh/hook-delete-policy"]
             self.assertEqual(policy, "before-hook-creation,hook-succeeded,hook-failed")
-        names = {name for rule in chart.named(objects, "Role", "-replicas")["rules"] for name in rule["resourceNames"]}
+        *workloads, pods = chart.named(objects, "Role", "-workloads")["rules"]
+        self.assertEqual(pods, {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "patch"]})
+        names = {name for rule in workloads for name in rule["resourceNames"]}
         self.assertEqual(names, {f"mail-postino-{role}" for role in chart.ROLES})
-        self.assertNotIn("rbac.authorization", chart.template(chart.LEAST | {"replicasHook": False}))
+        self.assertNotIn("rbac.authorization", chart.template(chart.LEAST | {"workloadsHook": False}))
 
     def test_each_hook_that_refuses_a_rollback_has_the_remedy(self) -> None:
         objects = chart.rendered({})
         guard = chart.named(objects, "Pod", "-guard-rollback")["spec"]["containers"][0]["env"]
         for text in (
-            hooks(objects)["pre-rollback"]["REMEDY"],
+            next(one["value"] for one in hooks(objects)["pre-rollback"]["env"] if one["name"] == "ADVICE"),
             next(one["value"] for one in guard if one["name"] == "REFUSED_ROLLBACK"),
             chart.named(objects, "ConfigMap", "-check-settings")["data"]["refused-rollback.txt"],
         ):

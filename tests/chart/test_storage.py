@@ -19,7 +19,7 @@ RESTORE = {"restore": "20260102T021700Z"}
 def pods(objects):
     """The pods by component."""
     components = (*chart.ROLES, "cluster-init", "provision", "check-settings", "check", "guard", "backup", "verify",
-                  "replicas")
+                  "workloads")
     return {next(one for one in components if f"-{one}" in name): pod for name, pod in chart.pods(objects)}
 
 
@@ -178,13 +178,13 @@ class Rendered(unittest.TestCase):
                 "cluster": RESTORE,
             }
         )
-        hook = chart.named(objects, "Role", "-replicas")["metadata"]["annotations"]
+        hook = chart.named(objects, "Role", "-workloads")["metadata"]["annotations"]
         self.assertEqual(hook.keys(), {"helm.sh/hook", "helm.sh/hook-delete-policy"})
         accounts = {name: pod["serviceAccountName"] for name, pod in pods(objects).items()}
         self.assertEqual(
             {name: account for name, account in accounts.items() if account != "mail-postino"},
             {"store": "mail-postino-store", "backup": "theirs", "cluster-init": "theirs", "check-settings": "default"}
-            | {"replicas": "mail-postino-replicas"},
+            | {"workloads": "mail-postino-workloads"},
         )
         self.assertEqual(
             {
@@ -192,7 +192,7 @@ class Rendered(unittest.TestCase):
                 for one in objects
                 if one["kind"] == "ServiceAccount"
             },
-            {"mail-postino": None, "mail-postino-store": role, "mail-postino-replicas": hook},
+            {"mail-postino": None, "mail-postino-store": role, "mail-postino-workloads": hook},
         )
         self.assertNotIn("access_key", chart.settings(objects, "store"))
 

@@ -25,7 +25,8 @@ class ControlPlane:
         self.key, self.certificate = f"{scratch}/tls.key", f"{scratch}/tls.crt"
         self.token = os.urandom(16).hex()
         run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=api", "-keyout", self.key,
-            "-out", self.certificate, "-addext", "subjectAltName=IP:127.0.0.1,DNS:kubernetes.default.svc")  # fmt: skip
+            "-out", self.certificate, "-addext", "subjectAltName=IP:127.0.0.1,DNS:kubernetes.default.svc",
+            "-addext", "basicConstraints=CA:FALSE")  # fmt: skip
         self.context = ssl.create_default_context(cafile=self.certificate)
         write(f"{scratch}/tokens", f"{self.token},admin,admin,system:masters\n")
         server = {"server": f"https://127.0.0.1:{self.port}", "certificate-authority": self.certificate}
@@ -40,8 +41,9 @@ class ControlPlane:
         write(f"{scratch}/config", config)
         os.chmod(f"{scratch}/config", 0o600)
         self.environment = os.environ | {"KUBECONFIG": f"{scratch}/config", "KUBECACHEDIR": f"{scratch}/cache"}
-        # By namespace: the end of the name of a hook that fails; the script's variables, CA and output.
+        # By namespace: the end of the name of a hook that fails; the hook's arguments, variables, CA and output.
         self.failing: dict[str, str] = {}
+        self.arguments: dict[str, list[str]] = {}
         self.variables: dict[str, dict[str, str]] = {}
         self.authorities: dict[str, str] = {}
         self.printed: dict[str, str] = {}
@@ -81,9 +83,9 @@ class ControlPlane:
         self.call("POST", f"/api/v1/namespaces/{name}/serviceaccounts", {"metadata": {"name": "default"}})
 
     def play(self, pod: Object) -> bool:
-        """Whether a hook succeeds. The script of "replicas" really runs, with the token of its ServiceAccount."""
+        """Whether a hook succeeds. "workloads" really runs, with the token of its ServiceAccount."""
         namespace, container = pod["metadata"]["namespace"], pod["spec"]["containers"][0]
-        if container["name"] != "replicas":
+        if container["name"] != "workloads":
             return not pod["metadata"]["name"].endswith(self.failing.get(namespace, "/"))
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{pod['spec']['serviceAccountName']}/token"
         with tempfile.TemporaryDirectory(dir=self.scratch) as account:
@@ -91,10 +93,12 @@ class ControlPlane:
             write(f"{account}/namespace", namespace)
             os.symlink(self.authorities.get(namespace, self.certificate), f"{account}/ca.crt")
             variables = {one["name"]: one.get("value", "") for one in container["env"]}
-            variables |= {"PATH": "/usr/bin:/bin", "ACCOUNT": account, "PATIENCE": "10"}
+            variables |= {"PATH": f"{os.path.dirname(os.environ['POSTINO_BIN'])}:/usr/bin:/bin"}
+            variables |= {"ACCOUNT": account, "RETRY_FOR": "10"}
             variables |= {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(self.port)}
             variables |= self.variables.get(namespace, {})
-            done = subprocess.run(container["command"], env=variables, capture_output=True, text=True, check=False)
+            command = container["command"] + self.arguments.get(namespace, container["args"])
+            done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
         self.printed[namespace] = done.stdout + done.stderr
         return not done.returncode
 

@@ -47,7 +47,8 @@ ROWS = {
                  ("auto", 4), ("back", 4)],
     # The released chart has stored a count, and has no hook that could restore the autoscaler's.
     "released_count": [("old", ON, 1), ("old", OTHER, 1), ("auto", 4), ("up", "", 4), ("auto", 6), ("back", 1)],
-    "without_the_hook": [("up", "replicasHook=false", 3), ("up", ON, 3), ("auto", 6), ("up", OTHER, 6),
+    "released_by_hand": [("old", "", 3), ("up", "", 3), ("kubectl", 5), ("back", 3), ("up", "", 3)],
+    "without_the_hook": [("up", "workloadsHook=false", 3), ("up", ON, 3), ("auto", 6), ("up", OTHER, 6),
                          ("up", "", 6), ("back", 6)],
 }  # fmt: skip
 KEDA = {
@@ -156,7 +157,7 @@ def no_rights(release: Release) -> None:
     release.up()
     release.up(OTHER)
     release.kubectl(5)
-    release.plane.variables[release.namespace] = {"WORKLOADS": "deployments/another", "PATIENCE": "0"}
+    release.plane.arguments[release.namespace] = ["--disown=deployments/another", "--retry-for=0"]
     if release.program != os.environ["HELM3"]:
         release.refused(release.back)
         release.leaves_no_rights()
@@ -171,21 +172,10 @@ def unknown_server(release: Release) -> None:
     release.up(ON)
     release.up()
     release.plane.authorities[release.namespace] = "/etc/ssl/certs/ca-certificates.crt"
-    release.plane.variables[release.namespace] = {"PATIENCE": "0"}
+    release.plane.variables[release.namespace] = {"RETRY_FOR": "0"}
     with contextlib.suppress(RuntimeError):
         release.back()
-    assert "certificate verify failed" in release.plane.printed[release.namespace]
-
-
-def released_by_hand(release: Release) -> None:
-    """A revision of the released chart has no hook. Helm 4 fails after kubectl scale, which an upgrade mends."""
-    release.old("")
-    release.up()
-    release.kubectl(5)
-    with contextlib.suppress(RuntimeError):
-        release.back()
-    release.up()
-    assert release.workload()["spec"]["replicas"] == 3
+    assert "TLS handshake" in release.plane.printed[release.namespace]
 
 
 def networks(release: Release) -> None:
@@ -194,7 +184,7 @@ def networks(release: Release) -> None:
     release.up("networkPolicy.smtp.except={10.0.0.0/8,10.0.8.128/25,fd00::/8,fd00:1:2::/48}")
 
 
-CHECKS = {check.__name__: check for check in (refusals, no_rights, unknown_server, released_by_hand, networks)}
+CHECKS = {check.__name__: check for check in (refusals, no_rights, unknown_server, networks)}
 
 
 def passes(plane: ControlPlane, row: str, helm: str) -> bool:

@@ -157,7 +157,6 @@ values:
     port: 25
     senderDomains: []
     starttls: true
-  replicasHook: true
   rspamd:
     config:
       classifier-bayes.conf: expire = 8640000;
@@ -262,3 +261,4 @@ values:
       rsa: false
     extraSecrets: []
   trial: false
+  workloadsHook: true

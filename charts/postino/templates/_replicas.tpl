@@ -2,7 +2,7 @@
 Who sets spec.replicas. A rollback replays a stored manifest, so the manifest of an autoscaled tier should have no count.
 
 Server-side apply (Helm 4) resets a count to 1 if its only owner omits it, and refuses to change one that an autoscaler
-or kubectl owns. Neither happens to a count without an owner, so the hook in _replicas.yaml removes all owners. Scaling
+or kubectl owns. Neither happens to a count without an owner, so the hook in _workloads.yaml removes all owners. Scaling
 does not give it a new one, so a rollback to a revision without the hook meets no conflict either.
 
 A three-way merge (Helm 3, and Helm 4 for a release that Helm 3 installed) knows no owners. It writes any count that the
@@ -41,7 +41,7 @@ client, owns its count.
 {{- $owners := include "postino.replicas.owners" $running | fromJson -}}
 {{- $resets := ne (dig "metadata" "annotations" "postino/replicas" "" $running) "autoscaled" -}}
 {{- if and $owners.applied (include "postino.replicas.canApply" $) -}}
-{{- $resets = and $owners.ours (not $owners.theirs) (not $.Values.replicasHook) -}}
+{{- $resets = and $owners.ours (not $owners.theirs) (not $.Values.workloadsHook) -}}
 {{- end -}}
 {{- if $resets }}{{- with dig "spec" "replicas" 0 $running }}{{ int . }}{{ end }}{{- end -}}
 {{- end -}}

@@ -31,13 +31,27 @@ The lists of stores are not in the name. A process needs them to start, and then
 {{- include "postino.settings.pick" (list $settings (get ($.Files.Get "files/setting-readers.yaml" | fromYaml) $role | default list) $read "") -}}
 {{- $_ := set $read "store_client" (omit $read.store_client "endpoints") -}}
 {{- with $read.store }}{{- $_ = set $read "store" (omit . "join") }}{{- end -}}
-{{- /* A running process takes these from its file. */ -}}
-{{- $read = set $read "telemetry" (omit $read.telemetry "log" "sampling" "read_sampling") -}}
+{{- range include "postino.settings.live" $ | splitList "|" }}{{- $_ = set $read "telemetry" (omit $read.telemetry .) }}{{- end -}}
 {{- $inputs := list
       (include "postino.toml" (dict "path" "" "table" $read))
       (include "postino.image" $)
       (pick $.Values.podDefaults "extraEnv" "extraEnvFrom") (pick (index $.Values $role) "extraEnv" "extraEnvFrom") -}}
 {{- printf "%s-%s-%s" (include "postino.fullname" $) $role (toJson $inputs | sha256sum | trunc 10) -}}
+{{- end -}}
+
+{{/* The keys of [telemetry] that a running process takes from its file. */}}
+{{- define "postino.settings.live" }}log|sampling|read_sampling{{ end -}}
+
+{{/* Not empty if this upgrade changes one of those in a ConfigMap that the role's pods keep: (list $ "ingress"). */}}
+{{- define "postino.settings.changesLive" -}}
+{{- $ := index . 0 -}}
+{{- $file := print (index . 1) ".toml" -}}
+{{- $name := get $.SettingsNames (index . 1) -}}
+{{- $lines := printf "(?m)^(%s) = .*$" (include "postino.settings.live" $) -}}
+{{- with dig "data" $file "" (lookup "v1" "ConfigMap" $.Release.Namespace $name | default dict) -}}
+{{- $next := dig (print "ConfigMap/" $name) "data" $file "" $.Rendered -}}
+{{- if not (deepEqual (regexFindAll $lines . -1) (regexFindAll $lines $next -1)) }}yes{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* The names of the ConfigMaps from which the release's pods have their settings, as JSON. Empty without a cluster. */}}

@@ -5,7 +5,7 @@ patches of the values are applied to them (_patches.tpl).
 {{- include "postino.defaults" . -}}
 {{- include "postino.guards" . -}}
 {{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "private" "gateway" "web" "pdb"
-      "networkpolicy" "cluster-init" "provision" "backup" "salvage" "archive-verify" "monitoring" "jaeger" "rspamd" "check" "probe" "check-settings" "guard" "replicas" "extra" -}}
+      "networkpolicy" "cluster-init" "provision" "backup" "salvage" "archive-verify" "monitoring" "jaeger" "rspamd" "check" "probe" "check-settings" "guard" "workloads" "extra" -}}
 {{- /* For later files: the objects by KIND/NAME, and by role the name of its ConfigMap. */ -}}
 {{- $_ := set . "Rendered" dict -}}
 {{- $_ = set . "SettingsNames" dict -}}

@@ -41,5 +41,6 @@ pub mod sso;
 pub mod telemetry;
 pub mod trace;
 pub mod upgrade;
+pub mod workloads_hook;
 
 use postino_command::{AdminError, is_new, next_step, output, pages, progress, target, time};

@@ -34,6 +34,7 @@ use postino_admin::spam::SpamAction;
 use postino_admin::sso::SsoAction;
 use postino_admin::telemetry::TelemetryAction;
 use postino_admin::trace::TraceArgs;
+use postino_admin::workloads_hook::WorkloadsHookArgs;
 use postino_admin::{account, administrator, alias, audit, cluster, domain, queue, sieve, upgrade};
 use postino_command::target::Target;
 use postino_telemetry::Role;
@@ -306,6 +307,9 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
+    /// The chart's hook that uses the Kubernetes API server.
+    #[command(hide = true)]
+    WorkloadsHook(WorkloadsHookArgs),
 }
 
 #[derive(Debug, Args)]

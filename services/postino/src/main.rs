@@ -128,6 +128,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Bucket { action, target } => {
             (target.json, admin::bucket::run(action, target).await)
         }
+        Command::WorkloadsHook(arguments) => (false, admin::workloads_hook::run(arguments).await),
     };
     done.map_err(|error| {
         if !matches!(error, AdminError::Shown) {

@@ -3419,51 +3419,51 @@ spec:
     secretName: mail-postino-grpc-authority
 ---
 # Source: postino/templates/objects.yaml
-# _replicas.yaml
+# _workloads.yaml
 # The API server's address and port differ between clusters, and some network plugins match it by no ipBlock.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    helm.sh/hook: pre-rollback
+    helm.sh/hook: post-rollback,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
   labels:
-    app.kubernetes.io/component: replicas
+    app.kubernetes.io/component: workloads
     app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
-  name: mail-postino-replicas
+  name: mail-postino-workloads
   namespace: post
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: postino
       app.kubernetes.io/instance: mail
-      app.kubernetes.io/component: replicas
+      app.kubernetes.io/component: workloads
   policyTypes: [Egress]
   egress: [{}]
 
 ---
 # Source: postino/templates/objects.yaml
-# _replicas.yaml
+# _workloads.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   annotations:
-    helm.sh/hook: pre-rollback
+    helm.sh/hook: post-rollback,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
   labels:
-    app.kubernetes.io/component: replicas
+    app.kubernetes.io/component: workloads
     app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
-  name: mail-postino-replicas
+  name: mail-postino-workloads
   namespace: post
 automountServiceAccountToken: false
 
@@ -3939,22 +3939,22 @@ data:
 
 ---
 # Source: postino/templates/objects.yaml
-# _replicas.yaml
+# _workloads.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   annotations:
-    helm.sh/hook: pre-rollback
+    helm.sh/hook: post-rollback,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
   labels:
-    app.kubernetes.io/component: replicas
+    app.kubernetes.io/component: workloads
     app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
-  name: mail-postino-replicas
+  name: mail-postino-workloads
   namespace: post
 rules:
   - apiGroups: [apps]
@@ -3965,29 +3965,33 @@ rules:
     resources: [statefulsets]
     resourceNames: ["mail-postino-store"]
     verbs: [get, patch]
+  # The names of a Deployment's pods are not known in advance.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, patch]
 
 ---
 # Source: postino/templates/objects.yaml
-# _replicas.yaml
+# _workloads.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   annotations:
-    helm.sh/hook: pre-rollback
+    helm.sh/hook: post-rollback,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
   labels:
-    app.kubernetes.io/component: replicas
+    app.kubernetes.io/component: workloads
     app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/version: 0.7.0
     helm.sh/chart: postino-0.7.0
-  name: mail-postino-replicas
+  name: mail-postino-workloads
   namespace: post
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-postino-replicas}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mail-postino-workloads}
 subjects:
-  - {kind: ServiceAccount, name: mail-postino-replicas, namespace: "post"}
+  - {kind: ServiceAccount, name: mail-postino-workloads, namespace: "post"}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -4482,14 +4486,83 @@ spec:
 
 ---
 # Source: postino/templates/objects.yaml
-# _replicas.yaml
+# _workloads.yaml
 apiVersion: v1
 kind: Pod
 metadata:
-  name: mail-postino-replicas-pre-rollback
+  name: mail-postino-workloads-post-rollback
   namespace: post
   labels:
-    app.kubernetes.io/component: replicas
+    app.kubernetes.io/component: workloads
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: postino-0.7.0
+  annotations:
+    helm.sh/hook: post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    openshift.io/required-scc: restricted-v2
+spec:
+  activeDeadlineSeconds: 1800
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  serviceAccountName: mail-postino-workloads
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  dnsConfig:
+    options:
+      - {name: ndots, value: "3"}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: workloads
+      image: "localhost/postino:0.7.0"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - 'postino workloads-hook "$@" || echo "warning: $ADVICE"'
+        - workloads-hook
+      args:
+        - --refresh=app.kubernetes.io/component in (store,routing,queue,ingress,access),app.kubernetes.io/instance=mail,app.kubernetes.io/name=postino
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - {name: ADVICE, value: "an autoscaled tier may have another number of pods until its autoscaler acts, and a new log filter or sampling rate may take 90 seconds"}
+        - {name: ACCOUNT, value: /account}
+      resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
+      volumeMounts:
+        - {name: account, mountPath: /account, readOnly: true}
+  volumes:
+    - name: account
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: 600}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+
+---
+# Source: postino/templates/objects.yaml
+# _workloads.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-workloads-pre-rollback
+  namespace: post
+  labels:
+    app.kubernetes.io/component: workloads
     app.kubernetes.io/instance: mail
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
@@ -4505,7 +4578,7 @@ spec:
   activeDeadlineSeconds: 1800
   terminationGracePeriodSeconds: 0
   restartPolicy: Never
-  serviceAccountName: mail-postino-replicas
+  serviceAccountName: mail-postino-workloads
   automountServiceAccountToken: false
   enableServiceLinks: false
   dnsConfig:
@@ -4520,126 +4593,31 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   containers:
-    - name: replicas
+    - name: workloads
       image: "localhost/postino:0.7.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash
         - -c
-        - |
-          #!/usr/bin/env bash
-          # Lets Helm share spec.replicas with autoscalers and `kubectl scale`. templates/_replicas.tpl has the reasons.
-          #
-          # EVENT      pre-upgrade, pre-rollback or post-rollback
-          # WORKLOADS  such as "statefulsets/a deployments/b=1". With "=N", an autoscaler sets the count, but Helm may write N.
-          # REMEDY     what to print if the API server cannot be used. Empty: only warn.
-          # ACCOUNT    the directory with the files token, ca.crt and namespace
-          # PATIENCE   seconds for a new network policy and role to take effect [60]
-          set -uo pipefail
-          note=postino/replicas-before-rollback
-          
-          # request METHOD PATH [BODY]: sets "answer", and fails unless the status is 200. A body in [] is a JSON patch.
-          request() {
-              local host=${KUBERNETES_SERVICE_HOST:?} body=${3:-} type=merge-patch
-              [[ $host != *:* ]] || host="[$host]"
-              [[ $body != \[* ]] || type=json-patch
-              answer=$(printf '%s\r\n' "$1 /apis/apps/v1/namespaces/$(<"$ACCOUNT/namespace")/$2 HTTP/1.0" \
-                  "Host: kubernetes.default.svc" "Authorization: Bearer $(<"$ACCOUNT/token")" \
-                  "Content-Type: application/$type+json" "Content-Length: $((${#body} + 2))" "" "$body" |
-                  timeout 10 openssl s_client -quiet -verify_quiet -verify_return_error -CAfile "$ACCOUNT/ca.crt" -no-CApath -no-CAstore \
-                      -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc \
-                      -connect "$host:${KUBERNETES_SERVICE_PORT:?}" 2>&1)
-              [[ $answer == HTTP/1.?\ 200* ]]
-          }
-          
-          missing() { [[ $answer == HTTP/1.?\ 404* ]]; }
-          
-          # Prints the index of an entry in the managedFields of "answer" that owns spec.replicas, or fails.
-          owner() {
-              local index=0 rest=$answer entry
-              while [[ $rest == *'"operation":"'* ]]; do
-                  rest=${rest#*'"operation":"'}
-                  entry=${rest%%'"operation":"'*}
-                  [[ ${entry%%'"f:status":'*} != *'"f:spec":'*'"f:replicas":'* ]] || { echo $index; return; }
-                  index=$((index + 1))
-              done
-              return 1
-          }
-          
-          # Leaves spec.replicas as it is, but without an owner.
-          disown_count() {
-              local index
-              request GET "$1" || { missing; return; }
-              while index=$(owner); do
-                  request PATCH "$1" '[{"op":"remove","path":"/metadata/managedFields/'"$index"'/fieldsV1/f:spec/f:replicas"}]' || return
-              done
-          }
-          
-          # Sets "count". A Scale omits a count of zero.
-          read_count() {
-              request GET "$1/scale" || return
-              count=0
-              [[ ! $answer =~ \"spec\":\{\"replicas\":([0-9]+) ]] || count=${BASH_REMATCH[1]}
-          }
-          
-          note_count() {
-              read_count "$1" || { missing; return; }
-              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":"'"$count"'"}}}'
-          }
-          
-          # restore_count WORKLOAD WRITTEN: any other count than the one that Helm has written is the autoscaler's, and stays.
-          restore_count() {
-              local before
-              request GET "$1" || return
-              [[ $answer =~ \"$note\":\"([0-9]+)\" ]] || return 0
-              before=${BASH_REMATCH[1]}
-              read_count "$1" || return
-              if [ "$count" = "$2" ] && [ "$count" != "$before" ]; then
-                  request PATCH "$1/scale" '{"spec":{"replicas":'"$before"'}}' || return
-              fi
-              request PATCH "$1" '{"metadata":{"annotations":{"'$note'":null}}}'
-          }
-          
-          # handle WORKLOAD [WRITTEN]
-          handle() {
-              case ${EVENT:?} in
-                  pre-upgrade) disown_count "$1" ;;
-                  pre-rollback) disown_count "$1" && { [ -z "${2:-}" ] || note_count "$1"; } ;;
-                  post-rollback) [ -z "${2:-}" ] || restore_count "$1" "$2" ;;
-              esac
-          }
-          
-          give_up() {
-              if [ -z "${REMEDY:-}" ]; then
-                  echo "warning: an autoscaled tier may have another number of pods until its autoscaler acts: $1"
-                  exit 0
-              fi
-              printf 'REFUSED: %s\n%s\n' "$1" "$REMEDY"
-              exit 1
-          }
-          
-          command -v openssl >/dev/null || give_up "this hook needs the image of Postino 0.7.0 or later"
-          for workload in ${WORKLOADS:?}; do
-              IFS='=' read -r path written <<<"$workload"
-              until handle "$path" "$written"; do
-                  [ $SECONDS -lt "${PATIENCE:-60}" ] || give_up "the request for $path to the API server failed: ${answer:-timeout}"
-                  sleep 1
-              done
-          done
+        - postino workloads-hook "$@" || { echo "REFUSED. $ADVICE"; exit 1; }
+        - workloads-hook
+      args:
+        - --disown=statefulsets/mail-postino-store
+        - --disown=deployments/mail-postino-routing
+        - --disown=deployments/mail-postino-queue
+        - --disown=deployments/mail-postino-ingress
+        - --disown=deployments/mail-postino-access
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
       env:
-        - {name: EVENT, value: pre-rollback}
-        - {name: WORKLOADS, value: "statefulsets/mail-postino-store deployments/mail-postino-routing deployments/mail-postino-queue deployments/mail-postino-ingress deployments/mail-postino-access"}
-        - {name: REMEDY, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
+        - {name: ADVICE, value: "A refused rollback changes nothing, but Helm may leave it pending, which blocks upgrades. This command removes its record:\n  kubectl -n post delete secret -l owner=helm,name=mail,status=pending-rollback\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n post rollback mail 1 --no-hooks --force-conflicts"}
         - {name: ACCOUNT, value: /account}
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
-        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -4647,4 +4625,3 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
-    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

@@ -99,7 +99,8 @@ mod tests {
     fn every_command_has_one_heading() {
         let mut top = Cli::command();
         top.build();
-        let mut commands = Vec::from_iter(top.get_subcommands().map(Command::get_name));
+        let shown = top.get_subcommands().filter(|one| !one.is_hide_set());
+        let mut commands = Vec::from_iter(shown.map(Command::get_name));
         let mut listed = GROUPS.map(|(_, names)| names).concat();
         commands.sort_unstable();
         listed.sort_unstable();
